@@ -1,29 +1,29 @@
 'use strict';
 
-const { layers, rooms, filesBelowRooms, confinedPackages } = require('./scripts/layers.cjs');
+const { layers, pathOf, rooms, confinedPackages } = require('./scripts/layers.cjs');
 
 const literal = (text) => text.replace(/[.]/g, '[.]');
 
 /** `raft` stands for the folder, `raft/types.ts` for that file alone. */
-const pathOf = (entry) => literal(entry) + (entry.endsWith('.ts') ? '$' : '/');
+const patternOf = (entry) => literal(pathOf(entry)) + (entry.endsWith('.ts') ? '$' : '/');
 
 const layerRules = Object.entries(layers).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
-  comment: `src/${layer} may import from src/ only: ${[layer, ...allowed].join(', ')} (see scripts/layers.cjs).`,
+  comment: `${pathOf(layer)} may import from src/ only: ${[layer, ...allowed].join(', ')} (see scripts/layers.cjs).`,
   severity: 'error',
-  from: { path: `^src/${layer}/` },
-  to: { path: '^src/', pathNot: `^src/(${[layer, ...allowed].map(pathOf).join('|')})` },
+  from: { path: `^${pathOf(layer)}/` },
+  to: { path: '^src/', pathNot: `^(${[layer, ...allowed].map(patternOf).join('|')})` },
 }));
 
 const roomRules = Object.entries(rooms).flatMap(([layer, order]) =>
   order.map((room, index) => {
-    const allowed = [...order.slice(0, index + 1), ...(filesBelowRooms[`${layer}/${room}`] ?? [])];
+    const allowed = order.slice(0, index + 1);
     return {
       name: `room-${layer}/${room}`,
-      comment: `src/${layer}/${room} may import from src/${layer} only: ${allowed.join(', ')} (see scripts/layers.cjs).`,
+      comment: `${pathOf(layer)}/${room} may import from ${pathOf(layer)} only: ${allowed.join(', ')} (see scripts/layers.cjs).`,
       severity: 'error',
-      from: { path: `^src/${layer}/${room}/` },
-      to: { path: `^src/${layer}/`, pathNot: `^src/${layer}/(${allowed.map(pathOf).join('|')})` },
+      from: { path: `^${pathOf(layer)}/${room}/` },
+      to: { path: `^${pathOf(layer)}/`, pathNot: `^${pathOf(layer)}/(${allowed.join('|')})/` },
     };
   }),
 );
@@ -46,22 +46,22 @@ module.exports = {
       name: 'layer-unnamed',
       comment: 'A file of src/ outside the folders that scripts/layers.cjs names.',
       severity: 'error',
-      from: { path: '^src/', pathNot: `^src/(${Object.keys(layers).join('|')})/` },
+      from: { path: '^src/', pathNot: `^(${Object.keys(layers).map(patternOf).join('|')})` },
       to: {},
     },
     {
       name: 'base-imports-nothing',
-      comment: 'src/base is what everything stands on: neither packages nor node modules.',
+      comment: 'Everything stands on these layers, so they import neither packages nor node modules.',
       severity: 'error',
-      from: { path: '^src/base/' },
+      from: { path: '^src/lib/(base|async|records)/' },
       to: { pathNot: '^src/' },
     },
     {
       name: 'record-layout',
       comment: 'One module knows how records are encoded: use its reader or its writer.',
       severity: 'error',
-      from: { pathNot: '^src/base/records/' },
-      to: { path: '^src/base/records/(tags|cursor)[.]ts$' },
+      from: { pathNot: '^src/lib/records/' },
+      to: { path: '^src/lib/records/(tags|cursor)[.]ts$' },
     },
     {
       name: 'src-stands-alone',

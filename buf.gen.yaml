@@ -1,11 +1,11 @@
-# `npm run generate` writes src/proto/generated from proto/. The options keep messages plain objects with numbers.
+# `npm run generate` writes src/lib/proto/generated from proto/. The options keep messages plain objects with numbers.
 version: v2
 clean: true
 inputs:
   - directory: proto
 plugins:
   - local: protoc-gen-ts_proto
-    out: src/proto/generated
+    out: src/lib/proto/generated
     opt:
       - annotateFilesWithVersion=false
       - enumsAsLiterals=true

@@ -4,27 +4,27 @@ import { defineConfig, globalIgnores } from 'eslint/config';
 import tseslint from 'typescript-eslint';
 
 /** The deterministic state machines: time, randomness and I/O reach them only as values. */
-const deterministic = ['src/raft/**/*.ts', 'src/streams/**/*.ts', 'src/metadata/**/*.ts'];
+const deterministic = ['src/core/raft/**/*.ts', 'src/core/streams/**/*.ts', 'src/core/metadata/**/*.ts'];
 
-/** Runs unchanged in the simulator: takes clock, random numbers, disk and network from the ports in src/base/ports. */
+/** Runs unchanged in the simulator: takes clock, random numbers, disk and network from the ports in src/lib/base/ports. */
 const behindPorts = [
-  'src/base/**/*.ts',
-  'src/zstd/frame.ts',
-  'src/wal/**/*.ts',
-  'src/state-store/**/*.ts',
-  'src/object-store/**/*.ts',
-  'src/snapshot/**/*.ts',
-  'src/partition/**/*.ts',
-  'src/transport/**/*.ts',
+  'src/lib/{base,async,records}/**/*.ts',
+  'src/lib/zstd/frame.ts',
+  'src/core/wal/**/*.ts',
+  'src/core/state-store/**/*.ts',
+  'src/core/object-store/**/*.ts',
+  'src/core/snapshot/**/*.ts',
+  'src/core/partition/**/*.ts',
+  'src/core/transport/**/*.ts',
   // What the profile `cluster` runs of the server: `NodeServer`, with all that it is made of.
-  'src/retention/**/*.ts',
-  'src/proto/**/*.ts',
-  'src/cluster/**/*.ts',
-  'src/api/**/*.ts',
-  'src/config/{validation,setting-kinds,settings,suggest}.ts',
-  'src/platform/checksummed-json.ts',
+  'src/core/retention/**/*.ts',
+  'src/lib/proto/**/*.ts',
+  'src/server/cluster/**/*.ts',
+  'src/server/api/**/*.ts',
+  'src/server/config/{validation,setting-kinds,settings}.ts',
+  'src/lib/platform/checksummed-json.ts',
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
-  'src/protocols/grpc/handlers.ts',
+  'src/services/protocols/grpc/handlers.ts',
   // And of the client, all but its own ports.
   'src/client/**/!(credentials|ports).ts',
 ];
@@ -36,7 +36,7 @@ const simulated = [
 ];
 
 const useSimulated = 'Inside a simulation: take it from the world, the node or the cluster.';
-const usePort = 'The simulator cannot control it: use the port in src/base/ports.';
+const usePort = 'The simulator cannot control it: use the port in src/lib/base/ports.';
 const asInput = 'A deterministic state machine gets it as input.';
 const bytesAsUint8Array = 'Uint8Array here: bytes must not depend on Node.';
 
@@ -82,7 +82,15 @@ const restrictProperties = (message, properties = nondeterministicProperties) =>
 ];
 
 export default defineConfig(
-  globalIgnores(['dist/', 'coverage/', 'data/', 'artifacts/', 'src/proto/generated/', '**/testdata/', '**/golden/']),
+  globalIgnores([
+    'dist/',
+    'coverage/',
+    'data/',
+    'artifacts/',
+    'src/lib/proto/generated/',
+    '**/testdata/',
+    '**/golden/',
+  ]),
   {
     linterOptions: { reportUnusedDisableDirectives: 'error' },
   },
@@ -141,7 +149,7 @@ export default defineConfig(
   },
   {
     files: behindPorts,
-    ignores: ['src/api/wire/descriptors.ts'],
+    ignores: ['src/server/api/wire/descriptors.ts'],
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, usePort),
       'no-restricted-properties': restrictProperties(usePort),
@@ -168,7 +176,7 @@ export default defineConfig(
   },
   {
     // The links themselves; the simulator has a network of its own. Time and randomness come from the ports here too.
-    files: ['src/transport/http2/**/*.ts'],
+    files: ['src/core/transport/http2/**/*.ts'],
     rules: {
       'no-restricted-imports': [
         'error',
@@ -182,7 +190,7 @@ export default defineConfig(
     },
   },
   {
-    files: ['src/base/ports/**/*.ts'],
+    files: ['src/lib/base/ports/**/*.ts'],
     rules: {
       'no-restricted-globals': [
         ...restrictGlobals(nondeterministicGlobals, usePort),
@@ -191,7 +199,7 @@ export default defineConfig(
     },
   },
   {
-    files: ['src/base/**/*.ts', ...deterministic],
+    files: ['src/lib/{base,async,records}/**/*.ts', ...deterministic],
     rules: {
       'no-restricted-imports': ['error', { patterns: [unprefixedBuiltins, { regex: '^node:', message: asInput }] }],
     },

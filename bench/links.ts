@@ -6,12 +6,12 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { connect, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../src/base/ids.js';
-import { noLogger } from '../src/base/ports/logger.js';
-import { noMetrics } from '../src/base/ports/metrics.js';
-import type { Message } from '../src/raft/index.js';
-import { nodeEnvironmentParts } from '../src/platform/node-environment.js';
-import { Links, type LinkHost, type NodeAddress } from '../src/transport/index.js';
+import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../src/lib/base/ids.js';
+import { noLogger } from '../src/lib/base/ports/logger.js';
+import { noMetrics } from '../src/lib/base/ports/metrics.js';
+import type { Message } from '../src/core/raft/index.js';
+import { nodeEnvironmentParts } from '../src/lib/platform/node-environment.js';
+import { Links, type LinkHost, type NodeAddress } from '../src/core/transport/index.js';
 
 const environment = { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics };
 const roundMs = 400;

@@ -9,18 +9,18 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 
-import { asLsn } from '../src/base/ids.js';
-import type { Crc32 } from '../src/base/ports/environment.js';
-import type { IndexWrite } from '../src/base/state-machine.js';
-import { nodeClock } from '../src/platform/node-clock.js';
-import { nodeDisk } from '../src/platform/node-disk.js';
+import { asLsn } from '../src/lib/base/ids.js';
+import type { Crc32 } from '../src/lib/base/ports/environment.js';
+import type { IndexWrite } from '../src/lib/base/state-machine.js';
+import { nodeClock } from '../src/lib/platform/node-clock.js';
+import { nodeDisk } from '../src/lib/platform/node-disk.js';
 import {
   ApplyTransaction,
   defaultStateStoreSizes,
   LevelDbProvider,
   openStateStore,
   type StoreOperation,
-} from '../src/state-store/index.js';
+} from '../src/core/state-store/index.js';
 
 const megabyte = 1e6;
 const flushEveryBytes = 32 << 20;

@@ -5,13 +5,13 @@
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { asLsn, asPartitionId, asReplicaId, asTerm } from '../src/base/ids.js';
-import type { Environment } from '../src/base/ports/environment.js';
-import { noLogger } from '../src/base/ports/logger.js';
-import { noMetrics } from '../src/base/ports/metrics.js';
-import type { ConfState } from '../src/raft/types.js';
-import { nodeEnvironmentParts } from '../src/platform/node-environment.js';
-import { Wal, type PartitionLog } from '../src/wal/index.js';
+import { asLsn, asPartitionId, asReplicaId, asTerm } from '../src/lib/base/ids.js';
+import type { Environment } from '../src/lib/base/ports/environment.js';
+import { noLogger } from '../src/lib/base/ports/logger.js';
+import { noMetrics } from '../src/lib/base/ports/metrics.js';
+import type { ConfState } from '../src/core/raft/types.js';
+import { nodeEnvironmentParts } from '../src/lib/platform/node-environment.js';
+import { Wal, type PartitionLog } from '../src/core/wal/index.js';
 
 const unused = (): Promise<never> => Promise.reject(new Error('not used here'));
 const environment: Environment = {

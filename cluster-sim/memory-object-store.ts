@@ -1,14 +1,14 @@
 /** {@link ObjectStore} in memory, without faults and without time: every operation is done when the call returns. */
-import { abortable } from '../src/base/abort.js';
-import { checkListLimit, checkNameBeginning, checkObjectName } from '../src/object-store/names.js';
-import { joined, totalBytes } from '../src/object-store/parts.js';
+import { abortable } from '../src/lib/async/abort.js';
+import { checkListLimit, checkNameBeginning, checkObjectName } from '../src/core/object-store/names.js';
+import { joined, totalBytes } from '../src/core/object-store/parts.js';
 import {
   ObjectStoreError,
   type GetOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
-} from '../src/object-store/types.js';
+} from '../src/core/object-store/types.js';
 
 export interface StoredObject {
   readonly bytes: Uint8Array;

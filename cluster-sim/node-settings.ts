@@ -1,6 +1,6 @@
 /** What operators configure of a node, and may configure otherwise on the next one. */
-import { supportedFeatureLevel } from '../src/metadata/index.js';
-import { defaultRaftLimits } from '../src/raft/types.js';
+import { supportedFeatureLevel } from '../src/core/metadata/index.js';
+import { defaultRaftLimits } from '../src/core/raft/types.js';
 import { RandomStream } from './engine/random.js';
 import type { NodeSettings, Plan } from './plan.js';
 

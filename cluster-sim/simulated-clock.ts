@@ -1,5 +1,5 @@
 /** The clock port over simulated time, and a way to run asynchronous code in it. */
-import type { Clock, Timer } from '../src/base/ports/clock.js';
+import type { Clock, Timer } from '../src/lib/base/ports/clock.js';
 import type { World } from './engine/world.js';
 
 /** Wall time runs with the world's, from `startWallMs` on, until something sets it. */

@@ -1,7 +1,7 @@
 /** A codec of the simulator's own under zstd's number: runs of equal bytes, behind the size. Deterministic, and quick. */
-import type { Clock } from '../src/base/ports/clock.js';
-import { sleep } from '../src/base/ports/clock.js';
-import { CompressionError, type Codec, type Compressor } from '../src/base/ports/compressor.js';
+import type { Clock } from '../src/lib/base/ports/clock.js';
+import { sleep } from '../src/lib/base/ports/clock.js';
+import { CompressionError, type Codec, type Compressor } from '../src/lib/base/ports/compressor.js';
 
 const sizeBytes = 4;
 

@@ -6,8 +6,8 @@
  * A disk outlives the processes that use it: each one `mount`s it, and a crash leaves the mounts of dead processes with
  * operations that never complete.
  */
-import { assert } from '../src/base/assert.js';
-import type { Clock } from '../src/base/ports/clock.js';
+import { assert } from '../src/lib/base/assert.js';
+import type { Clock } from '../src/lib/base/ports/clock.js';
 import {
   DiskError,
   type Disk,
@@ -16,8 +16,8 @@ import {
   type DiskFile,
   type DiskLock,
   type DiskStatus,
-} from '../src/base/ports/disk.js';
-import { nextInteger, type Random } from '../src/base/ports/random.js';
+} from '../src/lib/base/ports/disk.js';
+import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 import { Inode, Namespace, parentOf, type ByteRange } from './simulated-file-system.js';
 
 export type DiskOperationKind =

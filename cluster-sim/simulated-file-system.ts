@@ -1,6 +1,6 @@
 /** Files and names of a simulated disk: each as processes see it, and as it would be found after a power loss. */
-import { DiskError } from '../src/base/ports/disk.js';
-import { nextInteger, type Random } from '../src/base/ports/random.js';
+import { DiskError } from '../src/lib/base/ports/disk.js';
+import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 
 export interface SectorOptions {
   readonly sectorBytes: number;

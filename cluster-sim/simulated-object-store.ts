@@ -6,14 +6,14 @@
  *
  * A store outlives the processes that use it: each one `mount`s it, and a crash leaves its operations uncompleted.
  */
-import type { Clock } from '../src/base/ports/clock.js';
-import { nextInteger, type Random } from '../src/base/ports/random.js';
+import type { Clock } from '../src/lib/base/ports/clock.js';
+import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 import {
   ObjectStoreError,
   type GetOptions,
   type ObjectStore,
   type ObjectStoreErrorCode,
-} from '../src/object-store/types.js';
+} from '../src/core/object-store/types.js';
 import { MemoryObjectStore } from './memory-object-store.js';
 
 export type ObjectOperationKind = 'put' | 'get' | 'list' | 'delete';

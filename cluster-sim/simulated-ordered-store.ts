@@ -4,10 +4,10 @@
  * random, what may survive survives at random.
  */
 import { crc32 } from 'node:zlib';
-import { assert } from '../src/base/assert.js';
-import { type Clock, sleep } from '../src/base/ports/clock.js';
-import { nextInteger, type Random } from '../src/base/ports/random.js';
-import { keyString } from '../src/state-store/common/key-strings.js';
+import { assert } from '../src/lib/base/assert.js';
+import { type Clock, sleep } from '../src/lib/base/ports/clock.js';
+import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
+import { keyString } from '../src/core/state-store/common/key-strings.js';
 import {
   memtableCharge,
   type OrderedStore,
@@ -18,9 +18,9 @@ import {
   type StoreOperation,
   type StoreRange,
   type StoreSnapshot,
-} from '../src/state-store/common/ordered-store.js';
-import { checksumBytes, seal } from '../src/state-store/common/sealed-values.js';
-import { SortedKeys } from '../src/state-store/common/sorted-keys.js';
+} from '../src/core/state-store/common/ordered-store.js';
+import { checksumBytes, seal } from '../src/core/state-store/common/sealed-values.js';
+import { SortedKeys } from '../src/core/state-store/common/sorted-keys.js';
 
 export interface SimulatedStoreFaults {
   /** Of 1,000 writes, how many fail. */

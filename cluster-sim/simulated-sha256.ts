@@ -1,5 +1,5 @@
-import { sleep, type Clock } from '../src/base/ports/clock.js';
-import type { Sha256 } from '../src/base/ports/environment.js';
+import { sleep, type Clock } from '../src/lib/base/ports/clock.js';
+import type { Sha256 } from '../src/lib/base/ports/environment.js';
 import { Sha256 as Digest } from './engine/sha256.js';
 
 /** The real hash, after as long as a thread might take. */

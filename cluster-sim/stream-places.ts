@@ -1,8 +1,8 @@
 /** Where the whole server has a stream: its name decides. */
 import { crc32 } from 'node:zlib';
-import { slotOf } from '../src/base/hash-slot.js';
-import { slotCount } from '../src/metadata/common/limits.js';
-import { slotsOfPattern, initialSlotPattern } from '../src/metadata/common/slots.js';
+import { slotOf } from '../src/lib/base/hash-slot.js';
+import { slotCount } from '../src/core/metadata/common/limits.js';
+import { slotsOfPattern, initialSlotPattern } from '../src/core/metadata/common/slots.js';
 import type { StreamPlan } from './plan.js';
 
 export function partitionOfStream(name: string, partitions: number): number {

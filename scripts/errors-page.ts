@@ -1,9 +1,9 @@
 /** docs/reference/errors.md, from the registry of errors. */
-import { GrpcStatus, errorRegistry } from '../src/base/errors.js';
+import { GrpcStatus, errorRegistry } from '../src/lib/base/errors.js';
 
 const introduction = `# Errors
 
-<!-- Made by scripts/generate-docs.ts from src/base/reasons; do not edit. -->
+<!-- Made by scripts/generate-docs.ts from src/lib/base/reasons; do not edit. -->
 
 Every failed call carries a \`google.rpc.Status\` in the trailer \`grpc-status-details-bin\`, with
 

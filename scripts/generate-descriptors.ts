@@ -1,4 +1,4 @@
-// Part of `npm run generate`: writes proto/descriptors.binpb, which server reflection serves. test/proto/generated.test.ts
+// Part of `npm run generate`: writes proto/descriptors.binpb, which server reflection serves. test/lib/proto/generated.test.ts
 // fails while it is out of date.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -1,7 +1,7 @@
 'use strict';
 
-const core = [
-  'base',
+const basics = ['base', 'async'];
+const storage = [
   'raft',
   'streams',
   'metadata',
@@ -16,162 +16,211 @@ const core = [
 const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts', 'client/common/pings.ts'];
 
 /**
- * The layers of src/, from the bottom up, and what each may import: imports go down only. The rules of
- * .dependency-cruiser.cjs are generated from this table, and test/tooling/tidy.test.ts fails on a folder of src/ that it
- * does not name. An entry is a folder of src/, or one file of it.
+ * The folders of src/ with their layers, both from the bottom up, and what each layer may import: imports go down only. An
+ * entry is a layer, or a sub-folder or a file of one. The rules of .dependency-cruiser.cjs are generated from this table,
+ * and test/tooling/tidy.test.ts fails on a folder that it does not name.
  *
- * @type {Readonly<Record<string, readonly string[]>>}
+ * @type {Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>}
  */
-const layers = {
-  base: [],
-  zstd: ['base'],
-  raft: ['base'],
-  streams: ['base', 'zstd/frame.ts'],
-  metadata: ['base'],
-  parsers: ['base'],
-  wal: ['base', 'raft/types.ts'],
-  'state-store': ['base'],
-  'object-store': ['base'],
-  snapshot: ['base', 'raft/types.ts', 'object-store', 'state-store'],
-  partition: ['base', 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
-  retention: ['base', 'streams', 'state-store', 'partition'],
-  transport: ['base', 'raft'],
-  proto: ['base'],
-  client: ['base', 'zstd/client-zstd.ts', 'zstd/frame.ts', 'proto'],
-  tailer: ['base', 'zstd', 'client'],
-  platform: ['base'],
-  'own-logs': ['base', 'platform'],
-  config: [
-    'base',
-    'streams',
-    'metadata',
-    'wal',
-    'state-store',
-    'object-store',
-    'partition',
-    'parsers/time-zone.ts',
-    'own-logs/limits.ts',
-  ],
-  pipelines: ['base', 'parsers', 'tailer/content', 'config/suggest.ts', 'streams/common/stream-name.ts'],
-  auth: ['base', 'transport', 'config'],
-  cluster: [...core, 'transport', 'config', 'platform', 'auth'],
-  api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
-  ingest: ['base', 'zstd', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
-  groups: ['base', 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
-  query: [
-    'base',
-    'zstd',
-    'streams',
-    'transport/common/log-rate.ts',
-    'parsers',
-    'proto',
-    'config',
-    'platform',
-    'auth',
-    'cluster',
-    'api',
-  ],
-  export: [
-    'base',
-    'zstd',
-    'streams',
-    'object-store',
-    'proto',
-    'config',
-    'platform',
-    'auth',
-    'cluster',
-    'api',
-    'groups',
-    'query',
-  ],
-  sql: ['base', 'streams', 'proto', 'config', 'platform', 'auth', 'cluster', 'api', 'query', 'export/archive/types.ts'],
-  protocols: [
-    'base',
-    'zstd',
-    'proto',
-    'client/common/pings.ts',
-    'client/wire/records.ts',
-    'config',
-    'platform',
-    'auth',
-    'api',
-    'ingest',
-    'groups/external-groups.ts',
-    'groups/table/limits.ts',
-    'query',
-    'sql',
-    'parsers',
-    'tailer/content',
-  ],
-  restore: [...core, 'zstd', 'config', 'platform', 'cluster'],
-  agent: [
-    'base',
-    'proto',
-    'client',
-    'tailer',
-    'parsers',
-    'pipelines',
-    'platform',
-    'own-logs',
-    // For syslog and Lumberjack.
-    'protocols/common',
-    'protocols/syslog',
-    'protocols/lumberjack',
-    'ingest/format.ts',
-    'ingest/label-sets.ts',
-    'auth/certificates.ts',
-    'auth/watched-files.ts',
-    'transport/common/log-rate.ts',
-  ],
-  node: [
-    ...core,
-    'zstd',
-    ...nodeChannels,
-    'transport',
-    'config',
-    'platform',
-    'auth',
-    'cluster',
-    'api',
-    'ingest',
-    'groups',
-    'query',
-    'sql',
-    'export',
-    'protocols',
-    'pipelines/central.ts',
-    'agent/processing/preview.ts',
-    'restore',
-    'own-logs',
-  ],
-  operator: [
-    'base',
-    'client',
-    'platform',
-    'pipelines',
-    'agent/common/problem.ts',
-    'agent/containers/api-server.ts',
-    'agent/containers/json-api.ts',
-  ],
-  cli: [
-    'base',
-    'zstd',
-    'agent',
-    'operator',
-    'parsers',
-    'platform',
-    'own-logs',
-    'pipelines',
-    'client',
-    'tailer',
-    'api/diagnosis',
-    'query/common/records.ts',
-    'config',
-    'auth',
-    'node',
-  ],
+const areas = {
+  lib: {
+    base: [],
+    async: ['base'],
+    records: ['base'],
+    zstd: [...basics, 'records'],
+    content: [...basics, 'zstd'],
+    platform: basics,
+    proto: basics,
+    parsers: basics,
+    'own-logs': [...basics, 'platform'],
+    kubernetes: [...basics, 'content', 'platform'],
+  },
+  client: {
+    client: [...basics, 'records', 'zstd/client-zstd.ts', 'zstd/frame.ts', 'proto'],
+  },
+  core: {
+    raft: ['base'],
+    streams: [...basics, 'records', 'zstd/frame.ts'],
+    metadata: ['base'],
+    wal: [...basics, 'raft/types.ts'],
+    'state-store': basics,
+    'object-store': basics,
+    snapshot: [...basics, 'raft/types.ts', 'object-store', 'state-store'],
+    partition: [...basics, 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
+    retention: [...basics, 'streams', 'state-store', 'partition'],
+    transport: [...basics, 'raft'],
+  },
+  server: {
+    config: [
+      ...basics,
+      'streams',
+      'metadata',
+      'wal',
+      'state-store',
+      'object-store',
+      'partition',
+      'parsers/time-zone.ts',
+      'own-logs/limits.ts',
+    ],
+    pipelines: [...basics, 'content', 'parsers'],
+    auth: [...basics, 'transport', 'config'],
+    cluster: [...basics, ...storage, 'transport', 'config', 'platform', 'auth'],
+    api: [
+      ...basics,
+      ...nodeChannels,
+      ...storage,
+      'records',
+      'proto',
+      'config',
+      'auth',
+      'cluster',
+      'pipelines/central.ts',
+    ],
+    restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],
+  },
+  services: {
+    ingest: [...basics, 'records', 'zstd', 'streams', 'platform', 'auth', 'api'],
+    groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
+    query: [
+      ...basics,
+      'records',
+      'zstd',
+      'streams',
+      'parsers',
+      'proto',
+      'config',
+      'platform',
+      'auth',
+      'cluster',
+      'api',
+    ],
+    export: [
+      ...basics,
+      'records',
+      'zstd',
+      'streams',
+      'object-store',
+      'proto',
+      'config',
+      'platform',
+      'auth',
+      'cluster',
+      'api',
+      'groups',
+      'query',
+    ],
+    sql: [
+      ...basics,
+      'streams',
+      'proto',
+      'config',
+      'platform',
+      'auth',
+      'cluster',
+      'api',
+      'query',
+      'export/archive/types.ts',
+    ],
+    protocols: [
+      ...basics,
+      'records',
+      'content',
+      'zstd',
+      'proto',
+      'client/common/pings.ts',
+      'client/wire/records.ts',
+      'config',
+      'platform',
+      'auth',
+      'api',
+      'ingest',
+      'groups/external-groups.ts',
+      'groups/table/limits.ts',
+      'query',
+      'sql',
+      'parsers',
+    ],
+  },
+  collect: {
+    tailer: [...basics, 'content', 'zstd', 'client'],
+    agent: [
+      ...basics,
+      'records',
+      'content',
+      'kubernetes',
+      'proto',
+      'client',
+      'tailer',
+      'parsers',
+      'pipelines',
+      'platform',
+      'own-logs',
+      // For syslog and Lumberjack.
+      'protocols/common',
+      'protocols/syslog',
+      'protocols/lumberjack',
+      'ingest/format.ts',
+      'ingest/label-sets.ts',
+      'auth/certificates.ts',
+      'auth/watched-files.ts',
+    ],
+    operator: [...basics, 'kubernetes', 'client', 'platform', 'pipelines'],
+  },
+  node: {
+    node: [
+      ...basics,
+      ...nodeChannels,
+      ...storage,
+      'zstd',
+      'transport',
+      'config',
+      'platform',
+      'auth',
+      'cluster',
+      'api',
+      'ingest',
+      'groups',
+      'query',
+      'sql',
+      'export',
+      'protocols',
+      'pipelines/central.ts',
+      'agent/processing/preview.ts',
+      'restore',
+      'own-logs',
+    ],
+  },
+  cli: {
+    cli: [
+      ...basics,
+      'content',
+      'kubernetes',
+      'zstd',
+      'agent',
+      'operator',
+      'parsers',
+      'platform',
+      'own-logs',
+      'pipelines',
+      'client',
+      'tailer',
+      'api/diagnosis',
+      'query/common/records.ts',
+      'config',
+      'auth',
+      'node',
+    ],
+  },
 };
+
+const layers = Object.assign({}, ...Object.values(areas));
+
+/** `raft/types.ts` is at `src/core/raft/types.ts`. A layer with the name of its area is that whole folder. */
+function pathOf(entry) {
+  const [layer] = entry.split('/');
+  const area = Object.keys(areas).find((name) => layer in areas[name]);
+  return area === layer ? `src/${entry}` : `src/${area}/${entry}`;
+}
 
 /**
  * The sub-folders of a layer, from the bottom up. Each may import those before it. The files beside them are on top.
@@ -179,7 +228,7 @@ const layers = {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['reasons', 'ports', 'records'],
+  base: ['reasons', 'ports'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
@@ -187,7 +236,6 @@ const rooms = {
   transport: ['common', 'http2'],
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],
-  tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
@@ -212,31 +260,29 @@ const rooms = {
 };
 
 /**
- * The files beside a sub-folder that it may import all the same.
- *
- * @type {Readonly<Record<string, readonly string[]>>}
- */
-const filesBelowRooms = { 'base/records': ['byte-buffer.ts', 'errors.ts', 'protobuf.ts', 'varint.ts'] };
-
-/**
  * Packages that only some files of src/ may import, as regular expressions: a native module or a network library that
  * spreads cannot be swapped for the simulator's any more.
  *
  * @type {ReadonlyArray<{ name: string, package: string, importers: string }>}
  */
 const confinedPackages = [
-  { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|platform/node-disk)' },
-  { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/object-store/s3' },
-  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/zstd/bindings[.]ts$' },
+  { name: 'leveldb', package: 'classic-level', importers: '^src/(core/state-store/leveldb|lib/platform/node-disk)' },
+  { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/core/object-store/s3' },
+  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/lib/zstd/bindings[.]ts$' },
   {
     name: 'grpc',
     package: '(@grpc/[^/]+|grpc-health-check)',
-    importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/(grpc/|otlp/grpc-)|client/)',
+    importers:
+      '^src/(server/api/forwarding/|server/api/wire/(descriptors|cold-)|server/auth/|services/protocols/(grpc/|otlp/grpc-)|client/)',
   },
-  { name: 'duckdb', package: '@duckdb/[^/]+', importers: '^src/sql/(child/|encoding/|postgres/|common/row-encoder)' },
-  { name: 'logging', package: 'pino', importers: '^src/platform/' },
-  { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },
+  {
+    name: 'duckdb',
+    package: '@duckdb/[^/]+',
+    importers: '^src/services/sql/(child/|encoding/|postgres/|common/row-encoder)',
+  },
+  { name: 'logging', package: 'pino', importers: '^src/lib/platform/' },
+  { name: 'metrics', package: 'prom-client', importers: '^src/lib/platform/' },
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },
 ];
 
-module.exports = { layers, rooms, filesBelowRooms, confinedPackages };
+module.exports = { areas, layers, pathOf, rooms, confinedPackages };

@@ -5,7 +5,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 tests=(
-  test/{api,auth,client,cluster,config,contracts,ingest,kafka,node,object-store,platform,proto,protocols,restore,retention,state-store,transport,wal,zstd}/
+  test/{client,contracts,node,lib/{platform,proto,zstd},services/{ingest,protocols}}/
+  test/{core/{object-store,retention,state-store,transport,wal},server/{api,auth,cluster,config,restore}}/
   cluster-failover cluster-security graceful-stop kill-under-load tails
 )
 

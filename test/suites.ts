@@ -20,7 +20,7 @@ export const projects = {
   long: 'integration/**/*.long',
   integration: '{integration,released}/**',
   console: 'console/*',
-  unit: '{base,bench,config,metadata,parsers,partition,pipelines,proto,raft,retention,snapshot,state-store,streams,wal}/**',
+  unit: '{bench,lib/{async,base,parsers,proto,records},core/{metadata,partition,raft,retention,snapshot,state-store,streams,wal},server/{config,pipelines}}/**',
   component: '**',
 };
 
@@ -47,26 +47,26 @@ export const quickExamples = [
 
 /** `npm test` leaves these to `npm run test:all`, to stay at about four minutes. Add a file that takes over five seconds. */
 export const slow = [
-  '{console,integration,kubernetes,released}/**',
-  'api/{local-api,wire/wire}',
-  'auth/{permissions,tls,withdrawal}',
   'cli/{agent,append-and-read,commands-and-processes,groups,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/simulation',
-  'export/{archive/pagination,exporter}',
-  'kafka/{groups/membership,records/fetch,records/produce}',
+  'core/object-store/file',
+  'core/partition/archive/{snapshot-failures,snapshots}',
+  'core/snapshot/faults',
+  'core/state-store/leveldb/leveldb-power-loss',
+  'core/transport/faults',
+  'lib/own-logs/log-file',
   'node/{node-lifecycle,node-limits}',
-  'object-store/file',
-  'own-logs/log-file',
-  'partition/archive/{snapshot-failures,snapshots}',
-  'postgres/queries',
-  'protocols/{grpc/goaway,loki/grafana}',
-  'query/{follow/filtered-tail,index/indexer}',
-  'snapshot/faults',
-  'sql/{against-duckdb,archive,guard,limits}',
-  'state-store/leveldb/leveldb-power-loss',
+  'server/api/{local-api,wire/wire}',
+  'server/auth/{permissions,tls,withdrawal}',
+  'services/export/{archive/pagination,exporter}',
+  'services/protocols/kafka/{groups/membership,records/fetch,records/produce}',
+  'services/protocols/postgres/queries',
+  'services/protocols/{grpc/goaway,loki/grafana}',
+  'services/query/{follow/filtered-tail,index/indexer}',
+  'services/sql/{against-duckdb,archive,guard,limits}',
   'tooling/lint',
-  'transport/faults',
+  '{console,integration,kubernetes,released}/**',
 ];
 
 /**

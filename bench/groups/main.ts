@@ -3,7 +3,7 @@ import { strictEqual } from 'node:assert';
 import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { shardName } from '../../src/base/shards.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import { LogboomClient } from '../../src/client/index.js';
 import type { Consumer, LogRecord } from '../../src/client/index.js';
 import { startNodeProcess } from '../support/node-process.js';

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { ProtobufWriter } from '../../src/base/protobuf.js';
+import { ProtobufWriter } from '../../src/lib/base/protobuf.js';
 
 export const protocols = ['json-lines', 'otlp', 'otlp-gzip'] as const;
 export type Protocol = (typeof protocols)[number];

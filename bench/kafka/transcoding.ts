@@ -1,10 +1,10 @@
 /** What it costs one thread to turn Kafka's batches into ours and back, and how much of that is zstd. */
-import { compressZstd, decompressZstd, decompressZstdInto } from '../../src/zstd/sync.js';
-import { fromKafka } from '../../src/protocols/kafka/records/from-kafka.js';
-import { toKafka } from '../../src/protocols/kafka/records/to-kafka.js';
-import { defaultStreamsLimits } from '../../src/streams/index.js';
-import { encodeBatch, recordOf } from '../../test/kafka/support/batches.js';
-import type { KafkaRecord } from '../../test/kafka/support/batches.js';
+import { compressZstd, decompressZstd, decompressZstdInto } from '../../src/lib/zstd/sync.js';
+import { fromKafka } from '../../src/services/protocols/kafka/records/from-kafka.js';
+import { toKafka } from '../../src/services/protocols/kafka/records/to-kafka.js';
+import { defaultStreamsLimits } from '../../src/core/streams/index.js';
+import { encodeBatch, recordOf } from '../../test/services/protocols/kafka/support/batches.js';
+import type { KafkaRecord } from '../../test/services/protocols/kafka/support/batches.js';
 
 const recordBytes = 1024;
 const sampleBytes = 8 * 2 ** 20;

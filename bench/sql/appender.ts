@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { DuckDBInstance, timestampTZValue } from '@duckdb/node-api';
-import { tableColumns } from '../../src/sql/common/sql.js';
+import { tableColumns } from '../../src/services/sql/common/sql.js';
 
 /** In bytes of log text a second. Reading the files and cutting them into lines is not timed. */
 export async function appenderRate(corpus: string): Promise<number> {

@@ -4,20 +4,25 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../../src/base/ids.js';
-import { Codec } from '../../src/base/ports/compressor.js';
-import { ProtobufWriter } from '../../src/base/protobuf.js';
-import { FileObjectStore } from '../../src/object-store/file.js';
-import { nodeDisk } from '../../src/platform/node-disk.js';
-import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
-import { ServerZstd } from '../../src/zstd/server-zstd.js';
+import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../../src/lib/base/ids.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
+import { ProtobufWriter } from '../../src/lib/base/protobuf.js';
+import { FileObjectStore } from '../../src/core/object-store/file.js';
+import { nodeDisk } from '../../src/lib/platform/node-disk.js';
+import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
+import { ServerZstd } from '../../src/lib/zstd/server-zstd.js';
 import {
   type PartitionArchive,
   restoreSnapshot,
   SnapshotRepository,
   type WrittenSnapshot,
-} from '../../src/snapshot/index.js';
-import { ApplyTransaction, LevelDbProvider, openStateStore, type StateStore } from '../../src/state-store/index.js';
+} from '../../src/core/snapshot/index.js';
+import {
+  ApplyTransaction,
+  LevelDbProvider,
+  openStateStore,
+  type StateStore,
+} from '../../src/core/state-store/index.js';
 import {
   appendCommand,
   createStreamCommand,
@@ -25,7 +30,7 @@ import {
   encodeCommand,
   requireStream,
   StreamsStateMachine,
-} from '../../src/streams/index.js';
+} from '../../src/core/streams/index.js';
 import { spreadOf } from '../support/statistics.js';
 import { costOf } from '../support/task-cost.js';
 import type { Appender } from '../../src/client/index.js';

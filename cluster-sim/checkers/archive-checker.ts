@@ -3,7 +3,7 @@
  * when something comes to depend on them. Where the plan has damaged objects on purpose, nothing is expected of them.
  */
 import { crc32 } from 'node:zlib';
-import type { ArchiveState } from '../../src/partition/index.js';
+import type { ArchiveState } from '../../src/core/partition/index.js';
 import { Sha256 } from '../engine/sha256.js';
 import { expandRuns } from '../simulated-compressor.js';
 import type { SharedObjects } from '../nodes/shared-objects.js';

@@ -1,5 +1,5 @@
 /** The check of the whole history, at the end of a run: each stream is linearizable by itself. */
-import type { StreamsResult } from '../../src/streams/index.js';
+import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { History, StreamOperation, StreamOutcome } from '../clients/history.js';
 import type { AppliedCommands } from '../clients/observed-machine.js';
 import type { Cluster } from '../nodes/cluster.js';

@@ -1,7 +1,7 @@
 /** The invariants of consensus and storage, checked as things happen; each check costs a constant time, or nearly so. */
 import { crc32 } from 'node:zlib';
-import type { ReplicaId } from '../../src/base/ids.js';
-import type { ArchiveState, ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
+import type { ReplicaId } from '../../src/lib/base/ids.js';
+import type { ArchiveState, ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
 import {
   EntryKind,
   type ConfState,
@@ -11,7 +11,7 @@ import {
   type RaftOutput,
   type StorageFault,
   type WireMessage,
-} from '../../src/raft/types.js';
+} from '../../src/core/raft/types.js';
 import { ElectionChecker } from './election-checker.js';
 import { PartitionTruth } from './partition-truth.js';
 import {

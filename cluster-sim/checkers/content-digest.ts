@@ -1,8 +1,8 @@
 /** What a replica holds, entry by entry, whatever it has deleted physically: for comparing replicas. */
-import type { PartitionReplica } from '../../src/partition/index.js';
-import type { RecordsEntry, StateSnapshot, StateStore } from '../../src/state-store/index.js';
-import { asLsn, type Lsn } from '../../src/base/ids.js';
-import type { StreamsResult } from '../../src/streams/index.js';
+import type { PartitionReplica } from '../../src/core/partition/index.js';
+import type { RecordsEntry, StateSnapshot, StateStore } from '../../src/core/state-store/index.js';
+import { asLsn, type Lsn } from '../../src/lib/base/ids.js';
+import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
 import { Sha256 } from '../engine/sha256.js';
 

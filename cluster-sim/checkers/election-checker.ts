@@ -2,7 +2,7 @@
  * The rules of an election, checked against the messages that were really sent. A wrong count of votes seldom makes two leaders
  * in one term, so waiting for that consequence would miss it.
  */
-import type { WireMessage } from '../../src/raft/types.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
 import { describeConfiguration, isQuorum, votersOf } from './quorums.js';
 import type { ReplicaRecord } from './replica-record.js';
 import type { Verdict } from './verdict.js';

@@ -1,7 +1,7 @@
 /** What a node holds in memory, against the limits that it is configured with: looked at now and then. */
-import type { RaftStatus } from '../../src/raft/types.js';
-import { defaultLinkOptions } from '../../src/transport/common/options.js';
-import { entryFrameBytes } from '../../src/wal/frame.js';
+import type { RaftStatus } from '../../src/core/raft/types.js';
+import { defaultLinkOptions } from '../../src/core/transport/common/options.js';
+import { entryFrameBytes } from '../../src/core/wal/frame.js';
 import { largeCheckpointBytes } from '../clients/checkpoint-keepers.js';
 import { indexMemtableBytesMax } from '../node-settings.js';
 import { readsMax } from '../nodes/sized-options.js';

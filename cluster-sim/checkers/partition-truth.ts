@@ -1,6 +1,6 @@
 /** What is true of one partition as a whole, put together from what its replicas said. */
-import type { ConfState, Entry } from '../../src/raft/types.js';
-import type { StateHash } from '../../src/state-store/common/types.js';
+import type { ConfState, Entry } from '../../src/core/raft/types.js';
+import type { StateHash } from '../../src/core/state-store/common/types.js';
 
 interface KnownEntry {
   readonly term: number;

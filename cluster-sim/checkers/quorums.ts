@@ -1,5 +1,5 @@
 /** Quorums of configurations, computed the naive way: the checkers must not share code with what they check. */
-import type { ConfState } from '../../src/raft/types.js';
+import type { ConfState } from '../../src/core/raft/types.js';
 
 /** Whether a set of replicas is a quorum: a majority of the voters, in a joint configuration of both sets. */
 export function isQuorum(confState: ConfState, has: (replica: number) => boolean): boolean {

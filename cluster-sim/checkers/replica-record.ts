@@ -1,5 +1,5 @@
 /** What one replica has promised so far, as an outsider keeps book of it; it outlives the replica's crashes. */
-import { EntryKind, type ConfState, type HardState, type LogReader, type Persist } from '../../src/raft/types.js';
+import { EntryKind, type ConfState, type HardState, type LogReader, type Persist } from '../../src/core/raft/types.js';
 
 interface Handover {
   readonly token: number;

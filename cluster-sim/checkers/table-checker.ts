@@ -1,12 +1,12 @@
 /** What must hold of the cluster's table, whichever node shows it: looked at each time that one does. */
 import { crc32 } from 'node:zlib';
-import type { NodeId } from '../../src/base/ids.js';
+import type { NodeId } from '../../src/lib/base/ids.js';
 import {
   encodePartitionTable,
   type ClusterState,
   type NodeView,
   type PartitionView,
-} from '../../src/metadata/index.js';
+} from '../../src/core/metadata/index.js';
 import type { Verdict } from './verdict.js';
 
 /**

@@ -1,6 +1,6 @@
 /** Holds every append's time against the clock of its leader and the past of its own stream. */
-import { decodeCommand } from '../../src/streams/commands/codec.js';
-import type { StreamsResult } from '../../src/streams/index.js';
+import { decodeCommand } from '../../src/core/streams/commands/codec.js';
+import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { Verdict } from './verdict.js';
 
 export class TimeChecker {

@@ -1,4 +1,4 @@
-import { parseDurationMs } from '../../src/base/units.js';
+import { parseDurationMs } from '../../src/lib/base/units.js';
 
 /** `1..200`, `7`, `3,5,8..10`; each once, where it is named first. */
 export function parseSeeds(text: string): number[] {

@@ -1,6 +1,6 @@
 /** What the processes around a consumer group or an export have in common. */
-import { isLogboomError } from '../../src/base/errors.js';
-import { noLogger } from '../../src/base/ports/logger.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { Credentials } from '../../src/client/common/credentials.js';
 import { defaultRetry } from '../../src/client/common/retry.js';
 import { isClientError } from '../../src/client/index.js';

@@ -1,5 +1,5 @@
 /** Clients that write: producers with numbers, which repeat what was not answered, and appenders on a condition. */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { StreamPlan } from '../plan.js';
 import { Client, type ClientParts } from './client.js';
 import type { StreamOperation } from './history.js';

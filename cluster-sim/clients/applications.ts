@@ -3,7 +3,7 @@
  * the client promises them is checked: each record that it took is stored once, in order, whatever happens to connections and
  * nodes; a tail brings every record once; a read shows what was acknowledged before it.
  */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { isClientError, type Appender, type LogboomClient, type TailOptions } from '../../src/client/index.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import { RealityError } from '../engine/guards.js';

@@ -1,6 +1,6 @@
 /** A client that reads from whichever replica is at hand, and names the LSN that it must have applied. */
-import { isLogboomError } from '../../src/base/errors.js';
-import type { ReadStart } from '../../src/streams/index.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { ReadStart } from '../../src/core/streams/index.js';
 import { Client } from './client.js';
 import type { SeenPage } from './node-calls.js';
 import { Walk } from './readers.js';

@@ -1,5 +1,5 @@
 /** Requests of clients to nodes, over a network of their own that may lose requests and answers. */
-import { LogboomError } from '../../src/base/errors.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { RandomStream } from '../engine/random.js';
 import type { StreamOperation } from './history.js';

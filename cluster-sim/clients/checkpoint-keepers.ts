@@ -2,7 +2,7 @@
  * Applications that take one producer from each other, as runs of an agent do. Every change leaves entries that follow from its
  * version and record number alone, so whoever takes over can tell whether the checkpoint is that of the stored records.
  */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { BatchBuffer } from '../../src/client/append/batch-buffer.js';
 import type { CheckpointWriter, ProducerCheckpoint } from '../../src/client/index.js';
 import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';

@@ -1,8 +1,8 @@
 /** Machines outside of the cluster, on which the product's own client runs. */
 import { LogboomClient } from '../../src/client/index.js';
-import type { Logger } from '../../src/base/ports/logger.js';
-import { methods } from '../../src/proto/methods.js';
-import { appendSessionRequest } from '../../src/proto/hot-messages.js';
+import type { Logger } from '../../src/lib/base/ports/logger.js';
+import { methods } from '../../src/lib/proto/methods.js';
+import { appendSessionRequest } from '../../src/lib/proto/hot-messages.js';
 import type { ClientCompressor, ClientPorts } from '../../src/client/common/ports.js';
 import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf, grpcClientsOf, type CallWatcher } from '../network/grpc.js';

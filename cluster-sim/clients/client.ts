@@ -1,5 +1,5 @@
 /** What all simulated clients share: finding the leader, trying again, and telling a refusal from an unknown outcome. */
-import { isLogboomError, type Reason } from '../../src/base/errors.js';
+import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import { RandomStream } from '../engine/random.js';
 import { RealityError } from '../engine/guards.js';

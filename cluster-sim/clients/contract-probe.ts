@@ -2,8 +2,8 @@
  * The only writer of its stream, so it knows the right answer to every call. Between its appends it makes the mistakes that
  * docs/reference/api.md names, and requires the refusal that is promised for each.
  */
-import { isLogboomError, type Reason } from '../../src/base/errors.js';
-import type { AppendConditions, ReadStart } from '../../src/streams/index.js';
+import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
+import type { AppendConditions, ReadStart } from '../../src/core/streams/index.js';
 import type { Appended, Batch, SeenPage } from './node-calls.js';
 import { OwnStreamClient } from './own-stream-client.js';
 

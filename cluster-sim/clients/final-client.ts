@@ -1,6 +1,6 @@
 /** The last client of a run: the cluster must serve it, and give back everything there is. */
-import { LogboomError } from '../../src/base/errors.js';
-import type { ReadStart } from '../../src/streams/index.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import type { ReadStart } from '../../src/core/streams/index.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { StreamPlan } from '../plan.js';
 import { Client, type ClientParts } from './client.js';

@@ -1,5 +1,5 @@
 /** A client that writes batches with labels, and reads them back with the codec and without it. */
-import { Codec } from '../../src/base/ports/compressor.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { batchOf } from './node-calls.js';
 import { OwnStreamClient } from './own-stream-client.js';
 import { labelsOf, pairsText } from './records.js';

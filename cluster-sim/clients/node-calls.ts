@@ -1,5 +1,5 @@
 /** What simulated clients ask of a node, and what they are told. */
-import type { AppendConditions, Direction, ReadStart } from '../../src/streams/index.js';
+import type { AppendConditions, Direction, ReadStart } from '../../src/core/streams/index.js';
 import type { StreamPlan } from '../plan.js';
 import { encodeBatch, type ReadRecord } from './records.js';
 

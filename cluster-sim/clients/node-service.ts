@@ -1,9 +1,9 @@
-/** In the place of `src/api`, where the simulator wires replicas together: checks, routes, proposes, reads. */
+/** In the place of `src/server/api`, where the simulator wires replicas together: checks, routes, proposes, reads. */
 import { crc32 } from 'node:zlib';
-import { asLsn, asPartitionId } from '../../src/base/ids.js';
-import { nextIdentity } from '../../src/base/ports/random.js';
-import { supportedFeatureLevel } from '../../src/metadata/index.js';
-import { fromNewestState } from '../../src/api/streams/newest-state.js';
+import { asLsn, asPartitionId } from '../../src/lib/base/ids.js';
+import { nextIdentity } from '../../src/lib/base/ports/random.js';
+import { supportedFeatureLevel } from '../../src/core/metadata/index.js';
+import { fromNewestState } from '../../src/server/api/streams/newest-state.js';
 import {
   appendCommand,
   createStreamCommand,
@@ -23,7 +23,7 @@ import {
   type StreamsCommand,
   type StreamsResult,
   type StreamView,
-} from '../../src/streams/index.js';
+} from '../../src/core/streams/index.js';
 import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager } from '../nodes/surroundings.js';

@@ -1,10 +1,10 @@
 /** The streams state machine, with an ear at apply: what became of commands whose answer was lost. */
 import { crc32 } from 'node:zlib';
-import type { Lsn } from '../../src/base/ids.js';
-import type { StateTransaction } from '../../src/base/state-machine.js';
-import { decodeCommand } from '../../src/streams/commands/codec.js';
-import { Keyspace } from '../../src/streams/format/keys.js';
-import { StreamsStateMachine, type StreamsResult } from '../../src/streams/index.js';
+import type { Lsn } from '../../src/lib/base/ids.js';
+import type { StateTransaction } from '../../src/lib/base/state-machine.js';
+import { decodeCommand } from '../../src/core/streams/commands/codec.js';
+import { Keyspace } from '../../src/core/streams/format/keys.js';
+import { StreamsStateMachine, type StreamsResult } from '../../src/core/streams/index.js';
 import { TimeChecker } from '../checkers/time-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';

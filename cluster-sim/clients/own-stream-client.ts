@@ -1,5 +1,5 @@
 /** A client whose stream is not in the plan: the other clients, who know nothing of its rules, leave it alone. */
-import type { AppendConditions } from '../../src/streams/index.js';
+import type { AppendConditions } from '../../src/core/streams/index.js';
 import { streamPlan } from '../faults/draw-weather.js';
 import type { Plan, StreamPlan } from '../plan.js';
 import { placedByName } from '../stream-places.js';

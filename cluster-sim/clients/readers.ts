@@ -1,6 +1,6 @@
 /** Clients that read: single looks that must be linearizable, and walks that must meet every record exactly once. */
-import { isLogboomError } from '../../src/base/errors.js';
-import type { Direction, ReadStart } from '../../src/streams/index.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { Direction, ReadStart } from '../../src/core/streams/index.js';
 import type { Floor } from '../checkers/stream-books.js';
 import { Client } from './client.js';
 import type { SeenPage } from './node-calls.js';

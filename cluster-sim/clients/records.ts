@@ -1,8 +1,8 @@
 /** Records as simulated clients write and read them: each has content of its own, which names it. */
-import { encodeUtf8 } from '../../src/base/bytes.js';
-import { Codec } from '../../src/base/ports/compressor.js';
-import { ProtobufReader, ProtobufWriter } from '../../src/base/protobuf.js';
-import type { PageSlice } from '../../src/streams/index.js';
+import { encodeUtf8 } from '../../src/lib/base/bytes.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
+import { ProtobufReader, ProtobufWriter } from '../../src/lib/base/protobuf.js';
+import type { PageSlice } from '../../src/core/streams/index.js';
 import { compressRuns, expandRuns } from '../simulated-compressor.js';
 
 const text = new TextDecoder();

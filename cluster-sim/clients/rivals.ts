@@ -1,5 +1,5 @@
 /** Writers that take a stream from each other. The one that was replaced does not know it, and goes on until it is refused. */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { FenceBook } from '../checkers/fence-book.js';
 import { OwnStreamClient, type OwnStreamParts } from './own-stream-client.js';
 

@@ -3,7 +3,7 @@
  * client would not do: whatever a node is asked, it has to carry out, to pass on, or to refuse.
  */
 import { credentials, type Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
-import { isLogboomError, LogboomError } from '../../src/base/errors.js';
+import { isLogboomError, LogboomError } from '../../src/lib/base/errors.js';
 import { appendBatch } from '../../src/client/append/append.js';
 import type { Connection, UnaryOptions } from '../../src/client/routing/connection.js';
 import { isCertainlyNotDone, isClientError } from '../../src/client/common/errors.js';
@@ -11,8 +11,8 @@ import { readPage, type Page } from '../../src/client/read/reader.js';
 import { errorOfCall } from '../../src/client/wire/status.js';
 import { Streams, type StreamInfo } from '../../src/client/admin/streams.js';
 import type { LogRecord } from '../../src/client/wire/records.js';
-import { Codec } from '../../src/base/ports/compressor.js';
-import type { AppendConditions } from '../../src/streams/index.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
+import type { AppendConditions } from '../../src/core/streams/index.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
@@ -22,8 +22,8 @@ import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';
 import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, SeenProducer, StreamBounds } from './node-calls.js';
 import { labelsOf, pairsText, type ReadRecord } from './records.js';
-import type { Init } from '../../src/proto/codec.js';
-import { methods, type Method } from '../../src/proto/methods.js';
+import type { Init } from '../../src/lib/proto/codec.js';
+import { methods, type Method } from '../../src/lib/proto/methods.js';
 
 /** All of them are on one machine, outside of the cluster. */
 const machine = 99;

@@ -1,5 +1,5 @@
 /** Makes the streams of the plan, and deletes and makes again those that may be. */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { StreamPlan } from '../plan.js';
 import { Client, type ClientParts } from './client.js';
 

@@ -1,6 +1,6 @@
 /** Applications that create, grow, change and delete the same topic at the same time, and append to its shards. */
-import { isLogboomError, type Reason } from '../../src/base/errors.js';
-import { shardName } from '../../src/base/shards.js';
+import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import { isClientError, type TopicInfo, type UpdateTopicOptions } from '../../src/client/index.js';
 import type { TopicBook } from '../checkers/topic-book.js';
 import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';

@@ -1,6 +1,6 @@
 /** A client of a partition that has lost what it cannot do without: it must be told so, and shown nothing that lacks something. */
-import { isLogboomError } from '../../src/base/errors.js';
-import type { ReadStart } from '../../src/streams/index.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { ReadStart } from '../../src/core/streams/index.js';
 import { streamsOf } from './applications.js';
 import { Client, type ClientParts } from './client.js';
 import { batchOf, type SeenPage } from './node-calls.js';

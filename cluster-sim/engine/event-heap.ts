@@ -1,4 +1,4 @@
-import type { Timer } from '../../src/base/ports/clock.js';
+import type { Timer } from '../../src/lib/base/ports/clock.js';
 
 /** What is to happen at a simulated time. Events of one time happen in the order in which they were scheduled. */
 export class SimulatedEvent implements Timer {

@@ -102,7 +102,7 @@ function guardedThings(): Guarded[] {
 /** No arrow: some are called with `new`. */
 function refusal(name: string): () => never {
   return function refused() {
-    throw new RealityError(`${name} was used inside a simulation: take it from the ports in src/base/ports`);
+    throw new RealityError(`${name} was used inside a simulation: take it from the ports in src/lib/base/ports`);
   };
 }
 

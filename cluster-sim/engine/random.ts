@@ -1,5 +1,5 @@
 /** Random numbers of a run: one stream a subsystem, all from one seed, so that more draws of one do not shift another's. */
-import type { Random } from '../../src/base/ports/random.js';
+import type { Random } from '../../src/lib/base/ports/random.js';
 
 /** sfc32 (PractRand's small fast counting generator): 128 bits of state, passes its own author's tests, and is cheap. */
 export class RandomStream implements Random {

@@ -1,5 +1,5 @@
 /** The simulated world: one time, one heap of events, one trace. */
-import type { Timer } from '../../src/base/ports/clock.js';
+import type { Timer } from '../../src/lib/base/ports/clock.js';
 import { EventHeap, SimulatedEvent } from './event-heap.js';
 import { TraceHash } from './trace-hash.js';
 

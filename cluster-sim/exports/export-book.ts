@@ -1,5 +1,5 @@
 /** Checks every data object when it is created, and at the end that no record is missing without a report. */
-import type { ExportShard } from '../../src/proto/generated/logboom/v1/exports.js';
+import type { ExportShard } from '../../src/lib/proto/generated/logboom/v1/exports.js';
 import type { Verdict } from '../checkers/verdict.js';
 
 /** A data object of the simulator. */

@@ -1,8 +1,8 @@
 /** A topic and its export: a writer, and an operator who grows, recreates, pauses and flushes, until all is in objects. */
-import { isLogboomError } from '../../src/base/errors.js';
-import { shardName } from '../../src/base/shards.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import type { Connection } from '../../src/client/routing/connection.js';
-import { methods } from '../../src/proto/methods.js';
+import { methods } from '../../src/lib/proto/methods.js';
 import { Actor, type ActorPlace } from '../clients/actor.js';
 import type { ClientProcess } from '../clients/client-machine.js';
 import type { ExportPlan } from '../plan.js';

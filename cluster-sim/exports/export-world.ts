@@ -1,8 +1,8 @@
 /** The store that an export writes to, with faults of its own, and a writer that needs no thread. */
-import { sleep, type Clock } from '../../src/base/ports/clock.js';
-import type { ExportPorts } from '../../src/export/common/ports.js';
-import { indexName, ownPrefix } from '../../src/export/files/names.js';
-import type { FileShard, FileWriter } from '../../src/export/files/types.js';
+import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
+import type { ExportPorts } from '../../src/services/export/common/ports.js';
+import { indexName, ownPrefix } from '../../src/services/export/files/names.js';
+import type { FileShard, FileWriter } from '../../src/services/export/files/types.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from '../clients/records.js';
 import type { RandomStream } from '../engine/random.js';

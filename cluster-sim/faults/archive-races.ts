@@ -2,8 +2,8 @@
  * Two leaders at one archive: one is deposed while it collects garbage, and its deletions arrive late; the next one uploads
  * the chunks of a snapshot meanwhile, slowly. What the first decided it decided without the second one's manifest.
  */
-import { asReplicaId } from '../../src/base/ids.js';
-import { isLogboomError } from '../../src/base/errors.js';
+import { asReplicaId } from '../../src/lib/base/ids.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { RandomStream } from '../engine/random.js';
 import { cutsOf } from '../network/topologies.js';
 import type { Cluster } from '../nodes/cluster.js';

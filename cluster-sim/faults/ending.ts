@@ -3,7 +3,7 @@
  * give back everything. Then all is healed, and all replicas must come to the same state.
  */
 import type { History } from '../clients/history.js';
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { contentDigest, type ContentDigest } from '../checkers/content-digest.js';
 import { FinalClient } from '../clients/final-client.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
@@ -36,7 +36,7 @@ const readBackMsMax = 180_000;
 const stepMs = 250;
 const shortLog = 20;
 const clearMsMax = 20_000;
-/** Beside a replica's own; src/partition/install/installation.ts explains them. */
+/** Beside a replica's own; src/core/partition/install/installation.ts explains them. */
 const importDirectories = ['.staging/', '.ready/'];
 
 export class Ending {

@@ -1,6 +1,6 @@
 /** Does to a cluster what the plan says, when it says so; and no more than the fault budget allows. */
-import { asReplicaId } from '../../src/base/ids.js';
-import { isLogboomError } from '../../src/base/errors.js';
+import { asReplicaId } from '../../src/lib/base/ids.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { Operators } from './operators.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';

@@ -1,7 +1,7 @@
 /** Operators who ask the leader of a partition to trim its log, or how far it would: the API's Trim. */
-import { isLogboomError, type Reason } from '../../src/base/errors.js';
-import { SnapshotMethods } from '../../src/api/admin/snapshot-methods.js';
-import type { TrimOutcome } from '../../src/partition/index.js';
+import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
+import { SnapshotMethods } from '../../src/server/api/admin/snapshot-methods.js';
+import type { TrimOutcome } from '../../src/core/partition/index.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { Action } from '../plan.js';
 

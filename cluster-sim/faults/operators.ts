@@ -1,6 +1,6 @@
 /** Operators of a cluster: let nodes join, empty and remove them, replace those whose disk is gone, move replicas. */
-import { isLogboomError, type Reason } from '../../src/base/errors.js';
-import { MembershipMethods } from '../../src/api/admin/membership-methods.js';
+import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
+import { MembershipMethods } from '../../src/server/api/admin/membership-methods.js';
 import { OutcomeUnknown } from '../clients/calls.js';
 import { dataDirectory } from '../nodes/server-program.js';
 import type { Cluster } from '../nodes/cluster.js';

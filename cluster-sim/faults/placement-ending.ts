@@ -1,5 +1,5 @@
 /** The end of a run of the server's cluster code: placement must come to rest, where the table wants it to. */
-import type { PartitionView } from '../../src/metadata/index.js';
+import type { PartitionView } from '../../src/core/metadata/index.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 

@@ -1,7 +1,7 @@
 /** An operator: takes a node with damaged data out of its groups, and brings it back, empty, as another replica. */
-import { asReplicaId } from '../../src/base/ids.js';
-import type { ConfChangeStep } from '../../src/raft/types.js';
-import { isLogboomError } from '../../src/base/errors.js';
+import { asReplicaId } from '../../src/lib/base/ids.js';
+import type { ConfChangeStep } from '../../src/core/raft/types.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { membersOf, votersOf } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';

@@ -1,9 +1,9 @@
 /** Bits that change by themselves, where it can be told from a write that was torn. */
 import { crc32 } from 'node:zlib';
-import { asLsn } from '../../src/base/ids.js';
-import { lsnOfRecordsKey, recordsKey } from '../../src/state-store/common/sealed-values.js';
-import { scanGroup } from '../../src/wal/group-scan.js';
-import { decodeHeaderBlock, headerBlockBytes } from '../../src/wal/segment-format.js';
+import { asLsn } from '../../src/lib/base/ids.js';
+import { lsnOfRecordsKey, recordsKey } from '../../src/core/state-store/common/sealed-values.js';
+import { scanGroup } from '../../src/core/wal/group-scan.js';
+import { decodeHeaderBlock, headerBlockBytes } from '../../src/core/wal/segment-format.js';
 import { databaseNameFile } from '../nodes/node-stores.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 
@@ -12,7 +12,7 @@ const entriesFrom = 8192;
 
 /**
  * Flips a bit of the log, before the last group: rot in the last one looks like a torn write to anyone who has only
- * this disk to look at (src/wal/recovery.ts). Answers where, or undefined when there is no such place.
+ * this disk to look at (src/core/wal/recovery.ts). Answers where, or undefined when there is no such place.
  */
 export function rotLog(node: SimulatedNode, pick: number): string | undefined {
   const { lastLogSync } = node;

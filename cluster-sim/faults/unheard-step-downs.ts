@@ -3,7 +3,7 @@
  * lost, signs of life arrive. It steps down and may not campaign, so only another epoch tells its followers, who sleep on
  * otherwise for as long as clients leave the group alone.
  */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { quietWithoutLeaderMsMax } from '../checkers/quiet-followers.js';
 import { isQuorum } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';

@@ -2,8 +2,8 @@
  * Last of all in a run, since nothing can go on from there: a partition loses what it cannot do without. The cluster must say so: it
  * refuses the data, elects nobody, or answers that a record is damaged. Never may it answer as if nothing were missing.
  */
-import { isLogboomError } from '../../src/base/errors.js';
-import { isSystemStream } from '../../src/base/shards.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { isSystemStream } from '../../src/lib/base/shards.js';
 import { contentDigest } from '../checkers/content-digest.js';
 import { isQuorum } from '../checkers/quorums.js';
 import type { StreamBooks } from '../checkers/stream-books.js';

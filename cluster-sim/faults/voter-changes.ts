@@ -1,6 +1,6 @@
 /** Changes of a group's configuration under load: one drawn among those that leave it able to go on. */
-import { asReplicaId } from '../../src/base/ids.js';
-import type { ConfChange, ConfChangeStep, ConfState } from '../../src/raft/types.js';
+import { asReplicaId } from '../../src/lib/base/ids.js';
+import type { ConfChange, ConfChangeStep, ConfState } from '../../src/core/raft/types.js';
 import { membersOf } from '../checkers/quorums.js';
 
 /**

@@ -2,8 +2,8 @@
  * The books of a run's consumer group. They are kept from the calls on the wire, attempt by attempt, so they depend neither on
  * how the server stores a group nor on what the client library makes of an answer.
  */
-import { shardName } from '../../src/base/shards.js';
-import { methods, type Method, type RequestOf, type ResponseOf } from '../../src/proto/methods.js';
+import { shardName } from '../../src/lib/base/shards.js';
+import { methods, type Method, type RequestOf, type ResponseOf } from '../../src/lib/proto/methods.js';
 import { DeliveryBook } from '../checkers/delivery-book.js';
 import { GroupCheckpointBook, type Reset } from '../checkers/group-checkpoint-book.js';
 import { LeaseBook } from '../checkers/lease-book.js';

@@ -1,8 +1,8 @@
 /** Creates the topic and lets it grow, watches the group's checkpoints, resets them, and at the end waits for the lag to go. */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { Connection } from '../../src/client/routing/connection.js';
-import { GroupStart } from '../../src/proto/generated/logboom/v1/groups.js';
-import { methods, type RequestInit, type ResponseOf } from '../../src/proto/methods.js';
+import { GroupStart } from '../../src/lib/proto/generated/logboom/v1/groups.js';
+import { methods, type RequestInit, type ResponseOf } from '../../src/lib/proto/methods.js';
 import type { ClientProcess } from '../clients/client-machine.js';
 import { epochMs } from '../nodes/node-clock.js';
 import { GroupActor, type ActorParts } from './group-actor.js';

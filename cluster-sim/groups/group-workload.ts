@@ -1,5 +1,5 @@
 /** A consumer group and all that goes on around it, from the creation of its topic until it has no lag. */
-import { shardName } from '../../src/base/shards.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { GroupPlan } from '../plan.js';

@@ -1,6 +1,6 @@
 /** A machine on which one process after another runs `client.consume`, until it leaves or crashes. */
-import { isLogboomError } from '../../src/base/errors.js';
-import { sleep } from '../../src/base/ports/clock.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { sleep } from '../../src/lib/base/ports/clock.js';
 import type { Consumer, LogRecord } from '../../src/client/index.js';
 import { firstMachine, type ClientProcess } from '../clients/client-machine.js';
 import { GroupActor, type ActorParts } from './group-actor.js';

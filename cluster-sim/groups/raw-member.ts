@@ -2,10 +2,10 @@
  * A member that makes the calls itself, and breaks the rules that the client library keeps. It falls silent while it works on,
  * commits with leases long after it has lost them, and sends old commits again. The server alone must keep the group safe.
  */
-import { isLogboomError } from '../../src/base/errors.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { Connection } from '../../src/client/routing/connection.js';
-import { GroupStart } from '../../src/proto/generated/logboom/v1/groups.js';
-import { methods } from '../../src/proto/methods.js';
+import { GroupStart } from '../../src/lib/proto/generated/logboom/v1/groups.js';
+import { methods } from '../../src/lib/proto/methods.js';
 import type { ClientProcess } from '../clients/client-machine.js';
 import { GroupActor, type ActorParts } from './group-actor.js';
 import { groupName as group, topicName as topic } from './group-books.js';

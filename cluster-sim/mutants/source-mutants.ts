@@ -13,13 +13,13 @@ const remove = (file: string, find: string): Patch => replace(file, find, '');
 const before = (file: string, find: string, text: string): Patch => replace(file, find, `${text} ${find}`);
 const after = (file: string, find: string, text: string): Patch => replace(file, find, `${find} ${text}`);
 
-const leader = 'src/raft/leader.ts';
-const protocol = 'src/raft/protocol.ts';
-const core = 'src/raft/raft.ts';
-const log = 'src/raft/raft-log.ts';
-const tracker = 'src/raft/tracker.ts';
-const append = 'src/streams/commands/append.ts';
-const judgeProducer = 'src/streams/commands/judge-producer.ts';
+const leader = 'src/core/raft/leader.ts';
+const protocol = 'src/core/raft/protocol.ts';
+const core = 'src/core/raft/raft.ts';
+const log = 'src/core/raft/raft-log.ts';
+const tracker = 'src/core/raft/tracker.ts';
+const append = 'src/core/streams/commands/append.ts';
+const judgeProducer = 'src/core/streams/commands/judge-producer.ts';
 const tally = 'return jointVote(this.#conf.voters, this.#conf.votersOutgoing, this.#voteOf);';
 
 export const sourceMutants = {
@@ -27,7 +27,7 @@ export const sourceMutants = {
     description: 'answers a vote before it is persisted',
     patches: [
       replace(
-        'src/raft/messages.ts',
+        'src/core/raft/messages.ts',
         'this.#sendAfterDurable({ type, from: this.#from, to, term, rejected });',
         'this.#send({ type, from: this.#from, to, term, rejected });',
       ),
@@ -53,7 +53,7 @@ export const sourceMutants = {
   },
   'ignore-lease-drift-bound': {
     description: 'a lease lasts a whole election timeout of the leader, however fast other clocks run',
-    patches: [before('src/raft/replica-state.ts', 'return leaseTicksFor(', 'return this.options.electionTicks;')],
+    patches: [before('src/core/raft/replica-state.ts', 'return leaseTicksFor(', 'return this.options.electionTicks;')],
   },
   'conf-change-before-current-term-commit': {
     description: 'a new leader proposes a configuration change while an inherited one may be pending',
@@ -122,7 +122,7 @@ export const sourceMutants = {
   'quiet-although-a-follower-lags': {
     description: 'a group falls quiet although a follower does not hold all of the log',
     patches: [
-      before('src/raft/quiet.ts', 'if (replica === id) continue;', 'if (lags(state, progress)) continue;'),
+      before('src/core/raft/quiet.ts', 'if (replica === id) continue;', 'if (lags(state, progress)) continue;'),
       after(
         leader,
         'progress.quietRound < fromRound',
@@ -137,7 +137,7 @@ export const sourceMutants = {
   'epoch-is-never-withdrawn': {
     description:
       'a node goes on giving the same sign of life when a replica that others are quiet under cannot lead any more',
-    patches: [remove('src/partition/manager/node-heartbeats.ts', 'this.#epoch += 1;')],
+    patches: [remove('src/core/partition/manager/node-heartbeats.ts', 'this.#epoch += 1;')],
   },
   'ignore-durability-term': {
     description: 'a durability report counts although the log was overwritten in a later term',
@@ -151,7 +151,9 @@ export const sourceMutants = {
   },
   'replicas-move-at-once': {
     description: 'a second replica of a partition is moved before the first one has arrived',
-    patches: [replace('src/metadata/commands/set-placement.ts', 'progressRefusal(partition, edit);', 'undefined;')],
+    patches: [
+      replace('src/core/metadata/commands/set-placement.ts', 'progressRefusal(partition, edit);', 'undefined;'),
+    ],
   },
   'joint-election-by-new-voters': {
     description: 'under a joint configuration, the votes of the incoming voters alone elect',
@@ -174,12 +176,12 @@ export const sourceMutants = {
   'fencing-token-is-optional': {
     description: 'an append that names no fencing token passes the fence',
     patches: [
-      replace('src/streams/commands/apply-context.ts', "fencingToken = ''", 'fencingToken = stream.fencingToken'),
+      replace('src/core/streams/commands/apply-context.ts', "fencingToken = ''", 'fencingToken = stream.fencingToken'),
     ],
   },
   'fencing-token-replaced-blindly': {
     description: 'a fencing token is replaced although it is not the expected one',
-    patches: [remove('src/streams/commands/update-stream.ts', 'return fencingMismatch(stream);')],
+    patches: [remove('src/core/streams/commands/update-stream.ts', 'return fencingMismatch(stream);')],
   },
   'fenced-producer-appends': {
     description: 'a producer of a lower epoch is let through when its record number is the next one',
@@ -197,11 +199,11 @@ export const sourceMutants = {
   },
   'labels-of-the-first-record': {
     description: 'a batch that is cut for a reader of labels gives every record with labels the first label set',
-    patches: [replace('src/base/records/windows.ts', 'index, number)', 'index, Math.min(number, 1))')],
+    patches: [replace('src/lib/records/windows.ts', 'index, number)', 'index, Math.min(number, 1))')],
   },
   'labels-left-out-for-old-readers': {
     description: 'a whole batch with labels is only decompressed for a reader that does not accept its codec',
-    patches: [remove('src/streams/read/slice-cutter.ts', 'records.codec !== Codec.zstdLabels && ')],
+    patches: [remove('src/core/streams/read/slice-cutter.ts', 'records.codec !== Codec.zstdLabels && ')],
   },
   'position-before-producer': {
     description: 'the expected position is judged before the producer, so a conditional append is no repeat',
@@ -211,13 +213,13 @@ export const sourceMutants = {
   },
   'time-spreads-over-the-partition': {
     description: 'an append takes the latest time of any stream of its partition',
-    patches: [replace('src/streams/commands/entry-time.ts', 'timeMs < setClockMsMin', 'true')],
+    patches: [replace('src/core/streams/commands/entry-time.ts', 'timeMs < setClockMsMin', 'true')],
   },
   'time-reset-skips-stored-records': {
     description: 'a search by time goes by the times that batches were stored with, although they were set back',
     patches: [
       replace(
-        'src/streams/state/batch-index.ts',
+        'src/core/streams/state/batch-index.ts',
         'appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) >= timeMs',
         'batch.appendTimeMs >= timeMs',
       ),
@@ -227,7 +229,7 @@ export const sourceMutants = {
     description: "entries take their leader's time, also when it is behind that of the entry before",
     patches: [
       replace(
-        'src/streams/commands/entry-time.ts',
+        'src/core/streams/commands/entry-time.ts',
         'Math.max(this.#floorMs(stamped), stamped.timeMs)',
         'stamped.timeMs',
       ),
@@ -237,7 +239,7 @@ export const sourceMutants = {
     description: 'a topic counts its new shards as soon as it plans them',
     patches: [
       after(
-        'src/api/topics/topic-changes.ts',
+        'src/server/api/topics/topic-changes.ts',
         '{ plannedShards: Math.max(plannedShards, shards)',
         ', shardCount: shards',
       ),
@@ -245,13 +247,13 @@ export const sourceMutants = {
   },
   'retention-switches-the-index-on': {
     description: 'an update that says nothing of the search index switches it on',
-    patches: [after('src/streams/commands/stream-config.ts', 'change.indexDisabled ?? ', 'false ?? ')],
+    patches: [after('src/core/streams/commands/stream-config.ts', 'change.indexDisabled ?? ', 'false ?? ')],
   },
   'repeat-changes-the-checkpoint': {
     description: 'a change without records that is sent again puts its entries over newer ones',
     patches: [
       before(
-        'src/streams/commands/update-producer.ts',
+        'src/core/streams/commands/update-producer.ts',
         'return { ...done, repeated: true };',
         'changeCheckpoint(stream.id, producer, { ...change, version: producer.checkpoint.version + 1 }, context);',
       ),
@@ -259,15 +261,17 @@ export const sourceMutants = {
   },
   'lost-lease-commits': {
     description: "a member's commit counts although its lease has ended",
-    patches: [after('src/groups/commits.ts', 'lease !== undefined && isFenced(draft, stream, lease)', '&& false')],
+    patches: [
+      after('src/services/groups/commits.ts', 'lease !== undefined && isFenced(draft, stream, lease)', '&& false'),
+    ],
   },
   'old-commit-moves-the-checkpoint': {
     description: "a member's commit that was overtaken puts the checkpoint back",
-    patches: [remove('src/groups/commits.ts', 'if (lease !== undefined && goesBack) return;')],
+    patches: [remove('src/services/groups/commits.ts', 'if (lease !== undefined && goesBack) return;')],
   },
   'new-shard-starts-at-its-end': {
     description: 'a group that started at the newest records does so too in a shard that its topic gains',
-    patches: [remove('src/groups/shards/positions.ts', 'if (isNewShard) return 0;')],
+    patches: [remove('src/services/groups/shards/positions.ts', 'if (isNewShard) return 0;')],
   },
   'record-in-hand-is-committed': {
     description: 'a consumer commits a record before its loop is done with it',
@@ -283,7 +287,7 @@ export const sourceMutants = {
     description: 'a writer cuts a new file although the intent of another is stored',
     patches: [
       after(
-        'src/export/shard/steps.ts',
+        'src/services/export/shard/steps.ts',
         'progress.intent !== undefined && progress.tableEpoch === tableEpoch',
         '&& false',
       ),
@@ -293,7 +297,7 @@ export const sourceMutants = {
     description: 'a step of an export is stored although another writer has taken one since',
     patches: [
       replace(
-        'src/export/control/export-table.ts',
+        'src/services/export/control/export-table.ts',
         'state.progress.revision !== stateOf(table, definition, stream).progress.revision + 1',
         'false',
       ),
@@ -301,7 +305,7 @@ export const sourceMutants = {
   },
   'export-holds-nothing': {
     description: 'retention does not wait for exports',
-    patches: [remove('src/groups/holds.ts', ', ...entries.exportGroups')],
+    patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 

@@ -4,7 +4,7 @@
  */
 import { connectivityState, Metadata, status as grpcStatus } from '@grpc/grpc-js';
 import type { ChannelInterface, ChannelOptions, InterceptingListener, StatusObject } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../src/base/ports/clock.js';
+import type { Clock, Timer } from '../../src/lib/base/ports/clock.js';
 import { CallReader, CallSender, FrameSender, type Frame } from './grpc-frames.js';
 import type { Endpoint, SocketEnd, Sockets } from './sockets.js';
 

@@ -4,8 +4,8 @@
  */
 import { Metadata, Server, status as grpcStatus } from '@grpc/grpc-js';
 import type { ServerInterceptingCallInterface, StatusObject } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../src/base/ports/clock.js';
-import type { GrpcServerParts, ServesGrpc } from '../../src/protocols/grpc/grpc-server.js';
+import type { Clock, Timer } from '../../src/lib/base/ports/clock.js';
+import type { GrpcServerParts, ServesGrpc } from '../../src/services/protocols/grpc/grpc-server.js';
 import { CallReader, CallSender, FrameSender, type Frame } from './grpc-frames.js';
 import type { Endpoint, SocketEnd, Sockets } from './sockets.js';
 
@@ -205,7 +205,7 @@ class ServerCall implements ServerInterceptingCallInterface {
     );
   }
 
-  /** For `closeConnection` in src/protocols/grpc/handlers.ts. */
+  /** For `closeConnection` in src/services/protocols/grpc/handlers.ts. */
   get stream(): { readonly session: { destroy(): void } } {
     return { session: { destroy: () => this.#connection.close() } };
   }

@@ -1,18 +1,18 @@
 /**
- * Links between the nodes of a run, as `src/transport/http2` makes them: who connects to whom, who is turned away, which
+ * Links between the nodes of a run, as `src/core/transport/http2` makes them: who connects to whom, who is turned away, which
  * messages and calls arrive. What travels goes through the simulated network, so it may come late, twice or never; but never to
  * another process than the one that the connection was made with, for a connection ends with either of its processes.
  */
-import { jitteredBackoffMs } from '../../src/base/backoff.js';
-import { isLogboomError, LogboomError } from '../../src/base/errors.js';
-import type { NodeId, PartitionId } from '../../src/base/ids.js';
-import { isDiskError } from '../../src/base/ports/disk.js';
-import type { Timer } from '../../src/base/ports/clock.js';
-import type { Environment } from '../../src/base/ports/environment.js';
-import { decodeMessage, encodeMessage } from '../../src/raft/index.js';
-import type { WireMessage } from '../../src/raft/types.js';
-import { decodeError, encodeError } from '../../src/transport/common/error-codec.js';
-import { linkFailure, unreachable } from '../../src/transport/common/failures.js';
+import { jitteredBackoffMs } from '../../src/lib/async/backoff.js';
+import { isLogboomError, LogboomError } from '../../src/lib/base/errors.js';
+import type { NodeId, PartitionId } from '../../src/lib/base/ids.js';
+import { isDiskError } from '../../src/lib/base/ports/disk.js';
+import type { Timer } from '../../src/lib/base/ports/clock.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import { decodeMessage, encodeMessage } from '../../src/core/raft/index.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
+import { decodeError, encodeError } from '../../src/core/transport/common/error-codec.js';
+import { linkFailure, unreachable } from '../../src/core/transport/common/failures.js';
 import {
   hellosDisagree,
   isMember,
@@ -20,8 +20,8 @@ import {
   type Hello,
   type LinkIdentity,
   type MemberHello,
-} from '../../src/transport/common/identity.js';
-import { defaultLinkOptions as options } from '../../src/transport/common/options.js';
+} from '../../src/core/transport/common/identity.js';
+import { defaultLinkOptions as options } from '../../src/core/transport/common/options.js';
 import type {
   CallMethod,
   CallOptions,
@@ -29,7 +29,7 @@ import type {
   NodeAddress,
   NodeLinks,
   PeerStatus,
-} from '../../src/transport/common/types.js';
+} from '../../src/core/transport/common/types.js';
 import type { NodeClock } from '../nodes/node-clock.js';
 import type { Network } from './network.js';
 
@@ -340,7 +340,7 @@ export class SimulatedLinks implements NodeLinks {
   }
 }
 
-/** The way to one other node; see `PeerLink` of `src/transport/http2`. */
+/** The way to one other node; see `PeerLink` of `src/core/transport/http2`. */
 class Peer {
   readonly nodeId: NodeId;
   machine: number;

@@ -1,9 +1,9 @@
 /** Deliberate bugs of snapshots, as wrappers of the object store and the repository: the server's own code stays as it is. */
-import type { Clock } from '../../src/base/ports/clock.js';
-import type { PartitionId } from '../../src/base/ids.js';
-import type { ObjectStore } from '../../src/object-store/index.js';
-import type { RepositoryAccess } from '../../src/partition/index.js';
-import { CollectionMemory, type PartitionArchive } from '../../src/snapshot/index.js';
+import type { Clock } from '../../src/lib/base/ports/clock.js';
+import type { PartitionId } from '../../src/lib/base/ids.js';
+import type { ObjectStore } from '../../src/core/object-store/index.js';
+import type { RepositoryAccess } from '../../src/core/partition/index.js';
+import { CollectionMemory, type PartitionArchive } from '../../src/core/snapshot/index.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 
 export function mutatedObjects(store: ObjectStore, mutant: SimulationMutant | undefined, clock: Clock): ObjectStore {

@@ -1,7 +1,7 @@
 /** All nodes of a run, what connects them, and the books about them. */
-import type { ConfState, StorageFault, WireMessage } from '../../src/raft/types.js';
-import { isDiskError } from '../../src/base/ports/disk.js';
-import type { ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
+import type { ConfState, StorageFault, WireMessage } from '../../src/core/raft/types.js';
+import { isDiskError } from '../../src/lib/base/ports/disk.js';
+import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
 import { ArchiveChecker } from '../checkers/archive-checker.js';
 import { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';

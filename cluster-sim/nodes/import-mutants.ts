@@ -1,11 +1,11 @@
 /** A deliberate bug of the bootstrap: what an interrupted import has left behind is taken for the whole state. */
-import type { Crc32 } from '../../src/base/ports/environment.js';
-import type { Disk } from '../../src/base/ports/disk.js';
-import { markReady, prepareInstallation, stagingDirectory } from '../../src/partition/install/installation.js';
-import { parseManifest } from '../../src/snapshot/format/manifest.js';
-import { readProgress, removeProgress } from '../../src/snapshot/restore/restore-progress.js';
-import type { OrderedStoreProvider, StateStoreSizes } from '../../src/state-store/index.js';
-import { StateImport } from '../../src/state-store/index.js';
+import type { Crc32 } from '../../src/lib/base/ports/environment.js';
+import type { Disk } from '../../src/lib/base/ports/disk.js';
+import { markReady, prepareInstallation, stagingDirectory } from '../../src/core/partition/install/installation.js';
+import { parseManifest } from '../../src/core/snapshot/format/manifest.js';
+import { readProgress, removeProgress } from '../../src/core/snapshot/restore/restore-progress.js';
+import type { OrderedStoreProvider, StateStoreSizes } from '../../src/core/state-store/index.js';
+import { StateImport } from '../../src/core/state-store/index.js';
 import type { SharedObjects } from './shared-objects.js';
 
 export async function acceptHalfImports(parts: {

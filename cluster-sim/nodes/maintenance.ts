@@ -1,7 +1,7 @@
 /** What a node does by itself: the leader proposes retention, and every replica deletes what nothing points to any more. */
-import { encodeCommand, nextPhysicalDeletion, retentionCommand } from '../../src/streams/index.js';
-import { isLogboomError } from '../../src/base/errors.js';
-import type { Clock } from '../../src/base/ports/clock.js';
+import { encodeCommand, nextPhysicalDeletion, retentionCommand } from '../../src/core/streams/index.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { Clock } from '../../src/lib/base/ports/clock.js';
 import type { Manager, Surroundings } from './surroundings.js';
 
 /** Runs until `isAlive` answers false. */

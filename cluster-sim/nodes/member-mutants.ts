@@ -1,6 +1,6 @@
 /** The metadata of a node as the checkers see it, and the mutants of the server's cluster code. */
-import type { Disk } from '../../src/base/ports/disk.js';
-import { MetadataMachine, type ClusterState } from '../../src/metadata/index.js';
+import type { Disk } from '../../src/lib/base/ports/disk.js';
+import { MetadataMachine, type ClusterState } from '../../src/core/metadata/index.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 
 export class ObservedMetadata extends MetadataMachine {

@@ -1,13 +1,13 @@
 /** The server as it runs: `NodeServer` on simulated ports, with links, metadata, placement and services of its own. */
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
-import { asPartitionId } from '../../src/base/ids.js';
-import { supportedFeatureLevel, type MetadataMachine } from '../../src/metadata/index.js';
-import { loadConfiguration, type Configuration } from '../../src/config/index.js';
-import { openAuthenticator } from '../../src/auth/authenticator.js';
-import { checkPipelines } from '../../src/pipelines/central.js';
+import { asPartitionId } from '../../src/lib/base/ids.js';
+import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/metadata/index.js';
+import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
+import { openAuthenticator } from '../../src/server/auth/authenticator.js';
+import { checkPipelines } from '../../src/server/pipelines/central.js';
 import { NodeServer } from '../../src/node/node-server.js';
-import type { ClusterMember } from '../../src/cluster/cluster-member.js';
-import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
+import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
+import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
@@ -139,7 +139,7 @@ export class MemberProgram implements ServerProgram {
     });
     this.#node = node;
     await node.start();
-    // Who asks for a partition of streams gets one, as in src/cluster/common/replicas.ts.
+    // Who asks for a partition of streams gets one, as in src/server/cluster/common/replicas.ts.
     return node.storage.manager as unknown as Manager;
   }
 

@@ -1,16 +1,16 @@
 /** Deliberate bugs of storage, as wrappers of the simulated disk and stores: the server's own code stays as it is. */
 import { crc32 } from 'node:zlib';
-import { asLsn } from '../../src/base/ids.js';
-import { isDiskError, type Disk, type DiskFile } from '../../src/base/ports/disk.js';
-import type { ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
-import type { OrderedStore, StoreOperation } from '../../src/state-store/index.js';
-import type { StoreSnapshot } from '../../src/state-store/common/ordered-store.js';
-import { decodePointer } from '../../src/state-store/records/blob-format.js';
-import { markKey, seal, unsealed } from '../../src/state-store/common/sealed-values.js';
-import type { PartitionLog } from '../../src/wal/types.js';
-import { findLaterGroup, scanGroup } from '../../src/wal/group-scan.js';
-import { frameHeaderBytes, FrameType, groupEndBytes, readFrame, type SegmentId } from '../../src/wal/frame.js';
-import { decodeHeaderBlock, headerBlockBytes } from '../../src/wal/segment-format.js';
+import { asLsn } from '../../src/lib/base/ids.js';
+import { isDiskError, type Disk, type DiskFile } from '../../src/lib/base/ports/disk.js';
+import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
+import type { OrderedStore, StoreOperation } from '../../src/core/state-store/index.js';
+import type { StoreSnapshot } from '../../src/core/state-store/common/ordered-store.js';
+import { decodePointer } from '../../src/core/state-store/records/blob-format.js';
+import { markKey, seal, unsealed } from '../../src/core/state-store/common/sealed-values.js';
+import type { PartitionLog } from '../../src/core/wal/types.js';
+import { findLaterGroup, scanGroup } from '../../src/core/wal/group-scan.js';
+import { frameHeaderBytes, FrameType, groupEndBytes, readFrame, type SegmentId } from '../../src/core/wal/frame.js';
+import { decodeHeaderBlock, headerBlockBytes } from '../../src/core/wal/segment-format.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { SimulatedDisk } from '../simulated-disk.js';
 import { withOverrides } from './observer-overrides.js';
@@ -171,7 +171,7 @@ function takeTornEntry(
   return content.subarray(offset, endOffset);
 }
 
-/** As `GroupEncoder.end` writes it; the layout is drawn in src/wal/frame.ts. */
+/** As `GroupEncoder.end` writes it; the layout is drawn in src/core/wal/frame.ts. */
 function encodeGroupEnd(
   frames: readonly Buffer[],
   { id, number, bytes }: { id: SegmentId; number: number; bytes: number },

@@ -1,5 +1,5 @@
 /** The clock of one machine: skewed, drifting, jumping; and stopped for a process that is. */
-import type { Clock, Timer } from '../../src/base/ports/clock.js';
+import type { Clock, Timer } from '../../src/lib/base/ports/clock.js';
 import type { World } from '../engine/world.js';
 
 /**

@@ -1,5 +1,5 @@
 /** Log lines of a node, as far as they tell someone who looks at a run what happened. */
-import type { Logger, LogFields } from '../../src/base/ports/logger.js';
+import type { Logger, LogFields } from '../../src/lib/base/ports/logger.js';
 
 /** The background work of consumer groups and exports logs what it throws, and goes on. No fault explains these errors. */
 export const loggedBug =

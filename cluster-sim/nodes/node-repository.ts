@@ -1,15 +1,15 @@
 /** A node's way to the snapshot repository: what it sees of the shared objects, and what goes wrong between. */
-import type { Clock } from '../../src/base/ports/clock.js';
-import type { Environment } from '../../src/base/ports/environment.js';
-import type { ObjectStore } from '../../src/object-store/index.js';
+import type { Clock } from '../../src/lib/base/ports/clock.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type { ObjectStore } from '../../src/core/object-store/index.js';
 import {
   defaultArchivingOptions,
   RepositoryConnection,
   type ArchivingOptions,
   type RepositoryAccess,
-} from '../../src/partition/index.js';
-import { SnapshotRepository, type SnapshotSizes } from '../../src/snapshot/index.js';
-import { encodeRepository, parseRepository } from '../../src/snapshot/repository.js';
+} from '../../src/core/partition/index.js';
+import { SnapshotRepository, type SnapshotSizes } from '../../src/core/snapshot/index.js';
+import { encodeRepository, parseRepository } from '../../src/core/snapshot/repository.js';
 import type { RandomStream } from '../engine/random.js';
 import { MemoryObjectStore } from '../memory-object-store.js';
 import type { SnapshotPlan } from '../plan.js';

@@ -3,8 +3,8 @@
  * directory says which database is in it, so that a database goes with its directory wherever that is renamed to, and is
  * gone with it, also when a crash takes the renaming back.
  */
-import { replaceFile, type Disk } from '../../src/base/ports/disk.js';
-import type { OrderedStore, OrderedStoreOptions, OrderedStoreProvider } from '../../src/state-store/index.js';
+import { replaceFile, type Disk } from '../../src/lib/base/ports/disk.js';
+import type { OrderedStore, OrderedStoreOptions, OrderedStoreProvider } from '../../src/core/state-store/index.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import { mutatedStore } from './mutant-adapters.js';

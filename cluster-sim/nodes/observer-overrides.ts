@@ -1,5 +1,5 @@
 /** An observer that does something else, or more, in some of its calls. */
-import type { ReplicaObserver } from '../../src/partition/index.js';
+import type { ReplicaObserver } from '../../src/core/partition/index.js';
 
 export function withOverrides(observer: ReplicaObserver, overrides: Partial<ReplicaObserver>): ReplicaObserver {
   return {

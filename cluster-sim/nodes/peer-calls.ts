@@ -1,6 +1,6 @@
 /** Requests from one replica to another, and their answers, over the simulated network: either may be lost, late, or come twice. */
-import { LogboomError } from '../../src/base/errors.js';
-import type { AskOptions } from '../../src/partition/index.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import type { AskOptions } from '../../src/core/partition/index.js';
 import { answerOf } from './peer-mutants.js';
 import type { Machine, Surroundings } from './surroundings.js';
 

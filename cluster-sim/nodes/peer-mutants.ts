@@ -1,13 +1,13 @@
 /** A deliberate bug of the replicas that stream their state, between the server's own code and the network. */
-import { asLsn, asNodeId, asPartitionId } from '../../src/base/ids.js';
+import { asLsn, asNodeId, asPartitionId } from '../../src/lib/base/ids.js';
 import {
   decodeOpenAnswer,
   decodePeerRequest,
   encodeOpenAnswer,
   encodePeerRequest,
   manifestPartBytes,
-} from '../../src/partition/install/peer-messages.js';
-import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/format/manifest.js';
+} from '../../src/core/partition/install/peer-messages.js';
+import { encodeManifest, manifestChecksum, parseManifest } from '../../src/core/snapshot/format/manifest.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { Manager } from './surroundings.js';
 

@@ -1,6 +1,6 @@
 /** Groups of a node that fall quiet and wake, as they do: counted, and checked. */
-import { asPartitionId } from '../../src/base/ids.js';
-import { noMetrics, type Metrics } from '../../src/base/ports/metrics.js';
+import { asPartitionId } from '../../src/lib/base/ids.js';
+import { noMetrics, type Metrics } from '../../src/lib/base/ports/metrics.js';
 import type { Manager, Surroundings } from './surroundings.js';
 
 /** Carries out what a message of a partition has to do, and looks at what that did to its replica. */

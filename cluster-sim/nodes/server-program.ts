@@ -1,6 +1,6 @@
 /** What runs on a machine: the server's code, put together in one way or the other. */
-import type { Environment } from '../../src/base/ports/environment.js';
-import type { Disk } from '../../src/base/ports/disk.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type { Disk } from '../../src/lib/base/ports/disk.js';
 import type { Manager } from './surroundings.js';
 
 /** Where a node keeps its data. */

@@ -1,11 +1,11 @@
 /** One machine of the cluster, and the server process on it: started, killed, paused, restarted by a supervisor. */
 import { crc32 } from 'node:zlib';
-import { isLogboomError } from '../../src/base/errors.js';
-import { withShortCrc32 } from '../../src/base/short-crc32.js';
-import { isDiskError } from '../../src/base/ports/disk.js';
-import type { Environment } from '../../src/base/ports/environment.js';
-import type { Random } from '../../src/base/ports/random.js';
-import { StoreFailure } from '../../src/state-store/index.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { withShortCrc32 } from '../../src/lib/base/short-crc32.js';
+import { isDiskError } from '../../src/lib/base/ports/disk.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type { Random } from '../../src/lib/base/ports/random.js';
+import { StoreFailure } from '../../src/core/state-store/index.js';
 import { RealityError } from '../engine/guards.js';
 import { SimulatedDisk, type DiskFault, type DiskOperation } from '../simulated-disk.js';
 import { describeSettings, initialSettings } from '../node-settings.js';

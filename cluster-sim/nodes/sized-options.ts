@@ -1,8 +1,8 @@
 /** From the settings of a node to the options of its partitions, with the sizes of a simulated machine. */
-import { defaultArchivingOptions, defaultReplicaOptions } from '../../src/partition/index.js';
-import type { RaftLimits } from '../../src/raft/types.js';
-import type { FlushSchedulerOptions, StateStoreSizes } from '../../src/state-store/index.js';
-import type { WalOptions } from '../../src/wal/index.js';
+import { defaultArchivingOptions, defaultReplicaOptions } from '../../src/core/partition/index.js';
+import type { RaftLimits } from '../../src/core/raft/types.js';
+import type { FlushSchedulerOptions, StateStoreSizes } from '../../src/core/state-store/index.js';
+import type { WalOptions } from '../../src/core/wal/index.js';
 import { indexMemtableBytesMax } from '../node-settings.js';
 import type { NodeSettings, Plan } from '../plan.js';
 import { archivingOf, compareMs } from './node-repository.js';

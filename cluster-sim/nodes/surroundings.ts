@@ -1,8 +1,13 @@
 /** What a node sees of the cluster around it. */
-import type { Environment } from '../../src/base/ports/environment.js';
-import type { PartitionManager, ReplicaObserver, ReplicaStart, RepositoryAccess } from '../../src/partition/index.js';
-import type { WireMessage } from '../../src/raft/types.js';
-import type { StreamsResult } from '../../src/streams/index.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type {
+  PartitionManager,
+  ReplicaObserver,
+  ReplicaStart,
+  RepositoryAccess,
+} from '../../src/core/partition/index.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
+import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { TableChecker } from '../checkers/table-checker.js';
 import type { Verdict } from '../checkers/verdict.js';

@@ -2,20 +2,20 @@
  * Replicas that the simulator itself wires together: each node has one of every partition, under one id, and messages go
  * where that id is. No links, no metadata: what they could get wrong is left out.
  */
-import { InvariantViolation } from '../../src/base/assert.js';
-import { isLogboomError } from '../../src/base/errors.js';
-import { asNodeId, asPartitionId, asReplicaId } from '../../src/base/ids.js';
+import { InvariantViolation } from '../../src/lib/base/assert.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { asNodeId, asPartitionId, asReplicaId } from '../../src/lib/base/ids.js';
 import {
   defaultReplicaOptions,
   PartitionManager,
   type AskOptions,
   type ReplicaPlacement,
   type ReplicaStart,
-} from '../../src/partition/index.js';
-import { decodeMessage, encodeMessage } from '../../src/raft/index.js';
-import type { ConfState, WireMessage } from '../../src/raft/types.js';
-import type { StreamsResult } from '../../src/streams/index.js';
-import type { PartitionLog } from '../../src/wal/types.js';
+} from '../../src/core/partition/index.js';
+import { decodeMessage, encodeMessage } from '../../src/core/raft/index.js';
+import type { ConfState, WireMessage } from '../../src/core/raft/types.js';
+import type { StreamsResult } from '../../src/core/streams/index.js';
+import type { PartitionLog } from '../../src/core/wal/types.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
 import { acceptHalfImports } from './import-mutants.js';
 import { mutatedObserver } from './mutant-adapters.js';
@@ -46,7 +46,7 @@ export class WiredProgram implements ServerProgram {
     const logs = new Map<number, PartitionLog>();
     for (const path of [dataDirectory, `${dataDirectory}/wal`, `${dataDirectory}/partitions`]) {
       if (!(await disk.exists(path))) await disk.makeDirectory(path);
-      // Also one that was there: see src/cluster/common/data-directory.ts.
+      // Also one that was there: see src/server/cluster/common/data-directory.ts.
       await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
     }
     const { snapshots } = plan;

@@ -1,6 +1,6 @@
 /** What replicas tell their leader about the repository that their nodes see: it trims the log on their word. */
-import { decodeCheckpointMessage } from '../../src/partition/checkpoint/checkpoint-messages.js';
-import type { WireMessage } from '../../src/raft/types.js';
+import { decodeCheckpointMessage } from '../../src/core/partition/checkpoint/checkpoint-messages.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
 import type { Machine, Surroundings } from './surroundings.js';
 
 export function checkWord({ verdict }: Surroundings, node: Machine, partitionId: number, message: WireMessage): void {

@@ -1,5 +1,5 @@
 /** The state of all replicas in a few lines, for a report of what did not come about. */
-import type { BootstrapStatus, ReplicaStatus } from '../../src/partition/index.js';
+import type { BootstrapStatus, ReplicaStatus } from '../../src/core/partition/index.js';
 import { describeConfiguration } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
 

@@ -1,5 +1,5 @@
 /** What happened when and where: kept only in runs that someone will look at. */
-import type { WireMessage } from '../../src/raft/types.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
 
 export interface TimeLineEvent {
   /** Of all events and details: what is of one time has an order, too. */

@@ -29,7 +29,7 @@ import type { CommandIo } from './common/io.js';
 /** In the order of the help text. @param chosen the first word of the command line */
 export async function addAllCommands(program: Command, io: CommandIo, chosen: string | undefined): Promise<void> {
   // Loaded for the list in its help alone: client commands are to start without the server.
-  const settings = chosen === 'server' ? (await import('../config/index.js')).settingEntries : undefined;
+  const settings = chosen === 'server' ? (await import('../server/config/index.js')).settingEntries : undefined;
   addNodeCommands(program, io, settings);
   addDemoCommand(program, io);
   addStreamCommands(program, io);

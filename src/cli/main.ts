@@ -1,5 +1,5 @@
 /** The `logboom` command; started by bin/logboom.cjs. */
-import { StopRequests } from '../base/stop-requests.js';
+import { StopRequests } from '../lib/async/stop-requests.js';
 import { written } from './common/io.js';
 import { runCommandLine } from './program.js';
 

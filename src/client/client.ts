@@ -1,7 +1,7 @@
-import { Codec } from '../base/ports/compressor.js';
-import { noLogger } from '../base/ports/logger.js';
-import type { Logger } from '../base/ports/logger.js';
-import { LogboomError } from '../base/errors.js';
+import { Codec } from '../lib/base/ports/compressor.js';
+import { noLogger } from '../lib/base/ports/logger.js';
+import type { Logger } from '../lib/base/ports/logger.js';
+import { LogboomError } from '../lib/base/errors.js';
 import { Appender } from './append/appender.js';
 import type { AppenderLimits } from './append/appender.js';
 import { appendBatch } from './append/append.js';
@@ -12,7 +12,7 @@ import type { Labels } from './append/labels.js';
 import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
-import { shardName } from '../base/shards.js';
+import { shardName } from '../lib/base/shards.js';
 import { checkpointingLimits, Checkpoints } from './append/checkpoints.js';
 import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster } from './admin/cluster.js';
@@ -42,7 +42,7 @@ import { tailPages } from './read/tail.js';
 import type { TailOptions, TailPage } from './read/tail.js';
 import { nodePorts } from './common/ports.js';
 import type { ClientCompressor, ClientPorts } from './common/ports.js';
-import { methods } from '../proto/methods.js';
+import { methods } from '../lib/proto/methods.js';
 
 export interface ClientOptions extends CredentialOptions {
   /**

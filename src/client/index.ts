@@ -111,7 +111,7 @@ export type {
 } from './search/results.js';
 export type { Sql, SqlColumn, SqlOptions, SqlPage, SqlResult, SqlRow, SqlStats, SqlTextOptions } from './sql/sql.js';
 export type { SqlParameter, SqlValue } from './sql/values.js';
-export { errorRegistry, isLogboomError, LogboomError } from '../base/errors.js';
-export type { ErrorFacts, Reason } from '../base/errors.js';
-export { noLogger } from '../base/ports/logger.js';
-export type { Logger } from '../base/ports/logger.js';
+export { errorRegistry, isLogboomError, LogboomError } from '../lib/base/errors.js';
+export type { ErrorFacts, Reason } from '../lib/base/errors.js';
+export { noLogger } from '../lib/base/ports/logger.js';
+export type { Logger } from '../lib/base/ports/logger.js';

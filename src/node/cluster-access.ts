@@ -1,13 +1,13 @@
 /** What the services of a node use of the cluster around it: its members, and calls to them over gRPC. */
-import { makeNodeChannels, makeStreamChannels } from '../api/forwarding/node-channels.js';
-import { RemoteCalls } from '../api/forwarding/remote-calls.js';
-import { ClusterNodes } from '../api/admin/cluster-nodes.js';
-import type { NodeId } from '../base/ids.js';
-import type { Clock } from '../base/ports/clock.js';
+import { makeNodeChannels, makeStreamChannels } from '../server/api/forwarding/node-channels.js';
+import { RemoteCalls } from '../server/api/forwarding/remote-calls.js';
+import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';
+import type { NodeId } from '../lib/base/ids.js';
+import type { Clock } from '../lib/base/ports/clock.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
-import type { ClusterMember } from '../cluster/cluster-member.js';
-import type { NodeSecurity } from '../auth/node-security.js';
-import type { ClusterAccess } from '../api/services.js';
+import type { ClusterMember } from '../server/cluster/cluster-member.js';
+import type { NodeSecurity } from '../server/auth/node-security.js';
+import type { ClusterAccess } from '../server/api/services.js';
 
 export interface ClusterAccessParts {
   readonly nodeId: NodeId;

@@ -1,10 +1,10 @@
 /** The real world of exports: stores, the file system, and writers in worker threads. */
 import { lstat } from 'node:fs/promises';
-import type { Environment } from '../base/ports/environment.js';
-import type { ExportPorts } from '../export/common/ports.js';
-import { PooledFileWriters } from '../export/files/writer.js';
-import { openObjectStore } from '../object-store/index.js';
-import type { Workers } from '../platform/worker-pool.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import type { ExportPorts } from '../services/export/common/ports.js';
+import { PooledFileWriters } from '../services/export/files/writer.js';
+import { openObjectStore } from '../core/object-store/index.js';
+import type { Workers } from '../lib/platform/worker-pool.js';
 
 export function exportPortsOf(environment: Environment, workers: Workers): ExportPorts {
   return {

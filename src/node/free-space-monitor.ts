@@ -1,8 +1,8 @@
 /** Watches the free space of the data directory: below the low-water mark appends are refused, until there is space. */
-import type { Environment } from '../base/ports/environment.js';
-import { Rounds } from '../base/rounds.js';
-import type { AppendAdmission } from '../api/common/admission.js';
-import { resumeMarkBytes } from '../cluster/common/partition-options.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import { Rounds } from '../lib/async/rounds.js';
+import type { AppendAdmission } from '../server/api/common/admission.js';
+import { resumeMarkBytes } from '../server/cluster/common/partition-options.js';
 
 export interface FreeSpaceMonitorOptions {
   readonly directory: string;

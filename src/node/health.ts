@@ -1,7 +1,7 @@
 /** Whether the node lives, whether it serves, and why not. */
-import type { Lsn, NodeId, PartitionId } from '../base/ids.js';
-import type { Clock } from '../base/ports/clock.js';
-import { Rounds } from '../base/rounds.js';
+import type { Lsn, NodeId, PartitionId } from '../lib/base/ids.js';
+import type { Clock } from '../lib/base/ports/clock.js';
+import { Rounds } from '../lib/async/rounds.js';
 
 export interface HealthReport {
   readonly healthy: boolean;

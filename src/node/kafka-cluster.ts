@@ -1,9 +1,9 @@
 /** What the Kafka listener is shown of the cluster. */
-import { slotOf } from '../base/hash-slot.js';
+import { slotOf } from '../lib/base/hash-slot.js';
 import { opened } from './opened.js';
-import type { Crc32 } from '../base/ports/environment.js';
-import type { ClusterMember } from '../cluster/cluster-member.js';
-import type { KafkaCluster } from '../protocols/kafka/cluster/brokers.js';
+import type { Crc32 } from '../lib/base/ports/environment.js';
+import type { ClusterMember } from '../server/cluster/cluster-member.js';
+import type { KafkaCluster } from '../services/protocols/kafka/cluster/brokers.js';
 
 export function kafkaCluster({ view, leaders, enrollment, kafkaAddresses }: ClusterMember, crc32: Crc32): KafkaCluster {
   return {

@@ -1,9 +1,9 @@
 /** Cuts a node off from the others and lets it back: for clusters on one machine, where no network can be cut. */
-import { LogboomError } from '../base/errors.js';
-import { Semaphore } from '../base/semaphore.js';
-import { Links } from '../transport/index.js';
-import type { NodeId, PartitionId } from '../base/ids.js';
-import type { WireMessage } from '../raft/types.js';
+import { LogboomError } from '../lib/base/errors.js';
+import { Semaphore } from '../lib/async/semaphore.js';
+import { Links } from '../core/transport/index.js';
+import type { NodeId, PartitionId } from '../lib/base/ids.js';
+import type { WireMessage } from '../core/raft/types.js';
 import type {
   CallMethod,
   CallOptions,
@@ -11,7 +11,7 @@ import type {
   LinksConfiguration,
   NodeAddress,
   NodeLinks,
-} from '../transport/index.js';
+} from '../core/transport/index.js';
 
 /**
  * Links that can be taken away. While they are cut, nothing listens for other nodes, every connection to and from them is closed,

@@ -1,38 +1,38 @@
 /** The listeners for senders, with the sink and the worker threads that they share. */
-import { streamsLimitsOf } from '../cluster/common/partition-options.js';
-import { sleep } from '../base/ports/clock.js';
-import { LogboomError } from '../base/errors.js';
-import { exposureViolations } from '../config/index.js';
-import { Sink } from '../ingest/sink.js';
-import { WorkerPool } from '../platform/worker-pool.js';
-import { nodeReceiver } from '../protocols/common/node-receiver.js';
-import type { ListenerName } from '../config/index.js';
-import type { Listener, ListenerParts } from '../protocols/common/listener.js';
-import type { GrpcHandler } from '../protocols/grpc/handlers.js';
-import type { KafkaNode } from '../protocols/kafka/server/kafka-listener.js';
+import { streamsLimitsOf } from '../server/cluster/common/partition-options.js';
+import { sleep } from '../lib/base/ports/clock.js';
+import { LogboomError } from '../lib/base/errors.js';
+import { exposureViolations } from '../server/config/index.js';
+import { Sink } from '../services/ingest/sink.js';
+import { WorkerPool } from '../lib/platform/worker-pool.js';
+import { nodeReceiver } from '../services/protocols/common/node-receiver.js';
+import type { ListenerName } from '../server/config/index.js';
+import type { Listener, ListenerParts } from '../services/protocols/common/listener.js';
+import type { GrpcHandler } from '../services/protocols/grpc/handlers.js';
+import type { KafkaNode } from '../services/protocols/kafka/server/kafka-listener.js';
 
 /** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
 const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise<Listener>> = {
   api: async (parts) => {
-    const { apiListener } = await import('../protocols/http/api-listener.js');
-    const { otlpRoutes } = await import('../protocols/otlp/routes.js');
-    const { lokiRoutes } = await import('../protocols/loki/routes.js');
+    const { apiListener } = await import('../services/protocols/http/api-listener.js');
+    const { otlpRoutes } = await import('../services/protocols/otlp/routes.js');
+    const { lokiRoutes } = await import('../services/protocols/loki/routes.js');
     return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
   },
   kafka: async (parts) => {
-    const { KafkaListener } = await import('../protocols/kafka/server/kafka-listener.js');
+    const { KafkaListener } = await import('../services/protocols/kafka/server/kafka-listener.js');
     return new KafkaListener(parts);
   },
   postgres: async (parts) => {
-    const { PostgresListener } = await import('../protocols/postgres/postgres-listener.js');
+    const { PostgresListener } = await import('../services/protocols/postgres/postgres-listener.js');
     return new PostgresListener(parts);
   },
   syslog: async (parts) => {
-    const { SyslogListener } = await import('../protocols/syslog/syslog-listener.js');
+    const { SyslogListener } = await import('../services/protocols/syslog/syslog-listener.js');
     return nodeReceiver(parts, 'syslog', (receiver) => new SyslogListener(receiver, parts.configuration.syslog));
   },
   lumberjack: async (parts) => {
-    const { LumberjackListener } = await import('../protocols/lumberjack/lumberjack-listener.js');
+    const { LumberjackListener } = await import('../services/protocols/lumberjack/lumberjack-listener.js');
     return nodeReceiver(parts, 'lumberjack', (receiver) => new LumberjackListener(receiver));
   },
 };
@@ -83,7 +83,7 @@ export class Listeners {
   /** What senders call on the node's own gRPC port. */
   async grpcHandlers(): Promise<GrpcHandler[]> {
     if (!this.parts.configuration.otlp.grpc) return [];
-    return [(await import('../protocols/otlp/grpc-export.js')).otlpGrpcHandler(this.parts)];
+    return [(await import('../services/protocols/otlp/grpc-export.js')).otlpGrpcHandler(this.parts)];
   }
 
   /** Before the API drains: what the listeners have received still has to pass through it. */

@@ -1,5 +1,5 @@
-import { recordOf } from '../own-logs/log-topic.js';
-import type { Format } from '../ingest/format.js';
+import { recordOf } from '../lib/own-logs/log-topic.js';
+import type { Format } from '../services/ingest/format.js';
 
 /** The lines of the node's own log. The option is the node's name. */
 export const ownLogFormat: Format<string> = {

@@ -1,9 +1,9 @@
 /** Writes the node's own log to its topic, as a sender like any other: with a token, through the sink. */
-import { serverLogTopic } from '../base/shards.js';
-import { ConfiguredIdentity } from '../protocols/common/configured-identity.js';
+import { serverLogTopic } from '../lib/base/shards.js';
+import { ConfiguredIdentity } from '../services/protocols/common/configured-identity.js';
 import { ownLogFormat } from './log-topic-format.js';
-import type { LineFields, TopicStore } from '../own-logs/log-topic.js';
-import type { ListenerParts } from '../protocols/common/listener.js';
+import type { LineFields, TopicStore } from '../lib/own-logs/log-topic.js';
+import type { ListenerParts } from '../services/protocols/common/listener.js';
 
 const protocol = 'own-log';
 

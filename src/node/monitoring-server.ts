@@ -1,6 +1,6 @@
 /** What a node answers on its port for metrics and health. */
-import { HealthServer, type HealthServerParts } from '../platform/health-server.js';
-import { formatAddress, listenError } from '../platform/listen.js';
+import { HealthServer, type HealthServerParts } from '../lib/platform/health-server.js';
+import { formatAddress, listenError } from '../lib/platform/listen.js';
 import type { Health } from './health.js';
 
 interface MonitoringParts extends Pick<HealthServerParts, 'host' | 'port' | 'logger' | 'metricsText'> {

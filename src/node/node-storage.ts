@@ -2,27 +2,27 @@
  * What a node stores: adds the data directory, the partitions, the snapshot repository and retention to a `ClusterMember`, and starts
  * and stops them in order. It uses ports only.
  */
-import { LogboomError } from '../base/errors.js';
-import { firstFeatureLevel } from '../base/feature-level.js';
-import { asNodeId } from '../base/ids.js';
-import { isDiskError } from '../base/ports/disk.js';
-import { PartitionManager } from '../partition/index.js';
-import { RetentionSchedule } from '../retention/retention-schedule.js';
-import { RetentionTask, type RetentionOptions } from '../retention/retention-task.js';
-import { ClusterMember } from '../cluster/cluster-member.js';
-import { openDataDirectory } from '../cluster/common/data-directory.js';
-import { partitionManagerOptions, streamsLimitsOf } from '../cluster/common/partition-options.js';
+import { LogboomError } from '../lib/base/errors.js';
+import { firstFeatureLevel } from '../lib/base/feature-level.js';
+import { asNodeId } from '../lib/base/ids.js';
+import { isDiskError } from '../lib/base/ports/disk.js';
+import { PartitionManager } from '../core/partition/index.js';
+import { RetentionSchedule } from '../core/retention/retention-schedule.js';
+import { RetentionTask, type RetentionOptions } from '../core/retention/retention-task.js';
+import { ClusterMember } from '../server/cluster/cluster-member.js';
+import { openDataDirectory } from '../server/cluster/common/data-directory.js';
+import { partitionManagerOptions, streamsLimitsOf } from '../server/cluster/common/partition-options.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
-import type { Environment } from '../base/ports/environment.js';
-import type { ReplayProgress } from '../partition/index.js';
-import type { OrderedStoreProvider } from '../state-store/index.js';
-import type { MakeLinks } from '../transport/index.js';
-import type { LinkSecurity } from '../cluster/peers/cluster-links.js';
-import type { Configuration } from '../config/index.js';
-import type { DataDirectory, DataDirectoryOptions } from '../cluster/common/data-directory.js';
-import type { ManagerOptions, MemberOptions } from '../cluster/common/partition-options.js';
-import type { NodeManager, OwnStreamsReplica } from '../cluster/common/replicas.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import type { ReplayProgress } from '../core/partition/index.js';
+import type { OrderedStoreProvider } from '../core/state-store/index.js';
+import type { MakeLinks } from '../core/transport/index.js';
+import type { LinkSecurity } from '../server/cluster/peers/cluster-links.js';
+import type { Configuration } from '../server/config/index.js';
+import type { DataDirectory, DataDirectoryOptions } from '../server/cluster/common/data-directory.js';
+import type { ManagerOptions, MemberOptions } from '../server/cluster/common/partition-options.js';
+import type { NodeManager, OwnStreamsReplica } from '../server/cluster/common/replicas.js';
 import type { NodeRepository } from './snapshots.js';
 
 export interface NodeStorageParts {

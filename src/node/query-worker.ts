@@ -1,12 +1,12 @@
 /** The module of the query pool's threads: all that they can do. */
-import { fileTasks } from '../export/files/tasks.js';
-import { serveTasks } from '../platform/worker-pool.js';
-import { renderSearchTask } from '../protocols/http/search/render-task.js';
-import { lokiTasks } from '../protocols/loki/search/tasks.js';
-import { neighboursTask } from '../query/follow/neighbours-task.js';
-import { evaluateTask, mergeSamplesTask } from '../query/metrics/tasks.js';
-import { scanTasks } from '../query/scan/tasks.js';
-import { writeSegmentTask } from '../query/index/tasks.js';
+import { fileTasks } from '../services/export/files/tasks.js';
+import { serveTasks } from '../lib/platform/worker-pool.js';
+import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
+import { lokiTasks } from '../services/protocols/loki/search/tasks.js';
+import { neighboursTask } from '../services/query/follow/neighbours-task.js';
+import { evaluateTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
+import { scanTasks } from '../services/query/scan/tasks.js';
+import { writeSegmentTask } from '../services/query/index/tasks.js';
 
 serveTasks([
   writeSegmentTask,
@@ -20,10 +20,10 @@ serveTasks([
   {
     name: 'check-pipelines',
     // Loaded late: most threads only search.
-    run: async (given) => (await import('../pipelines/central.js')).checkPipelines(given),
+    run: async (given) => (await import('../server/pipelines/central.js')).checkPipelines(given),
   },
   {
     name: 'preview-parsing',
-    run: async (body) => (await import('../agent/processing/preview.js')).previewParsing(body),
+    run: async (body) => (await import('../collect/agent/processing/preview.js')).previewParsing(body),
   },
 ]);

@@ -1,6 +1,6 @@
 /** Tells how far a start has replayed the log: records, rate, time left. */
-import type { Environment } from '../base/ports/environment.js';
-import type { ReplayProgress } from '../partition/index.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import type { ReplayProgress } from '../core/partition/index.js';
 
 export class ReplayReporter {
   readonly #environment: Environment;

@@ -1,9 +1,9 @@
 /** A node as the whole business of a process: signals in, exit code out. */
-import { StopRequests } from '../base/stop-requests.js';
-import { OwnLog } from '../own-logs/own-log.js';
+import { StopRequests } from '../lib/async/stop-requests.js';
+import { OwnLog } from '../lib/own-logs/own-log.js';
 import { nodeNameOf, startNode } from './node-process.js';
-import type { Logger } from '../base/ports/logger.js';
-import type { Configuration } from '../config/index.js';
+import type { Logger } from '../lib/base/ports/logger.js';
+import type { Configuration } from '../server/config/index.js';
 import type { RunningNode, StartOptions } from './node-process.js';
 
 export interface RunNodeOptions {

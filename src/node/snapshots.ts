@@ -1,10 +1,10 @@
 /** The snapshot repository of a node, as its settings say it. */
-import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../object-store/index.js';
-import { RepositoryConnection, type RepositoryAccess } from '../partition/index.js';
-import { onObjectStore, SnapshotRepository } from '../snapshot/index.js';
-import type { Environment } from '../base/ports/environment.js';
-import type { Configuration } from '../config/index.js';
-import type { NodeFacts } from '../api/admin/cluster-service.js';
+import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../core/object-store/index.js';
+import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
+import { onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import type { Configuration } from '../server/config/index.js';
+import type { NodeFacts } from '../server/api/admin/cluster-service.js';
 
 const secondMs = 1000;
 const checkEveryMs = 60 * secondMs;

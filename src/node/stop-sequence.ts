@@ -1,4 +1,4 @@
-import type { Logger } from '../base/ports/logger.js';
+import type { Logger } from '../lib/base/ports/logger.js';
 
 type Stop = () => Promise<void> | void;
 

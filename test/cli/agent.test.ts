@@ -66,8 +66,8 @@ describe('with a server', () => {
     await expect.poll(() => stored('once')).toEqual(['one', 'two']);
 
     const loaded = (await readFile(at('loaded'), 'utf8')).split('\n');
-    expect(loaded.filter((url) => url.endsWith('/dist/agent/agent.js'))).toHaveLength(1);
-    const server = /\/dist\/(wal|state-store|raft|partition|snapshot|object-store|node|cluster|metadata)\//;
+    expect(loaded.filter((url) => url.endsWith('/dist/collect/agent/agent.js'))).toHaveLength(1);
+    const server = /\/dist\/(core|node|server\/cluster)\//;
     const packages = /\/node_modules\/(classic-level|@aws-sdk|zod|yaml|prom-client)\//;
     expect(loaded.filter((url) => server.test(url) || packages.test(url))).toEqual([]);
 

@@ -1,7 +1,7 @@
 /** Appending to topics of several shards, with the client and with the command line. */
 import { appendFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
-import { shardName, shardOfKey } from '../../src/base/shards.js';
+import { shardName, shardOfKey } from '../../src/lib/base/shards.js';
 import { eventually } from '../support/patience.js';
 import { lines, ServedCommands } from './served-commands.js';
 

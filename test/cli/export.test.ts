@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { checkedFetch } from '../protocols/http/openapi.js';
+import { checkedFetch } from '../services/protocols/http/openapi.js';
 import { lines, ServedCommands } from './served-commands.js';
 
 const allowed = mkdtempSync(path.join(tmpdir(), 'logboom-exports-'));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { LogboomError } from '../../src/base/errors.js';
-import { parseTokensFile } from '../../src/auth/tokens-file.js';
-import { fencingMismatch } from '../../src/streams/commands/apply-context.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import { parseTokensFile } from '../../src/server/auth/tokens-file.js';
+import { fencingMismatch } from '../../src/core/streams/commands/apply-context.js';
 import { describeFailure } from '../../src/cli/common/failure.js';
 
 describe('a hint fits what happened', () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { shardName } from '../../src/base/shards.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import { exitOf, startProcess } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';

@@ -1,6 +1,6 @@
 /** Topics of several shards, read from a real node by the client and the command line. */
 import { describe, expect, test } from 'vitest';
-import { shardName } from '../../src/base/shards.js';
+import { shardName } from '../../src/lib/base/shards.js';
 import type { LogRecord } from '../../src/client/index.js';
 import { ServedCommands } from './served-commands.js';
 

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
-import { noLogger } from '../../src/base/ports/logger.js';
+import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';

@@ -1,7 +1,7 @@
 /** From the finding in `status` to a stream that has the right time again. */
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
+import { nodeClock } from '../../src/lib/platform/node-clock.js';
 import { startTestNode } from '../support/test-node.js';
 import { runHere } from './command-runner.js';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { parseTokensFile } from '../../src/auth/tokens-file.js';
+import { parseTokensFile } from '../../src/server/auth/tokens-file.js';
 import { TestAuthority } from '../support/certificates.js';
 import { startTestNode } from '../support/test-node.js';
 import { runHere } from './command-runner.js';

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { asLsn, asReplicaId } from '../../src/base/ids.js';
-import { explainTrim } from '../../src/api/diagnosis/trim-explanation.js';
-import { explainHolds } from '../../src/api/diagnosis/trim-advice.js';
+import { asLsn, asReplicaId } from '../../src/lib/base/ids.js';
+import { explainTrim } from '../../src/server/api/diagnosis/trim-explanation.js';
+import { explainHolds } from '../../src/server/api/diagnosis/trim-advice.js';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
-import { nothingArchived } from '../../src/partition/common/archive-state.js';
-import { holdsText, trimHolds, type TrimHold } from '../../src/partition/common/trim-holds.js';
-import { decideTrim, proposeTrim } from '../../src/partition/archive/trim.js';
-import type { TrimFacts, TrimProposalFacts } from '../../src/partition/archive/trim.js';
+import { nothingArchived } from '../../src/core/partition/common/archive-state.js';
+import { holdsText, trimHolds, type TrimHold } from '../../src/core/partition/common/trim-holds.js';
+import { decideTrim, proposeTrim } from '../../src/core/partition/archive/trim.js';
+import type { TrimFacts, TrimProposalFacts } from '../../src/core/partition/archive/trim.js';
 
 const archive = { archivedLsn: asLsn(100), manifest: 'm', trimPoint: asLsn(50) };
 const facts: TrimFacts = {

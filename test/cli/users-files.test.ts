@@ -5,8 +5,8 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { CommandIo } from '../../src/cli/common/io.js';
 import { readServerConfiguration } from '../../src/cli/common/server-configuration.js';
-import { loadConfiguration, settingEntries } from '../../src/config/index.js';
-import { isServiceLink } from '../../src/config/service-links.js';
+import { loadConfiguration, settingEntries } from '../../src/server/config/index.js';
+import { isServiceLink } from '../../src/server/config/service-links.js';
 import { savedForms } from '../support/saved-forms.js';
 import { runHere } from './command-runner.js';
 

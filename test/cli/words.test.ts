@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { LogboomError } from '../../src/base/errors.js';
-import { parseBytes, parseDurationMs } from '../../src/base/units.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import { parseBytes, parseDurationMs } from '../../src/lib/base/units.js';
 import { ClientError } from '../../src/client/common/errors.js';
 import { asData, toJsonLine } from '../../src/cli/common/context.js';
 import { CommandError, failureJson, failureText, UsageError } from '../../src/cli/common/failure.js';

@@ -10,9 +10,9 @@ import type {
 import { loadSync } from '@grpc/proto-loader';
 import { decompress } from '@cloudpss/zstd';
 import path from 'node:path';
-import { errorRegistry, LogboomError } from '../../src/base/errors.js';
-import type { Reason } from '../../src/base/errors.js';
-import { encodeStatus, statusTrailer } from '../../src/proto/status.js';
+import { errorRegistry, LogboomError } from '../../src/lib/base/errors.js';
+import type { Reason } from '../../src/lib/base/errors.js';
+import { encodeStatus, statusTrailer } from '../../src/lib/proto/status.js';
 
 const protoDirectory = path.join(import.meta.dirname, '..', '..', 'proto');
 export const definition = loadSync(

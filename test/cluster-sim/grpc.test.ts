@@ -10,8 +10,8 @@ import { fairWeather, Network } from '../../cluster-sim/network/network.js';
 import { Sockets } from '../../cluster-sim/network/sockets.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
-import { openAuthenticator } from '../../src/auth/authenticator.js';
-import { methods } from '../../src/proto/methods.js';
+import { openAuthenticator } from '../../src/server/auth/authenticator.js';
+import { methods } from '../../src/lib/proto/methods.js';
 
 const server = 1;
 const path = '/logboom.v1.StreamService/';

@@ -5,8 +5,8 @@ import { World } from '../../cluster-sim/engine/world.js';
 import { runMaintenance } from '../../cluster-sim/nodes/maintenance.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import type { Manager, Surroundings } from '../../cluster-sim/nodes/surroundings.js';
-import { InvariantViolation } from '../../src/base/assert.js';
-import { LogboomError } from '../../src/base/errors.js';
+import { InvariantViolation } from '../../src/lib/base/assert.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
 
 /** Ten rounds of maintenance of a replica whose machine cannot be read. */
 function maintained(error: Error): { readonly rounds: number; readonly broken: string | undefined } {

@@ -3,7 +3,7 @@ import { MemoryLimits, type Held } from '../../cluster-sim/checkers/memory-limit
 import { Verdict } from '../../cluster-sim/checkers/verdict.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import { initialSettings } from '../../cluster-sim/node-settings.js';
-import type { ProgressStatus } from '../../src/raft/types.js';
+import type { ProgressStatus } from '../../src/core/raft/types.js';
 
 const mebibyte = 1 << 20;
 const plan = makePlan(1, 'calm', 1000);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Namespace } from '../../cluster-sim/simulated-file-system.js';
-import { seededRandom } from '../state-store/support.js';
+import { seededRandom } from '../core/state-store/support.js';
 
 test('what was not synced in a directory that is gone does not happen in the next one of its name', () => {
   const names = new Namespace();

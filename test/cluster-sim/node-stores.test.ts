@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { databaseIn, NodeStores } from '../../cluster-sim/nodes/node-stores.js';
-import { defaultStateStoreSizes } from '../../src/state-store/common/options.js';
-import { TestHost } from '../snapshot/support.js';
+import { defaultStateStoreSizes } from '../../src/core/state-store/common/options.js';
+import { TestHost } from '../core/snapshot/support.js';
 
 test('a database that was opened survives a power loss, also when its creator was killed before it synced', async () => {
   const options = defaultStateStoreSizes.index;

@@ -4,7 +4,7 @@ import { RandomStream } from '../../cluster-sim/engine/random.js';
 import { World } from '../../cluster-sim/engine/world.js';
 import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.js';
 import { SimulatedObjectStore, type ObjectFault } from '../../cluster-sim/simulated-object-store.js';
-import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../src/object-store/types.js';
+import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../src/core/object-store/types.js';
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));
 const text = (content: Uint8Array): string => Buffer.from(content).toString();

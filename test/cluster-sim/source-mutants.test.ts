@@ -14,12 +14,12 @@ test.each(Object.entries(sourceMutants))('the patches of %s apply and compile', 
 
 test.each([
   [
-    'src/raft/leader.ts',
+    'src/core/raft/leader.ts',
     'no such text',
-    /stale no longer applies: src\/raft\/leader.ts contains `no such text` 0 times/,
+    /stale no longer applies: src\/core\/raft\/leader.ts contains `no such text` 0 times/,
   ],
-  ['src/raft/leader.ts', 'return', /contains `return` \d\d+ times instead of once/],
-  ['src/raft/gone.ts', 'return', /src\/raft\/gone.ts does not exist/],
+  ['src/core/raft/leader.ts', 'return', /contains `return` \d\d+ times instead of once/],
+  ['src/core/raft/gone.ts', 'return', /src\/core\/raft\/gone.ts does not exist/],
 ])('a patch of %s that looks for "%s" is refused', (file, find, message) => {
   expect(() => applyPatches('stale', [{ file, find, replace: '' }])).toThrow(message);
 });

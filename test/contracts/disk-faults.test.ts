@@ -4,7 +4,7 @@ import { RandomStream } from '../../cluster-sim/engine/random.js';
 import { World } from '../../cluster-sim/engine/world.js';
 import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.js';
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
-import { isDiskError } from '../../src/base/ports/disk.js';
+import { isDiskError } from '../../src/lib/base/ports/disk.js';
 
 const path = '/data/file';
 

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
-import { isDiskError } from '../../src/base/ports/disk.js';
-import { nodeDisk } from '../../src/platform/node-disk.js';
+import { isDiskError } from '../../src/lib/base/ports/disk.js';
+import { nodeDisk } from '../../src/lib/platform/node-disk.js';
 
 /** What `takeLock` does, without TypeScript. */
 const holder = `

@@ -1,6 +1,6 @@
 /** The contract of {@link Disk}: every implementation passes it. */
 import { describe, expect, test } from 'vitest';
-import { isDiskError, replaceFile, type Disk, type DiskErrorCode } from '../../src/base/ports/disk.js';
+import { isDiskError, replaceFile, type Disk, type DiskErrorCode } from '../../src/lib/base/ports/disk.js';
 
 export interface DiskHarness {
   /** Runs the test on a fresh disk, in an empty directory. */

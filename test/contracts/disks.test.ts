@@ -4,7 +4,7 @@ import { World } from '../../cluster-sim/engine/world.js';
 import { RandomStream } from '../../cluster-sim/engine/random.js';
 import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.js';
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
-import { nodeDisk } from '../../src/platform/node-disk.js';
+import { nodeDisk } from '../../src/lib/platform/node-disk.js';
 import { diskContract } from './disk.js';
 
 diskContract('operating system', {

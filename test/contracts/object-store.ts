@@ -1,6 +1,6 @@
 /** The contract of {@link ObjectStore}: every implementation passes it. */
 import { describe, expect, test } from 'vitest';
-import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../src/object-store/types.js';
+import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../src/core/object-store/types.js';
 
 export interface ObjectStoreHarness {
   /**

@@ -6,8 +6,8 @@ import { MemoryObjectStore } from '../../cluster-sim/memory-object-store.js';
 import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.js';
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
 import { SimulatedObjectStore } from '../../cluster-sim/simulated-object-store.js';
-import { FileObjectStore } from '../../src/object-store/file.js';
-import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { FileObjectStore } from '../../src/core/object-store/file.js';
+import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { objectStoreContract } from './object-store.js';
 
 objectStoreContract('memory', {

@@ -8,7 +8,7 @@ import {
   type OrderedStoreProvider,
   StoreFailure,
   type StoreOperation,
-} from '../../src/state-store/index.js';
+} from '../../src/core/state-store/index.js';
 
 export interface OrderedStoreHarness {
   readonly provider: OrderedStoreProvider;

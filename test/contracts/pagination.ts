@@ -1,7 +1,7 @@
 /** What reading page by page promises, from the live store and from an archive alike. */
 import { describe, expect, test } from 'vitest';
-import type { RequestInit, ResponseOf } from '../../src/proto/methods.js';
-import { Codec } from '../../src/base/ports/compressor.js';
+import type { RequestInit, ResponseOf } from '../../src/lib/proto/methods.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { recordsOfPage, type PlacedRecord } from '../support/records.js';
 
 export type PageRequest = Omit<RequestInit<'ReadTopic'>, 'bound'> & { readonly oneShard?: boolean };

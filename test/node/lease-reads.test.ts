@@ -1,10 +1,10 @@
 /** The setting for lease reads, on its way from the configuration to the leader of a group. */
 import { expect, test } from 'vitest';
-import { asNodeId } from '../../src/base/ids.js';
-import { defaultReplicaOptions } from '../../src/partition/index.js';
+import { asNodeId } from '../../src/lib/base/ids.js';
+import { defaultReplicaOptions } from '../../src/core/partition/index.js';
 import { loadConfiguration } from '../../src/node/index.js';
-import { partitionManagerOptions } from '../../src/cluster/common/partition-options.js';
-import { TestGroup, type TestNode } from '../partition/support/nodes.js';
+import { partitionManagerOptions } from '../../src/server/cluster/common/partition-options.js';
+import { TestGroup, type TestNode } from '../core/partition/support/nodes.js';
 
 function groupOf(flags: readonly string[]): TestGroup {
   const { configuration } = loadConfiguration({ flags });

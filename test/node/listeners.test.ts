@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { loadConfiguration } from '../../src/config/index.js';
+import { loadConfiguration } from '../../src/server/config/index.js';
 import { startTestNode } from '../support/test-node.js';
 
 test('a node does without a listener that is on as auto and cannot listen, and not without one that is asked for', async () => {

@@ -16,7 +16,11 @@ function packagesOf(module: string): string[] {
 
 test.each(['@grafana/lezer-logql', 're2js'])('a node starts without %s, which only query threads need', (name) => {
   expect(packagesOf('node/query-worker.js')).toContain(name);
-  for (const module of ['node/index.js', 'protocols/http/api-listener.js', 'protocols/loki/routes.js']) {
+  for (const module of [
+    'node/index.js',
+    'services/protocols/http/api-listener.js',
+    'services/protocols/loki/routes.js',
+  ]) {
     expect(packagesOf(module), module).not.toContain(name);
   }
 });

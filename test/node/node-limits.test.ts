@@ -1,7 +1,7 @@
 import { connect } from 'node:http2';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ClusterResponses, PageMessage } from '../support/messages.js';
-import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { streamCodecs } from '../support/proto-codecs.js';
 import { batchOf, collect, detailsOf, reasonOf, startTestNode, unary, valuesOf } from '../support/test-node.js';
 

@@ -1,19 +1,19 @@
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { asLsn, asNodeId, asPartitionId } from '../../src/base/ids.js';
-import { noLogger } from '../../src/base/ports/logger.js';
-import { noMetrics } from '../../src/base/ports/metrics.js';
-import { DiskError } from '../../src/base/ports/disk.js';
-import type { Environment } from '../../src/base/ports/environment.js';
-import { AppendAdmission } from '../../src/api/common/admission.js';
+import { asLsn, asNodeId, asPartitionId } from '../../src/lib/base/ids.js';
+import { noLogger } from '../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../src/lib/base/ports/metrics.js';
+import { DiskError } from '../../src/lib/base/ports/disk.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import { AppendAdmission } from '../../src/server/api/common/admission.js';
 import { FreeSpaceMonitor } from '../../src/node/free-space-monitor.js';
 import { ApplyProgress, Health } from '../../src/node/health.js';
 import type { ObservedReplica } from '../../src/node/health.js';
 import { monitoringServer } from '../../src/node/monitoring-server.js';
-import { formatAddress } from '../../src/platform/listen.js';
+import { formatAddress } from '../../src/lib/platform/listen.js';
 import { ManualClock } from '../support/manual-clock.js';
-import { resumeMarkBytes } from '../../src/cluster/common/partition-options.js';
+import { resumeMarkBytes } from '../../src/server/cluster/common/partition-options.js';
 
 const replica = (over: Partial<ObservedReplica> = {}): ObservedReplica => ({
   partitionId: asPartitionId(1),

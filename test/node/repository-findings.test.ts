@@ -1,11 +1,11 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { noLogger, type Logger } from '../../src/base/ports/logger.js';
-import { noMetrics } from '../../src/base/ports/metrics.js';
-import { loadConfiguration } from '../../src/config/index.js';
+import { noLogger, type Logger } from '../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../src/lib/base/ports/metrics.js';
+import { loadConfiguration } from '../../src/server/config/index.js';
 import { connectRepository } from '../../src/node/snapshots.js';
-import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../support/test-node.js';
 

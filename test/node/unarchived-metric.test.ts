@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { append, callsOf } from '../groups/support.js';
+import { append, callsOf } from '../services/groups/support.js';
 import { MetricsPage } from '../integration/support/metrics.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { supportedFeatureLevel } from '../../src/metadata/index.js';
+import { supportedFeatureLevel } from '../../src/core/metadata/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import { isSoak } from '../support/rounds.js';

@@ -1,8 +1,8 @@
 /** The client library and the command line of a release, against today's server. */
 import path from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { Codec } from '../../src/base/ports/compressor.js';
-import { storedZstdFrame } from '../../src/zstd/frame.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
+import { storedZstdFrame } from '../../src/lib/zstd/frame.js';
 import type { LogRecord } from '../../src/client/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { ServerHost } from '../integration/support/server-process.js';

@@ -1,5 +1,5 @@
-import { asLsn, asReplicaId, asTerm, type ReplicaId } from '../../src/base/ids.js';
-import type { Random } from '../../src/base/ports/random.js';
+import { asLsn, asReplicaId, asTerm, type ReplicaId } from '../../src/lib/base/ids.js';
+import type { Random } from '../../src/lib/base/ports/random.js';
 import {
   EntryKind,
   isVoter,
@@ -9,8 +9,8 @@ import {
   type Message,
   type ProposeResult,
   type StorageFault,
-} from '../../src/raft/index.js';
-import { isResponse } from '../../src/raft/messages.js';
+} from '../../src/core/raft/index.js';
+import { isResponse } from '../../src/core/raft/messages.js';
 import { numbersOf, parseLine, valueOf, valuesOf, type Argument, type Directive } from './datadriven.js';
 import { ScenarioNode, type Envelope, type NodeConfig } from './scenario-node.js';
 import { entryText, messageNames, messageText, progressText, roleNames } from './text.js';

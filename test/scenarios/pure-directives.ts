@@ -1,16 +1,16 @@
 /** The directives of `quorum` and `confchange` files: pure functions, exact output. */
-import { asLsn, asReplicaId, type ReplicaId } from '../../src/base/ids.js';
+import { asLsn, asReplicaId, type ReplicaId } from '../../src/lib/base/ids.js';
 import {
   ConfChangeError,
   enterJointConf,
   emptyConfState,
   leaveJointConf,
   simpleConf,
-} from '../../src/raft/conf-change.js';
-import type { Progress } from '../../src/raft/progress.js';
-import { jointReached, jointVote, majorityReached, majorityVote } from '../../src/raft/quorum.js';
-import { Tracker } from '../../src/raft/tracker.js';
-import type { ConfState } from '../../src/raft/index.js';
+} from '../../src/core/raft/conf-change.js';
+import type { Progress } from '../../src/core/raft/progress.js';
+import { jointReached, jointVote, majorityReached, majorityVote } from '../../src/core/raft/quorum.js';
+import { Tracker } from '../../src/core/raft/tracker.js';
+import type { ConfState } from '../../src/core/raft/index.js';
 import { valueOf, valuesOf, type Directive } from './datadriven.js';
 import { stepsOf } from './group.js';
 import { configText, progressText } from './text.js';

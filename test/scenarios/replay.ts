@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/ports/random.js';
+import type { Random } from '../../src/lib/base/ports/random.js';
 import { parseScenario, type Directive } from './datadriven.js';
 import { Group } from './group.js';
 import { differingFacts, logLine, Outcomes } from './outcomes.js';

@@ -1,5 +1,5 @@
-import { asLsn, asTerm, type Lsn, type Term } from '../../src/base/ids.js';
-import { emptyConfState, type Entry, type LogReader, type LogStart } from '../../src/raft/index.js';
+import { asLsn, asTerm, type Lsn, type Term } from '../../src/lib/base/ids.js';
+import { emptyConfState, type Entry, type LogReader, type LogStart } from '../../src/core/raft/index.js';
 
 /** A log in memory. A node keeps two: what was handed over, and what is "on disk". */
 export class ScenarioLog implements LogReader {

@@ -1,5 +1,5 @@
-import { asLsn, asTerm, noReplica, type Lsn, type ReplicaId } from '../../src/base/ids.js';
-import type { Random } from '../../src/base/ports/random.js';
+import { asLsn, asTerm, noReplica, type Lsn, type ReplicaId } from '../../src/lib/base/ids.js';
+import type { Random } from '../../src/lib/base/ports/random.js';
 import {
   decodeConfChange,
   emptyConfState,
@@ -12,7 +12,7 @@ import {
   type Persist,
   type RaftOptions,
   type RaftOutput,
-} from '../../src/raft/index.js';
+} from '../../src/core/raft/index.js';
 import { ScenarioLog } from './scenario-log.js';
 import { entriesText, entryText, hardStateText, messageText, roleNames, snapshotText } from './text.js';
 

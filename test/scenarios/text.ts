@@ -1,5 +1,5 @@
 /** How transcripts write entries, messages and states. */
-import type { ReplicaId } from '../../src/base/ids.js';
+import type { ReplicaId } from '../../src/lib/base/ids.js';
 import {
   decodeConfChange,
   EntryKind,
@@ -11,7 +11,7 @@ import {
   type Message,
   type ProgressStatus,
   type Role,
-} from '../../src/raft/index.js';
+} from '../../src/core/raft/index.js';
 
 const decoder = new TextDecoder();
 

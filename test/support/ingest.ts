@@ -1,12 +1,12 @@
 // Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
-import { ProtobufReader } from '../../src/base/protobuf.js';
-import { decodeTask } from '../../src/ingest/decode-task.js';
-import type { Format } from '../../src/ingest/format.js';
-import type { IngestLimits } from '../../src/ingest/limits.js';
-import type { Routing, WrittenRecords } from '../../src/ingest/record-writer.js';
-import type { EncodedBatch } from '../../src/ingest/shard-batches.js';
-import { decompressZstd } from '../../src/zstd/sync.js';
-import { defaultStreamsLimits } from '../../src/streams/common/limits.js';
+import { ProtobufReader } from '../../src/lib/base/protobuf.js';
+import { decodeTask } from '../../src/services/ingest/decode-task.js';
+import type { Format } from '../../src/services/ingest/format.js';
+import type { IngestLimits } from '../../src/services/ingest/limits.js';
+import type { Routing, WrittenRecords } from '../../src/services/ingest/record-writer.js';
+import type { EncodedBatch } from '../../src/services/ingest/shard-batches.js';
+import { decompressZstd } from '../../src/lib/zstd/sync.js';
+import { defaultStreamsLimits } from '../../src/core/streams/common/limits.js';
 
 export const testLimits: IngestLimits = { bodyBytes: 64 * 2 ** 20, nesting: 64, records: defaultStreamsLimits };
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/base/ports/clock.js';
+import type { Clock } from '../../src/lib/base/ports/clock.js';
 
 /** A clock that moves only when it is told to. */
 export class ManualClock implements Clock {

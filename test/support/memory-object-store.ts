@@ -5,7 +5,7 @@ import {
   type ObjectOptions,
   type ObjectStore,
   ObjectStoreError,
-} from '../../src/object-store/types.js';
+} from '../../src/core/object-store/types.js';
 
 export interface ObjectOperation {
   /** From 1. */

@@ -1,5 +1,5 @@
-import { orAborted } from '../../src/base/abort.js';
-import type { Task, Workers } from '../../src/platform/worker-pool.js';
+import { orAborted } from '../../src/lib/async/abort.js';
+import type { Task, Workers } from '../../src/lib/platform/worker-pool.js';
 
 /** Runs tasks on this thread, from src/. Input and output are copied and moved as between threads. */
 export function inlineWorkers(tasks: readonly Task<never, unknown>[]): Workers {

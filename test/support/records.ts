@@ -1,12 +1,12 @@
 /** Records with everything that they can have, between a model, stored batches and pages. */
-import { Codec } from '../../src/base/ports/compressor.js';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { BatchRecords } from '../../src/client/wire/records.js';
-import { decompressZstd } from '../../src/zstd/sync.js';
-import { asBuffer } from '../../src/base/byte-buffer.js';
-import { RecordSet } from '../../src/proto/generated/logboom/v1/streams.js';
-import type { BatchSliceMessage } from '../../src/proto/hot-messages.js';
-import type { Batch } from '../../src/query/common/records.js';
-import { batchOfBytes } from '../query/records/batches.js';
+import { decompressZstd } from '../../src/lib/zstd/sync.js';
+import { asBuffer } from '../../src/lib/base/byte-buffer.js';
+import { RecordSet } from '../../src/lib/proto/generated/logboom/v1/streams.js';
+import type { BatchSliceMessage } from '../../src/lib/proto/hot-messages.js';
+import type { Batch } from '../../src/services/query/common/records.js';
+import { batchOfBytes } from '../services/query/records/batches.js';
 
 type Pairs = readonly { readonly key: string; readonly value: string }[];
 

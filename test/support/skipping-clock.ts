@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/base/ports/clock.js';
-import { nodeClock } from '../../src/platform/node-clock.js';
+import type { Clock } from '../../src/lib/base/ports/clock.js';
+import { nodeClock } from '../../src/lib/platform/node-clock.js';
 
 /** Timers run in real time, but a test can skip ahead to a slow round. The wall clock moves only when the test sets it. */
 export class SkippingClock implements Clock {

@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 import { credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import type { Client, ClientDuplexStream, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
 import { onTestFinished } from 'vitest';
-import { noLogger } from '../../src/base/ports/logger.js';
+import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode, StartOptions } from '../../src/node/index.js';
 import type {

@@ -2,8 +2,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { generatedPages } from '../../scripts/generate-docs.js';
-import { methodTable } from '../../src/api/method-table.js';
-import type { Requirement } from '../../src/auth/permissions.js';
+import { methodTable } from '../../src/server/api/method-table.js';
+import type { Requirement } from '../../src/server/auth/permissions.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
 

@@ -4,7 +4,9 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { projectRoot } from './planted-tree.js';
 
-const { layers, rooms } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
+const { areas, layers, pathOf, rooms } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
+  readonly areas: Readonly<Record<string, object>>;
+  readonly pathOf: (layer: string) => string;
   readonly layers: Readonly<Record<string, readonly string[]>>;
   readonly rooms: Readonly<Record<string, readonly string[]>>;
 };
@@ -64,14 +66,16 @@ test('no test keeps the others from running', () => {
   expect(linesMatching(all, focusedTest)).toEqual([]);
 });
 
-test('every folder of src/ is a layer, and nothing lies beside them', () => {
-  const entries = readdirSync(path.join(projectRoot, 'src'));
-  expect(entries.filter((entry) => !(entry in layers))).toEqual([]);
+test('every folder of src/ is an area of layers, and nothing lies beside them', () => {
+  const entriesOf = (folder: string) => readdirSync(path.join(projectRoot, 'src', folder)).toSorted();
+  expect(entriesOf('.')).toEqual(Object.keys(areas).toSorted());
+  for (const [area, own] of Object.entries(areas))
+    if (!(area in own)) expect(entriesOf(area)).toEqual(Object.keys(own).toSorted());
 });
 
 test('every sub-folder of a layer has its place in the order of imports', () => {
   for (const layer of Object.keys(layers)) {
-    const entries = readdirSync(path.join(projectRoot, 'src', layer), { withFileTypes: true });
+    const entries = readdirSync(path.join(projectRoot, pathOf(layer)), { withFileTypes: true });
     const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
     expect(folders.toSorted(), `rooms of ${layer} in scripts/layers.cjs`).toEqual((rooms[layer] ?? []).toSorted());
   }

@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
 import path from 'node:path';
 import type { Command } from 'commander';
-import { runAgent } from '../../agent/agent.js';
-import { collectDeadBuffers } from '../../agent/dead-buffers.js';
-import { ClientZstd } from '../../zstd/client-zstd.js';
+import { runAgent } from '../../collect/agent/agent.js';
+import { collectDeadBuffers } from '../../collect/agent/dead-buffers.js';
+import { ClientZstd } from '../../lib/zstd/client-zstd.js';
 import { nodePorts } from '../../client/common/ports.js';
-import { OwnLog } from '../../own-logs/own-log.js';
+import { OwnLog } from '../../lib/own-logs/own-log.js';
 import { completeAddresses } from '../common/address.js';
 import { withClient } from '../common/context.js';
 import { UsageError } from '../common/failure.js';

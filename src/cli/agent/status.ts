@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { askStatus } from '../../agent/status/status-socket.js';
-import { problemsOf } from '../../agent/status/status.js';
-import type { StatusReport } from '../../agent/status/status.js';
+import { askStatus } from '../../collect/agent/status/status-socket.js';
+import { problemsOf } from '../../collect/agent/status/status.js';
+import type { StatusReport } from '../../collect/agent/status/status.js';
 import { asData, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { CommandError } from '../common/failure.js';

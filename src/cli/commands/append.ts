@@ -1,10 +1,10 @@
 import { devNull } from 'node:os';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { isLogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Labels, LogboomClient } from '../../client/index.js';
-import { historyOf, isAbsence } from '../../tailer/paths.js';
-import { withRetries } from '../../tailer/stream-sink.js';
+import { historyOf, isAbsence } from '../../collect/tailer/paths.js';
+import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';
 import { longLinePolicies, parseEncoding } from '../input/content.js';

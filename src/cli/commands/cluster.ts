@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { isMetadata, leaderOf, nameOf, problemOf, replicaLag } from '../../api/diagnosis/reports.js';
+import { isMetadata, leaderOf, nameOf, problemOf, replicaLag } from '../../server/api/diagnosis/reports.js';
 import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../client/index.js';
 import { diagnoseCluster, findingsText, verdictText } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';

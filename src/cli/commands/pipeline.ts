@@ -1,6 +1,6 @@
 /** `logboom pipeline`: the pipelines that agents get from the server. */
 import { Option, type Command } from 'commander';
-import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { asData, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -104,8 +104,8 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
 
 const apply: Action<string, { group?: string[] }> = async (client, context, file, { group, dryRun }) => {
   // Loaded late: a help text needs no YAML.
-  const { readSmallFile } = await import('../../pipelines/small-file.js');
-  const { parseCentralFile } = await import('../../pipelines/central-file.js');
+  const { readSmallFile } = await import('../../server/pipelines/small-file.js');
+  const { parseCentralFile } = await import('../../server/pipelines/central-file.js');
   const { io, signal } = context;
   try {
     const bytes = await (file === '-' ? readInput(io) : readSmallFile(expandHome(file, io.env)));

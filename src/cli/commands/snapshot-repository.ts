@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
-import { isLogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { Progress } from '../output/progress.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { isLogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { CreatedSnapshot, LogboomClient } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';

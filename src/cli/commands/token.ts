@@ -2,12 +2,12 @@
 import { chmod, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type * as tokenTable from '../../auth/token-table.js';
-import type * as tokensFile from '../../auth/tokens-file.js';
-import type { TokenEntry } from '../../auth/tokens-file.js';
-import type { StreamPermission } from '../../auth/permissions.js';
-import { agentLogTopic, ledgerTopic } from '../../base/shards.js';
-import { decodeTextFile } from '../../base/text-file.js';
+import type * as tokenTable from '../../server/auth/token-table.js';
+import type * as tokensFile from '../../server/auth/tokens-file.js';
+import type { TokenEntry } from '../../server/auth/tokens-file.js';
+import type { StreamPermission } from '../../server/auth/permissions.js';
+import { agentLogTopic, ledgerTopic } from '../../lib/base/shards.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
 import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
@@ -20,8 +20,8 @@ const loadServer = async (): Promise<{
   readonly file: typeof tokensFile;
   readonly table: typeof tokenTable;
 }> => ({
-  file: await import('../../auth/tokens-file.js'),
-  table: await import('../../auth/token-table.js'),
+  file: await import('../../server/auth/tokens-file.js'),
+  table: await import('../../server/auth/token-table.js'),
 });
 
 const createHelp = `

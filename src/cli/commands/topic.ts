@@ -1,6 +1,6 @@
 import { Option, type Command } from 'commander';
-import { isLogboomError, type Reason } from '../../base/errors.js';
-import { topicShardsMax } from '../../base/shards.js';
+import { isLogboomError, type Reason } from '../../lib/base/errors.js';
+import { topicShardsMax } from '../../lib/base/shards.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { parseBytes, parseDurationMs } from '../../base/units.js';
-import type { Quantity } from '../../base/units.js';
+import { parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import type { Quantity } from '../../lib/base/units.js';
 import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
 import { completeAddresses, defaultAddress } from './address.js';

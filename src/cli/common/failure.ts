@@ -1,6 +1,6 @@
 // Not through the client's index: a help text needs no gRPC.
-import { isLogboomError } from '../../base/errors.js';
-import type { LogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { LogboomError } from '../../lib/base/errors.js';
 import { isClientError } from '../../client/common/errors.js';
 import { escapeControls } from './format.js';
 

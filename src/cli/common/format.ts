@@ -1,6 +1,6 @@
 /** Numbers, sizes and times for people. */
 
-export { formatBytes, formatCount, plural } from '../../base/format.js';
+export { formatBytes, formatCount, plural } from '../../lib/base/format.js';
 
 /** `0.25 s`, `12 s`, `3m 05s`, `2h 10m`, `4d 3h` */
 export function formatDuration(durationMs: number): string {

@@ -1,6 +1,6 @@
 /** For commands that ask the cluster's metadata, or change it. */
-import { metadataBlock } from '../../api/diagnosis/quorum-findings.js';
-import { isLogboomError } from '../../base/errors.js';
+import { metadataBlock } from '../../server/api/diagnosis/quorum-findings.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Finding, LogboomClient } from '../../client/index.js';
 import { withClient } from './context.js';
 import type { CommonOptions } from './context.js';

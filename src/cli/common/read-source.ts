@@ -1,7 +1,7 @@
 /** What `read`, `tail` and `context` are given: a whole topic, or one shard of it. */
 import { Option } from 'commander';
-import { isLogboomError } from '../../base/errors.js';
-import { shardIndexOf, shardName, topicShardsMax } from '../../base/shards.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { shardIndexOf, shardName, topicShardsMax } from '../../lib/base/shards.js';
 import { countArgument } from './context.js';
 import { UsageError } from './failure.js';
 

@@ -1,6 +1,6 @@
 /** The configuration of a node, as `server` and the commands that work on its files read it. */
 import { readFile } from 'node:fs/promises';
-import { decodeTextFile } from '../../base/text-file.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
 import { describeFileProblem, UsageError } from './failure.js';
 import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';

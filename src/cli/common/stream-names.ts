@@ -1,7 +1,7 @@
-import type { LogboomError } from '../../base/errors.js';
-import { shardIndexOf } from '../../base/shards.js';
+import type { LogboomError } from '../../lib/base/errors.js';
+import { shardIndexOf } from '../../lib/base/shards.js';
 import type { LogboomClient } from '../../client/index.js';
-import { nearestName } from '../../config/suggest.js';
+import { nearestName } from '../../lib/base/suggest.js';
 
 const namesMax = 10_000;
 const waitMs = 2000;

@@ -1,5 +1,5 @@
-import type { Quantity } from '../../base/units.js';
-import { parseRequestTime } from '../../parsers/request-time.js';
+import type { Quantity } from '../../lib/base/units.js';
+import { parseRequestTime } from '../../lib/parsers/request-time.js';
 
 /** Commands take local time, and count in milliseconds since the Unix epoch. */
 export function parseTime(text: string, nowMs: number, direction?: 'past' | 'future'): Quantity {

@@ -2,12 +2,12 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { noCheckpoints } from '../../tailer/checkpoints.js';
-import { MismatchError, TakenOverError } from '../../tailer/events.js';
-import type { Loss, TailerEvent } from '../../tailer/events.js';
-import type { History } from '../../tailer/paths.js';
-import { withRetries, StreamSink } from '../../tailer/stream-sink.js';
-import { tailFiles } from '../../tailer/tailer.js';
+import { noCheckpoints } from '../../collect/tailer/checkpoints.js';
+import { MismatchError, TakenOverError } from '../../collect/tailer/events.js';
+import type { Loss, TailerEvent } from '../../collect/tailer/events.js';
+import type { History } from '../../collect/tailer/paths.js';
+import { withRetries, StreamSink } from '../../collect/tailer/stream-sink.js';
+import { tailFiles } from '../../collect/tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
 import { mismatchFailure } from './append-lines.js';

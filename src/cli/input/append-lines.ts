@@ -1,11 +1,11 @@
 /** `append` for input that is read once, from start to end: pipes, and files without a producer. */
-import { isLogboomError } from '../../base/errors.js';
-import { shardName } from '../../base/shards.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { shardName } from '../../lib/base/shards.js';
 import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../../client/index.js';
-import { LineReader } from '../../tailer/content/line-reader.js';
-import { MismatchError } from '../../tailer/events.js';
-import { StoredLines } from '../../tailer/stored-lines.js';
-import { lastValuesOf, lineBytesMaxOf } from '../../tailer/stream-sink.js';
+import { LineReader } from '../../lib/content/line-reader.js';
+import { MismatchError } from '../../collect/tailer/events.js';
+import { StoredLines } from '../../collect/tailer/stored-lines.js';
+import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import { admitLine, contentFailure } from './content.js';
 import type { LongLinePolicy } from './content.js';

@@ -1,8 +1,8 @@
 /** What `append` tells the user about the content of its input. */
-import { ContentError } from '../../tailer/content/content-error.js';
-import type { LineReader, LineWarning } from '../../tailer/content/line-reader.js';
+import { ContentError } from '../../lib/content/content-error.js';
+import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
 import { CommandError, UsageError } from '../common/failure.js';
-import { encodingNamed } from '../../tailer/content/encoding.js';
+import { encodingNamed } from '../../lib/content/encoding.js';
 import { listedMax } from './totals.js';
 import type { AppendTotals } from './totals.js';
 

@@ -1,7 +1,7 @@
 import { ReadStream } from 'node:fs';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
-import { compressionOf, decompressed, headBytes } from '../../tailer/content/compression.js';
+import { compressionOf, decompressed, headBytes } from '../../lib/content/compression.js';
 import { CommandError } from '../common/failure.js';
 
 /** Bytes to be split into lines. */

@@ -2,11 +2,11 @@
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { CheckpointFile, noCheckpoints, removeObsolete } from '../../tailer/checkpoints.js';
-import type { Checkpoints } from '../../tailer/checkpoints.js';
-import { TakenOverError } from '../../tailer/events.js';
-import { isStreamGone } from '../../tailer/stream-sink.js';
-import type { SinkKey } from '../../tailer/stream-sink.js';
+import { CheckpointFile, noCheckpoints, removeObsolete } from '../../collect/tailer/checkpoints.js';
+import type { Checkpoints } from '../../collect/tailer/checkpoints.js';
+import { TakenOverError } from '../../collect/tailer/events.js';
+import { isStreamGone } from '../../collect/tailer/stream-sink.js';
+import type { SinkKey } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 

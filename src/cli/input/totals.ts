@@ -1,5 +1,5 @@
 import type { Appender, TopicAppender } from '../../client/index.js';
-import type { TailerTotals } from '../../tailer/tailer.js';
+import type { TailerTotals } from '../../collect/tailer/tailer.js';
 
 /** What a run has stored. */
 interface Appended {

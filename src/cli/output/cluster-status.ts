@@ -1,6 +1,6 @@
 /** The diagnosis that `status`, `cluster status` and `partition list` show. */
-import { diagnose } from '../../api/diagnosis/diagnose.js';
-import { isLogboomError } from '../../base/errors.js';
+import { diagnose } from '../../server/api/diagnosis/diagnose.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Diagnosis, Finding, LogboomClient } from '../../client/index.js';
 import type { Palette } from '../common/format.js';
 

@@ -1,6 +1,6 @@
 /** Partitions for people: a table of their LSNs. What does not fit into it are findings, see cluster-status.ts. */
 import type { PartitionInfo, ReplicaInfo } from '../../client/index.js';
-import { isMetadata, isSilent, leaderOf, replicaLag } from '../../api/diagnosis/reports.js';
+import { isMetadata, isSilent, leaderOf, replicaLag } from '../../server/api/diagnosis/reports.js';
 import { formatBytes, formatTable } from '../common/format.js';
 
 /** The group may let go of more than this replica has: it waits until it has persisted what goes. */

@@ -1,5 +1,5 @@
 /** `-A`, `-B` and `-C`: the lines around hits, from the same source, in groups as grep makes them. */
-import { shardName } from '../../base/shards.js';
+import { shardName } from '../../lib/base/shards.js';
 import type { Hit, Search } from '../../client/index.js';
 import type { Line } from './hit-output.js';
 

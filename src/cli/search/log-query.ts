@@ -1,5 +1,5 @@
 /** Prints the hits of a log query, and with `--follow` those that come later. */
-import { isLogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Hit, QueryTailPage } from '../../client/index.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';

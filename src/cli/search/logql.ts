@@ -1,5 +1,5 @@
 /** The arguments of `search` as LogQL. */
-import { labelName } from '../../query/common/records.js';
+import { labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls } from '../common/format.js';
 import { areSubstrings, quoteRegexp, regexpOf } from './patterns.js';

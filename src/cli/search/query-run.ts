@@ -1,6 +1,6 @@
 /** What `search` and `query` do around any query: progress, gaps, `--explain`, and errors in the command line's words. */
-import { isLogboomError } from '../../base/errors.js';
-import type { LogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { LogboomError } from '../../lib/base/errors.js';
 import type { Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';

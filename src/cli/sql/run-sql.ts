@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { addAbortSignal } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { decodeTextFile } from '../../base/text-file.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
 import { makeContext, withClient } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';

@@ -1,6 +1,6 @@
 /** Runs one statement and prints its result. */
-import { isLogboomError } from '../../base/errors.js';
-import type { LogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { LogboomError } from '../../lib/base/errors.js';
 import type { Gap, LogboomClient, SqlOptions, SqlStats } from '../../client/index.js';
 import { toJsonLine } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';

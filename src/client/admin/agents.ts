@@ -1,9 +1,9 @@
 /** Central configuration of agents: `client.pipelines` and `client.agents`. */
-import { LogboomError } from '../../base/errors.js';
-import { systemStreams } from '../../base/shards.js';
-import type { Init } from '../../proto/codec.js';
-import type * as messages from '../../proto/generated/logboom/v1/agents.js';
-import { methods, type Method } from '../../proto/methods.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { systemStreams } from '../../lib/base/shards.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/agents.js';
+import { methods, type Method } from '../../lib/proto/methods.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { bounds } from './streams.js';

@@ -1,10 +1,10 @@
-import { LogboomError } from '../../base/errors.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, decodeResponse, isUnknownMethod } from '../common/errors.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import { messages as messagesOf } from '../read/tail.js';
-import { methods } from '../../proto/methods.js';
-import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../lib/proto/methods.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/cluster.js';
 
 export type NodeInfo = messages.Node;
 export type Limits = messages.Limits;

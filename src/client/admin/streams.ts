@@ -1,10 +1,10 @@
-import { shardIndexOf } from '../../base/shards.js';
+import { shardIndexOf } from '../../lib/base/shards.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
-import { methods } from '../../proto/methods.js';
-import type { Stream } from '../../proto/generated/logboom/v1/streams.js';
+import { methods } from '../../lib/proto/methods.js';
+import type { Stream } from '../../lib/proto/generated/logboom/v1/streams.js';
 
 /** A stream as the server describes it. */
 export interface StreamInfo {

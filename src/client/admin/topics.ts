@@ -1,9 +1,9 @@
-import { LogboomError } from '../../base/errors.js';
-import type { Init } from '../../proto/codec.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import type { Init } from '../../lib/proto/codec.js';
 import type { CallOptions, Connection, UnaryOptions } from '../routing/connection.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
-import { methods, type Method } from '../../proto/methods.js';
-import type { Topic } from '../../proto/generated/logboom/v1/topics.js';
+import { methods, type Method } from '../../lib/proto/methods.js';
+import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { bounds, infoOf, listPageMax, type StreamInfo } from './streams.js';
 
 /** A topic as the server describes it. */

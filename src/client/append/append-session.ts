@@ -1,8 +1,8 @@
-import { GrpcStatus, isLogboomError, LogboomError } from '../../base/errors.js';
+import { GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { ClientError, isCertainlyNotDone, isClientError, isRetryable } from '../common/errors.js';
 import type { Connection } from '../routing/connection.js';
-import type { AppendResponseMessage, SessionAnswer } from '../../proto/hot-messages.js';
-import type { Timer } from '../../base/ports/clock.js';
+import type { AppendResponseMessage, SessionAnswer } from '../../lib/proto/hot-messages.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
 import type { ClientClock } from '../common/ports.js';
 import { retryDelayMs } from '../common/retry.js';
 import type { GatheringLimits } from './gathering.js';

@@ -1,6 +1,6 @@
-import { isLogboomError } from '../../base/errors.js';
-import { Codec } from '../../base/ports/compressor.js';
-import type { Compressor } from '../../base/ports/compressor.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { BatchBuffer } from './batch-buffer.js';
 import type { RecordFields, RecordInput } from './batch-buffer.js';
 import { SharedLabels } from './labels.js';
@@ -10,8 +10,8 @@ import { ClientError, isClientError, decodeResponse } from '../common/errors.js'
 import { HeaderWriter } from '../wire/request-header.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange, CheckpointChangeMessage } from '../wire/checkpoint-change.js';
-import { appendRequest } from '../../proto/hot-messages.js';
-import { methods } from '../../proto/methods.js';
+import { appendRequest } from '../../lib/proto/hot-messages.js';
+import { methods } from '../../lib/proto/methods.js';
 
 export interface AppendBatchOptions extends CallOptions {
   /** Makes the append idempotent: who sends it, and the number of its first record. */

@@ -1,5 +1,5 @@
-import { Codec } from '../../base/ports/compressor.js';
-import { storedZstdFrame, zstdBytesMax } from '../../zstd/frame.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import { storedZstdFrame, zstdBytesMax } from '../../lib/zstd/frame.js';
 import { AppendSession } from './append-session.js';
 import { BatchBuffer } from './batch-buffer.js';
 import type { RecordInput } from './batch-buffer.js';
@@ -10,7 +10,7 @@ import { ClientError } from '../common/errors.js';
 import { HeaderWriter } from '../wire/request-header.js';
 import type { AppendTarget, BatchHeader } from '../wire/request-header.js';
 import { abortError } from '../common/retry.js';
-import type { AppendResponseMessage } from '../../proto/hot-messages.js';
+import type { AppendResponseMessage } from '../../lib/proto/hot-messages.js';
 import type { ClientClock, ClientCompressor } from '../common/ports.js';
 import type { SessionCalls } from './session-calls.js';
 

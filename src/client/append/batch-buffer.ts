@@ -1,5 +1,5 @@
-import { ByteBuffer, fieldBytes } from '../../base/byte-buffer.js';
-import { RecordSetWriter, writeAttributes, writeTimestamp } from '../../base/records/writer.js';
+import { ByteBuffer, fieldBytes } from '../../lib/base/byte-buffer.js';
+import { RecordSetWriter, writeAttributes, writeTimestamp } from '../../lib/records/writer.js';
 import { SharedLabels } from './labels.js';
 import type { Labelling, Labels, LabelSet } from './labels.js';
 

@@ -1,7 +1,7 @@
-import { Codec } from '../../base/ports/compressor.js';
-import { storedZstdFrame } from '../../zstd/frame.js';
-import { sessionAppend } from '../../proto/hot-messages.js';
-import type { RecordBatchMessage } from '../../proto/hot-messages.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import { storedZstdFrame } from '../../lib/zstd/frame.js';
+import { sessionAppend } from '../../lib/proto/hot-messages.js';
+import type { RecordBatchMessage } from '../../lib/proto/hot-messages.js';
 import type { Limits } from '../admin/cluster.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';

@@ -1,5 +1,5 @@
-import { LogboomError } from '../../base/errors.js';
-import { methods } from '../../proto/methods.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { methods } from '../../lib/proto/methods.js';
 import { CheckpointWriter } from './checkpoint-writer.js';
 import type { CheckpointingLimits, CheckpointWriterOptions, ProducerCheckpoint } from './checkpoint-writer.js';
 import type { SessionCalls } from './session-calls.js';

@@ -1,6 +1,6 @@
 /** Label sets as the client writes them: encoded once, and named by number in the records of a batch. */
-import { ByteBuffer } from '../../base/byte-buffer.js';
-import { writeLabels } from '../../base/records/writer.js';
+import { ByteBuffer } from '../../lib/base/byte-buffer.js';
+import { writeLabels } from '../../lib/records/writer.js';
 
 /** Attributes that describe a source, and that its records share. */
 export type Labels = Readonly<Record<string, string>>;

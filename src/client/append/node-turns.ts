@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/ports/clock.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
 import type { ClientClock } from '../common/ports.js';
 import { Gathering } from './gathering.js';
 

@@ -1,5 +1,5 @@
 /** The server's limits of one record: it would refuse the whole batch for one record beyond them. */
-import { LogboomError } from '../../base/errors.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import type { Limits } from '../admin/cluster.js';
 import type { BatchBuffer } from './batch-buffer.js';
 

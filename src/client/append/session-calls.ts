@@ -6,19 +6,19 @@
  * They share no more than that. One whose requests are large has a call of its own, so that nobody waits behind them, and so has one that may
  * not send a request twice, because a call may be given up for the sake of the others.
  */
-import type { Timer } from '../../base/ports/clock.js';
-import { varintBytes, writeVarint } from '../../base/varint.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
+import { varintBytes, writeVarint } from '../../lib/base/varint.js';
 import type { Connection, Duplex } from '../routing/connection.js';
 import { ClientError, decodeResponse } from '../common/errors.js';
 import { Gathering } from './gathering.js';
 import type { GatheringLimits } from './gathering.js';
 import { NodeTurns } from './node-turns.js';
 import type { Crowd } from './node-turns.js';
-import { appendSessionResponse } from '../../proto/hot-messages.js';
-import type { SessionAnswer } from '../../proto/hot-messages.js';
+import { appendSessionResponse } from '../../lib/proto/hot-messages.js';
+import type { SessionAnswer } from '../../lib/proto/hot-messages.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
-import { methods } from '../../proto/methods.js';
+import { methods } from '../../lib/proto/methods.js';
 
 /** Who takes part in a call. */
 export interface SessionMember {

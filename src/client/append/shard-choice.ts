@@ -1,5 +1,5 @@
 /** Which shard of a topic the records of one source go to. */
-import { shardName, shardOfKey } from '../../base/shards.js';
+import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import type { CallOptions } from '../routing/connection.js';
 import { encodeLabels } from './labels.js';
 import type { Labels } from './labels.js';

@@ -1,6 +1,6 @@
-import { LogboomError } from '../../base/errors.js';
-import { shardOfKey } from '../../base/shards.js';
-import type { Logger } from '../../base/ports/logger.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { shardOfKey } from '../../lib/base/shards.js';
+import type { Logger } from '../../lib/base/ports/logger.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientPorts } from '../common/ports.js';
 import type { Appender, AppendResult } from './appender.js';

@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events';
 import { Client, connectivityState } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
-import type { Clock } from '../../base/ports/clock.js';
+import type { Clock } from '../../lib/base/ports/clock.js';
 import { pingAfterGoaway, watchSessions } from './pings.js';
 
 /**

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
-import { LogboomError } from '../../base/errors.js';
-import { isLoopback } from '../../base/loopback.js';
-import { decodeTextFile } from '../../base/text-file.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { isLoopback } from '../../lib/base/loopback.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
 import { ClientError } from './errors.js';
 
 /** Files in PEM form, read again for each new connection. */

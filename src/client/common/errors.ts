@@ -1,7 +1,7 @@
-import { ProtobufError } from '../../base/protobuf.js';
-import { errorRegistry, GrpcStatus, isLogboomError, LogboomError } from '../../base/errors.js';
+import { ProtobufError } from '../../lib/base/protobuf.js';
+import { errorRegistry, GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { neverSent } from './never-sent.js';
-import type { Reason } from '../../base/errors.js';
+import type { Reason } from '../../lib/base/errors.js';
 
 /**
  * What can go wrong between the caller and a server, as opposed to what a server answers (a {@link LogboomError}).

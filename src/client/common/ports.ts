@@ -1,11 +1,11 @@
 /** What a client stands on besides its options: time, connections, compression. The simulator has its own. */
 import { randomBytes } from 'node:crypto';
-import { timerMsMax } from '../../base/deadlines.js';
-import type { Clock, Timer } from '../../base/ports/clock.js';
-import type { Compressor } from '../../base/ports/compressor.js';
+import { timerMsMax } from '../../lib/async/deadlines.js';
+import type { Clock, Timer } from '../../lib/base/ports/clock.js';
+import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { makeGrpcClient } from './channels.js';
 import type { MakeGrpcClient } from './channels.js';
-import { ClientZstd } from '../../zstd/client-zstd.js';
+import { ClientZstd } from '../../lib/zstd/client-zstd.js';
 
 export interface ClientClock extends Clock {
   /** As `setTimer`, for what somebody waits for: a pending one keeps the process alive. */

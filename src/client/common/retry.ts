@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { backoffMs, withJitter } from '../../base/backoff.js';
-import { LogboomError } from '../../base/errors.js';
+import { backoffMs, withJitter } from '../../lib/async/backoff.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import type { ClientClock } from './ports.js';
 
 /** How failed requests are sent again: exponential backoff with jitter, never sooner than the server's hint. */

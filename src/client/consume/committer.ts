@@ -1,6 +1,6 @@
-import { LogboomError } from '../../base/errors.js';
-import { Semaphore } from '../../base/semaphore.js';
-import { methods } from '../../proto/methods.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { Semaphore } from '../../lib/async/semaphore.js';
+import { methods } from '../../lib/proto/methods.js';
 import { callCoordinator } from '../admin/groups.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
 import type { Connection } from '../routing/connection.js';

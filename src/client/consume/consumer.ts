@@ -1,4 +1,4 @@
-import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Groups } from '../admin/groups.js';
 import type { Streams } from '../admin/streams.js';
 import type { Topics } from '../admin/topics.js';

@@ -1,6 +1,6 @@
-import type { Compressor } from '../../base/ports/compressor.js';
-import type { AssignedShard } from '../../proto/generated/logboom/v1/groups.js';
-import type { BatchSliceMessage } from '../../proto/hot-messages.js';
+import type { Compressor } from '../../lib/base/ports/compressor.js';
+import type { AssignedShard } from '../../lib/proto/generated/logboom/v1/groups.js';
+import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
 import { ClientError } from '../common/errors.js';
 import { expectListeners } from '../common/retry.js';
 import { unpackBatches } from '../wire/records.js';

@@ -1,6 +1,6 @@
-import type { Timer } from '../../base/ports/clock.js';
-import type { AssignedShard, ShardLease } from '../../proto/generated/logboom/v1/groups.js';
-import { methods } from '../../proto/methods.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
+import type { AssignedShard, ShardLease } from '../../lib/proto/generated/logboom/v1/groups.js';
+import { methods } from '../../lib/proto/methods.js';
 import { callCoordinator, groupStarts } from '../admin/groups.js';
 import { isTransient } from '../common/errors.js';
 import { retryDelayMs } from '../common/retry.js';

@@ -1,11 +1,11 @@
-import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { isTransient } from '../common/errors.js';
 import { pause, retryDelayMs } from '../common/retry.js';
 import { fetchPage, pageRecordsMax } from '../read/reader.js';
 import type { ReaderSetup } from '../read/reader.js';
 import { resuming } from '../read/resuming.js';
 import { tailResponses } from '../read/tail.js';
-import type { BatchSliceMessage } from '../../proto/hot-messages.js';
+import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
 import type { Lease } from './lease.js';
 
 export interface ShardReaderParts {

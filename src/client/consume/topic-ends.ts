@@ -1,4 +1,4 @@
-import { shardName } from '../../base/shards.js';
+import { shardName } from '../../lib/base/shards.js';
 import type { Groups } from '../admin/groups.js';
 import type { Topics } from '../admin/topics.js';
 import { isTransient } from '../common/errors.js';

@@ -1,14 +1,14 @@
-import { linkAbort } from '../../base/abort.js';
-import { LogboomError } from '../../base/errors.js';
+import { linkAbort } from '../../lib/async/abort.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { boundMessage, isBounded, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
 import type { BatchRecords, LogRecord } from '../wire/records.js';
-import type { Compressor } from '../../base/ports/compressor.js';
+import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { expectListeners } from '../common/retry.js';
-import { methods, type RequestInit, type ResponseOf } from '../../proto/methods.js';
+import { methods, type RequestInit, type ResponseOf } from '../../lib/proto/methods.js';
 
 /** Where a read begins: at most one of these; without any at the oldest record, or backward at the newest. */
 export interface ReadStart {

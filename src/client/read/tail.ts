@@ -13,7 +13,7 @@ import { abortError, expectListeners } from '../common/retry.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import type { CallFailure } from '../wire/status.js';
-import { methods, type ResponseOf } from '../../proto/methods.js';
+import { methods, type ResponseOf } from '../../lib/proto/methods.js';
 
 /** A bound holds for where the tail begins; what comes later comes as the replica applies it. */
 export interface TailOptions extends ReadStart, ReadBound, ResumeOptions {

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
-import { slotOf } from '../../base/hash-slot.js';
-import type { DescribeClusterResponse as ClusterDescription } from '../../proto/generated/logboom/v1/cluster.js';
+import { slotOf } from '../../lib/base/hash-slot.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 
 interface Leader {
   readonly address: string;

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream, ClientReadableStream, Metadata, ServiceError } from '@grpc/grpc-js';
-import { grpcDeadline } from '../../base/deadlines.js';
-import { isLogboomError, LogboomError } from '../../base/errors.js';
-import type { Logger } from '../../base/ports/logger.js';
+import { grpcDeadline } from '../../lib/async/deadlines.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import type { Logger } from '../../lib/base/ports/logger.js';
 import { Channels } from '../common/channels.js';
 import type { Credentials } from '../common/credentials.js';
 import { ClientError, decodeResponse, isClientError, isRetryable } from '../common/errors.js';
@@ -15,9 +15,9 @@ import { Suspects } from './suspects.js';
 import { SilenceWatch } from './silence-watch.js';
 import { errorOfCall } from '../wire/status.js';
 import type { CallFailure } from '../wire/status.js';
-import type { Init } from '../../proto/codec.js';
-import type { DescribeClusterResponse as ClusterDescription } from '../../proto/generated/logboom/v1/cluster.js';
-import { methods, type Method } from '../../proto/methods.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
+import { methods, type Method } from '../../lib/proto/methods.js';
 
 /** Bounds of one call; every method of the client takes them. */
 export interface CallOptions {

@@ -1,6 +1,6 @@
-import { backoffMs } from '../../base/backoff.js';
-import type { Logger } from '../../base/ports/logger.js';
-import type { DescribeClusterResponse as ClusterDescription } from '../../proto/generated/logboom/v1/cluster.js';
+import { backoffMs } from '../../lib/async/backoff.js';
+import type { Logger } from '../../lib/base/ports/logger.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Routes } from './routes.js';
 
 /** How old what is known of the cluster may become while it is used. */

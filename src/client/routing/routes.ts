@@ -1,7 +1,7 @@
-import { isLogboomError } from '../../base/errors.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { ClusterMap } from './cluster-map.js';
 import { isClientError } from '../common/errors.js';
-import type { DescribeClusterResponse as ClusterDescription } from '../../proto/generated/logboom/v1/cluster.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Suspects } from './suspects.js';
 
 /** Where one attempt at a request goes. */

@@ -1,5 +1,5 @@
 import { ClientError } from '../common/errors.js';
-import type { Clock, Timer } from '../../base/ports/clock.js';
+import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import type { Route } from './routes.js';
 
 /** Without a word for so long, a node that has a request is looked after. An election is over sooner. */

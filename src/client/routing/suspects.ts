@@ -1,4 +1,4 @@
-import { backoffMs } from '../../base/backoff.js';
+import { backoffMs } from '../../lib/async/backoff.js';
 
 /** Bounds of the time for which an address is left alone after it failed; it doubles with every failure in a row. */
 const suspectLimits = { minMs: 500, maxMs: 10_000 };

@@ -1,7 +1,7 @@
 /** Calls that last as long as their work: queries, and flushes of exports. Any node serves them, and all are safe to repeat. */
-import { LogboomError } from '../../base/errors.js';
-import type { Init } from '../../proto/codec.js';
-import type { Method } from '../../proto/methods.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type { Method } from '../../lib/proto/methods.js';
 import { decodeResponse, isUnknownMethod } from '../common/errors.js';
 import { abortError, expectListeners } from '../common/retry.js';
 import { messages } from '../read/tail.js';

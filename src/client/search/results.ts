@@ -1,6 +1,6 @@
 /** What searches answer. */
-import type * as wire from '../../proto/generated/logboom/v1/query.js';
-import type { Attribute } from '../../proto/generated/logboom/v1/streams.js';
+import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
+import type { Attribute } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
 
 /** By the names of LogQL: `service.name` is `service_name`. */

@@ -1,9 +1,9 @@
-import { isLogboomError, LogboomError } from '../../base/errors.js';
-import type { Init } from '../../proto/codec.js';
-import { QueryStats as StatsMessage, ResultType } from '../../proto/generated/logboom/v1/query.js';
-import type * as wire from '../../proto/generated/logboom/v1/query.js';
-import { Direction } from '../../proto/generated/logboom/v1/streams.js';
-import { methods } from '../../proto/methods.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import type { Init } from '../../lib/proto/codec.js';
+import { QueryStats as StatsMessage, ResultType } from '../../lib/proto/generated/logboom/v1/query.js';
+import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
+import { Direction } from '../../lib/proto/generated/logboom/v1/streams.js';
+import { methods } from '../../lib/proto/methods.js';
 import { ClientError } from '../common/errors.js';
 import { resuming, tailSilenceMs } from '../read/resuming.js';
 import type { ResumeOptions } from '../read/resuming.js';

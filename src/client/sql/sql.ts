@@ -1,6 +1,6 @@
-import { SqlFormat, SqlStats as StatsMessage } from '../../proto/generated/logboom/v1/sql.js';
-import type * as wire from '../../proto/generated/logboom/v1/sql.js';
-import { methods } from '../../proto/methods.js';
+import { SqlFormat, SqlStats as StatsMessage } from '../../lib/proto/generated/logboom/v1/sql.js';
+import type * as wire from '../../lib/proto/generated/logboom/v1/sql.js';
+import { methods } from '../../lib/proto/methods.js';
 import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { responses } from '../search/calls.js';

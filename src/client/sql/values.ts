@@ -1,7 +1,7 @@
 /** Values of SQL as those of JavaScript. */
-import { asBuffer } from '../../base/byte-buffer.js';
-import type { Init } from '../../proto/codec.js';
-import type * as wire from '../../proto/generated/logboom/v1/sql.js';
+import { asBuffer } from '../../lib/base/byte-buffer.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as wire from '../../lib/proto/generated/logboom/v1/sql.js';
 
 /**
  * An integer is a number, or a bigint where a number would round it. Times (RFC 3339, in UTC) and decimals are strings. JSON,

@@ -1,5 +1,5 @@
-import type { checkpointChange } from '../../proto/hot-messages.js';
-import type { MessageValue } from '../../proto/schema.js';
+import type { checkpointChange } from '../../lib/proto/hot-messages.js';
+import type { MessageValue } from '../../lib/proto/schema.js';
 
 /** What changes in a producer's checkpoint. A key may be named once. */
 export interface CheckpointEdit {

@@ -1,5 +1,5 @@
-import type { MessageValue } from '../../proto/schema.js';
-import type { readBound } from '../../proto/hot-messages.js';
+import type { MessageValue } from '../../lib/proto/schema.js';
+import type { readBound } from '../../lib/proto/hot-messages.js';
 
 /**
  * How new the answer must be. Without either it shows everything that was acknowledged before the call, which only the leader of

@@ -1,8 +1,8 @@
-import { Codec, isCodec } from '../../base/ports/compressor.js';
-import type { Compressor } from '../../base/ports/compressor.js';
-import { readAttributes, RecordReader, soleValueStart } from '../../base/records/reader.js';
+import { Codec, isCodec } from '../../lib/base/ports/compressor.js';
+import type { Compressor } from '../../lib/base/ports/compressor.js';
+import { readAttributes, RecordReader, soleValueStart } from '../../lib/records/reader.js';
 import { ClientError } from '../common/errors.js';
-import type { BatchSliceMessage } from '../../proto/hot-messages.js';
+import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
 
 export interface RecordAttribute {
   readonly key: string;

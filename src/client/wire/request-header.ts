@@ -1,6 +1,6 @@
-import type { Codec } from '../../base/ports/compressor.js';
-import { varintBytes, writeVarint } from '../../base/varint.js';
-import { appendRequest } from '../../proto/hot-messages.js';
+import type { Codec } from '../../lib/base/ports/compressor.js';
+import { varintBytes, writeVarint } from '../../lib/base/varint.js';
+import { appendRequest } from '../../lib/proto/hot-messages.js';
 
 /** What all requests of an appender have in common. */
 export interface AppendTarget {

@@ -1,7 +1,7 @@
 import { errorOfReason, errorOfStatus } from '../common/errors.js';
-import type { appendError } from '../../proto/hot-messages.js';
-import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
-import type { MessageValue } from '../../proto/schema.js';
+import type { appendError } from '../../lib/proto/hot-messages.js';
+import { decodeErrorInfo, statusTrailer } from '../../lib/proto/status.js';
+import type { MessageValue } from '../../lib/proto/schema.js';
 
 /** A failed call as grpc-js reports it (`ServiceError`). */
 export interface CallFailure {

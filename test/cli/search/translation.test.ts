@@ -5,7 +5,7 @@ import { countQueryOf, labelChoices, logQueryOf, regexpOfGlob } from '../../../s
 import { loadMatcher } from '../../../src/cli/search/matcher.js';
 import type { Patterns } from '../../../src/cli/search/patterns.js';
 import { pointAt } from '../../../src/cli/search/query-run.js';
-import { parseQuery } from '../../../src/query/logql/parse.js';
+import { parseQuery } from '../../../src/services/query/logql/parse.js';
 import { rounds } from '../../support/rounds.js';
 
 const awkward = fc.string({

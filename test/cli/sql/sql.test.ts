@@ -4,8 +4,8 @@ import { request, type IncomingMessage } from 'node:http';
 import { PassThrough, Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { ExecuteSqlResponse } from '../../../src/proto/generated/logboom/v1/sql.js';
-import { checkedFetch } from '../../protocols/http/openapi.js';
+import { ExecuteSqlResponse } from '../../../src/lib/proto/generated/logboom/v1/sql.js';
+import { checkedFetch } from '../../services/protocols/http/openapi.js';
 import { ServedCommands } from '../served-commands.js';
 
 // One statement at a time: the next one runs only if the one before was really cancelled.

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { noLogger } from '../../../src/base/ports/logger.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { AppendSession } from '../../../src/client/append/append-session.js';
 import type { OutgoingBatch } from '../../../src/client/append/append-session.js';
 import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';

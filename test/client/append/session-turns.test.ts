@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { SessionCalls } from '../../../src/client/append/session-calls.js';
 import type { Connection } from '../../../src/client/routing/connection.js';
 import type { Route } from '../../../src/client/routing/routes.js';
-import { appendSessionResponse } from '../../../src/proto/hot-messages.js';
+import { appendSessionResponse } from '../../../src/lib/proto/hot-messages.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const streams = 16;

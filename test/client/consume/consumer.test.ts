@@ -1,13 +1,13 @@
 /** Consumers against a node in this process. */
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { LogboomError } from '../../../src/base/errors.js';
-import { shardName } from '../../../src/base/shards.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
 import type { ClientPorts } from '../../../src/client/common/ports.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { Consumer, LogRecord, RecordLoss } from '../../../src/client/index.js';
-import { encodeStatus, statusTrailer } from '../../../src/proto/status.js';
+import { encodeStatus, statusTrailer } from '../../../src/lib/proto/status.js';
 import { ServedCommands } from '../../cli/served-commands.js';
 import { isSoak } from '../../support/rounds.js';
 

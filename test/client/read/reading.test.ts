@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isClientError, isLogboomError, LogboomClient } from '../../../src/client/index.js';
-import { Codec } from '../../../src/base/ports/compressor.js';
+import { Codec } from '../../../src/lib/base/ports/compressor.js';
 import { BatchRecords, unpackBatches } from '../../../src/client/wire/records.js';
 import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';
-import { ClientZstd } from '../../../src/zstd/client-zstd.js';
-import { zstdContentBytes } from '../../../src/zstd/frame.js';
+import { ClientZstd } from '../../../src/lib/zstd/client-zstd.js';
+import { zstdContentBytes } from '../../../src/lib/zstd/frame.js';
 import { Drop, FakeServer, Refusal } from '../fake-server.js';
 import { eventually } from '../../support/patience.js';
 

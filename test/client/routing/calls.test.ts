@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { isClientError, isLogboomError, LogboomClient } from '../../../src/client/index.js';
 import type { ClientOptions } from '../../../src/client/index.js';
 import { retryDelayMs, defaultRetry } from '../../../src/client/common/retry.js';
-import { LogboomError } from '../../../src/base/errors.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
 import { Drop, Expiry, FakeServer, Refusal } from '../fake-server.js';
 import { isSoak } from '../../support/rounds.js';
 

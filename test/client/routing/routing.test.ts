@@ -6,7 +6,7 @@ import type { ClientOptions } from '../../../src/client/index.js';
 import { ClusterMap } from '../../../src/client/routing/cluster-map.js';
 import { ClientError } from '../../../src/client/common/errors.js';
 import { MapRefresh } from '../../../src/client/routing/map-refresh.js';
-import type { DescribeClusterResponse as ClusterDescription } from '../../../src/proto/generated/logboom/v1/cluster.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../../src/lib/proto/generated/logboom/v1/cluster.js';
 import { Routes } from '../../../src/client/routing/routes.js';
 import { Suspects } from '../../../src/client/routing/suspects.js';
 import { FakeCluster } from '../fake-cluster.js';

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { asLsn } from '../../../src/base/ids.js';
-import { ChunkBuilder } from '../../../src/snapshot/format/chunk.js';
+import { asLsn } from '../../../src/lib/base/ids.js';
+import { ChunkBuilder } from '../../../src/core/snapshot/format/chunk.js';
 import { ArchiveChecker } from '../../../cluster-sim/checkers/archive-checker.js';
 import { PartitionTruth } from '../../../cluster-sim/checkers/partition-truth.js';
 import { Verdict } from '../../../cluster-sim/checkers/verdict.js';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { ClusterChecker, type ClusterEvents } from '../../../cluster-sim/checkers/cluster-checker.js';
 import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
-import type { ReplicaStart } from '../../../src/partition/index.js';
-import { EntryKind, type RaftOutput } from '../../../src/raft/types.js';
+import type { ReplicaStart } from '../../../src/core/partition/index.js';
+import { EntryKind, type RaftOutput } from '../../../src/core/raft/types.js';
 
 const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 const emptyStart = {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ElectionChecker } from '../../../cluster-sim/checkers/election-checker.js';
 import { ReplicaRecord } from '../../../cluster-sim/checkers/replica-record.js';
 import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
-import type { ConfState, WireMessage } from '../../../src/raft/types.js';
+import type { ConfState, WireMessage } from '../../../src/core/raft/types.js';
 
 const term = 5;
 

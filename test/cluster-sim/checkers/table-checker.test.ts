@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { TableChecker } from '../../../cluster-sim/checkers/table-checker.js';
 import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
-import type { ClusterState, NodeView } from '../../../src/metadata/index.js';
-import { Cluster, describeNode, initialize } from '../../metadata/support/cluster.js';
+import type { ClusterState, NodeView } from '../../../src/core/metadata/index.js';
+import { Cluster, describeNode, initialize } from '../../core/metadata/support/cluster.js';
 
 const first = new Cluster();
 first.accept(initialize([1, 2, 3].map((id) => describeNode(id))));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fieldsOf, type Hit } from '../../../console/src/explore/hits.js';
 import { logQueryOf } from '../../../console/src/explore/logql.js';
-import { labelsOf, run } from '../../query/pipeline/records.js';
+import { labelsOf, run } from '../../services/query/pipeline/records.js';
 
 const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
   topic: 'web',

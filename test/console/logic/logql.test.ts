@@ -18,7 +18,7 @@ import {
   stepMsFor,
   zoomedOut,
 } from '../../../console/src/explore/time-range.js';
-import { parseQuery } from '../../../src/query/logql/parse.js';
+import { parseQuery } from '../../../src/services/query/logql/parse.js';
 
 test.each([
   ['', 'words'],

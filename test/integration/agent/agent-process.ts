@@ -5,7 +5,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
-import { ledgerTopic } from '../../../src/base/shards.js';
+import { ledgerTopic } from '../../../src/lib/base/shards.js';
 import { patienceMs } from '../../support/patience.js';
 import { launcher } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

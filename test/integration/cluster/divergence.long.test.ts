@@ -11,7 +11,7 @@ import { patienceMs } from '../../support/patience.js';
 /** To the defect, an update with this retention is one that it stores wrongly, once in the life of a process and partition. */
 const trigger = 86_400_321;
 const defect = {
-  file: 'streams/commands/update-stream.js',
+  file: 'core/streams/commands/update-stream.js',
   from: 'export function applyUpdateStream(command, context) {',
   to: `const spoiled = new Set();
 export function applyUpdateStream(command, context) {

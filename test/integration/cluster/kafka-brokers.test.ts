@@ -1,7 +1,7 @@
 /** Three nodes: Metadata names the nodes that serve Kafka and the real leaders, and goes on without a quorum. */
 import { expect, test } from 'vitest';
-import { createTopics, metadata } from '../../../src/protocols/kafka/cluster/messages.js';
-import { KafkaClient } from '../../kafka/support/kafka-client.js';
+import { createTopics, metadata } from '../../../src/services/protocols/kafka/cluster/messages.js';
+import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';
 

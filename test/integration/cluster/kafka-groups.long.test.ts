@@ -6,10 +6,10 @@ import {
   joinGroup,
   listGroups,
   offsetFetch,
-} from '../../../src/protocols/kafka/groups/messages.js';
-import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
-import { commit, committed, joinAlone, joinRequest } from '../../kafka/groups/support.js';
-import { KafkaClient } from '../../kafka/support/kafka-client.js';
+} from '../../../src/services/protocols/kafka/groups/messages.js';
+import { ErrorCode } from '../../../src/services/protocols/kafka/wire/error-codes.js';
+import { commit, committed, joinAlone, joinRequest } from '../../services/protocols/kafka/groups/support.js';
+import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';

@@ -1,8 +1,8 @@
 /** Three nodes: any of them takes any Produce and Fetch, also while a leader is killed. */
 import { expect, test } from 'vitest';
-import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
-import { KafkaClient } from '../../kafka/support/kafka-client.js';
-import { fetchOne, listOffset, produce, textBatch } from '../../kafka/support/record-calls.js';
+import { ErrorCode } from '../../../src/services/protocols/kafka/wire/error-codes.js';
+import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
+import { fetchOne, listOffset, produce, textBatch } from '../../services/protocols/kafka/support/record-calls.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';
 import { smallSettings } from '../support/small-settings.js';

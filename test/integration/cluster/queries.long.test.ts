@@ -1,6 +1,6 @@
 /** Queries in a cluster of three processes, with nodes that die or hang, and under the heaviest load. */
 import { expect, test } from 'vitest';
-import { shardName } from '../../../src/base/shards.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { RawClient, authorizationOf } from '../../support/secured-node.js';

@@ -3,7 +3,7 @@
  * written only when every node can read it, and the old build cannot come back then.
  */
 import { expect, test } from 'vitest';
-import { supportedFeatureLevel as level } from '../../../src/metadata/index.js';
+import { supportedFeatureLevel as level } from '../../../src/core/metadata/index.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { editedBuild } from '../support/edited-build.js';
 import type { Edit } from '../support/edited-build.js';
@@ -24,9 +24,9 @@ const nextLevel = level + 1;
  * to the retention. To a build that does not know it, it is an entry that it cannot read.
  */
 const nextBuildEdits: readonly Edit[] = [
-  { file: 'metadata/feature-level.js', from: 'supportedFeatureLevel = ', to: 'supportedFeatureLevel = 1 + ' },
+  { file: 'core/metadata/feature-level.js', from: 'supportedFeatureLevel = ', to: 'supportedFeatureLevel = 1 + ' },
   {
-    file: 'streams/commands/codec.js',
+    file: 'core/streams/commands/codec.js',
     from: 'function decoderOf(type) {',
     to: `function decoderOf(type) {
     if (type === 99) {
@@ -38,18 +38,18 @@ const nextBuildEdits: readonly Edit[] = [
     }`,
   },
   {
-    file: 'streams/commands/codec.js',
+    file: 'core/streams/commands/codec.js',
     from: 'function headerOf(command) {',
     to: `function headerOf(command) {
     if (command.type === 'update-stream-2') return { type: 99, version: 1, fields: encodeUpdateStream(command) };`,
   },
   {
-    file: 'streams/commands/codec.js',
+    file: 'core/streams/commands/codec.js',
     from: "'update-stream': 1,",
     to: `'update-stream': 1,\n    'update-stream-2': ${nextLevel},`,
   },
   {
-    file: 'streams/commands/codec.js',
+    file: 'core/streams/commands/codec.js',
     from: 'export function encodeCommand(command, stamp) {',
     to: `export function encodeCommand(command, stamp) {
         if (command.type === 'update-stream' && stamp.featureLevel >= ${nextLevel})

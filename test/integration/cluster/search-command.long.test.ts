@@ -1,7 +1,7 @@
 /** Three nodes: `logboom search` knows one address, and that node is killed while it prints. */
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { shardName } from '../../../src/base/shards.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import { exitOf, startProcess } from '../../cli/command-runner.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';

@@ -1,6 +1,6 @@
 /** SQL in a cluster of three processes. */
 import { expect, test } from 'vitest';
-import { shardName } from '../../../src/base/shards.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';

@@ -1,6 +1,6 @@
 /** Three nodes: a topic is read and followed on any of them, while it is written, grows and loses a node. */
 import { expect, test } from 'vitest';
-import { shardName } from '../../../src/base/shards.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import type { LogboomClient, LogRecord } from '../../../src/client/index.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';

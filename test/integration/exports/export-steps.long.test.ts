@@ -9,7 +9,7 @@ import type { ServerHost } from '../support/server-process.js';
 import { directoryPlace, ExportedCluster, s3Place } from './exported-cluster.js';
 import { needsLinux } from '../../support/linux.js';
 
-const file = 'export/shard/steps.js';
+const file = 'services/export/shard/steps.js';
 const built = 'the file is built';
 const intended = 'the intent is stored';
 const indexed = 'the index entry is stored';
@@ -35,9 +35,9 @@ const save = 'return table.change(signal,';
 /** Steps that have no statement of their own. */
 const edits: readonly Edit[] = [
   { file, from: resume, to: `${resume} ${at(resumed)};` },
-  { file: 'object-store/file.js', from: link, to: `path.includes('date=') && ${at(staged)}; ${link}` },
+  { file: 'core/object-store/file.js', from: link, to: `path.includes('date=') && ${at(staged)}; ${link}` },
   {
-    file: 'export/exports.js',
+    file: 'services/export/exports.js',
     from: save,
     to: `return ((...call) => table.change(...call).then((isStored) => (isStored && ${at(unanswered)}, isStored)))(signal,`,
   },

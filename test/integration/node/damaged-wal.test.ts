@@ -1,8 +1,8 @@
-/** The write-ahead log of a real node, damaged after kill -9. test/wal goes through every offset; these go through the node. */
+/** The write-ahead log of a real node, damaged after kill -9. test/core/wal goes through every offset; these go through the node. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { decodeEntryHead } from '../../../src/wal/frame.js';
+import { decodeEntryHead } from '../../../src/core/wal/frame.js';
 import { readStream } from '../support/contents.js';
 import { copyOf, startLocalNode } from '../support/local-node.js';
 import { turnoverOf } from '../support/metrics.js';

@@ -2,14 +2,14 @@
 import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import type { Disk } from '../../../src/base/ports/disk.js';
-import { noLogger } from '../../../src/base/ports/logger.js';
-import { noMetrics } from '../../../src/base/ports/metrics.js';
-import { nodeDisk } from '../../../src/platform/node-disk.js';
-import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js';
-import { Wal } from '../../../src/wal/index.js';
+import type { Disk } from '../../../src/lib/base/ports/disk.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
+import { nodeDisk } from '../../../src/lib/platform/node-disk.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { Wal } from '../../../src/core/wal/index.js';
 import { patienceMs } from '../../support/patience.js';
-import { appended, confState, entries, partitionId, readAll, replicaId } from '../../wal/support/simulated.js';
+import { appended, confState, entries, partitionId, readAll, replicaId } from '../../core/wal/support/simulated.js';
 import { fillUp, mountSmallFileSystem } from '../support/small-file-system.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

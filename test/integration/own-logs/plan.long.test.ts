@@ -56,7 +56,7 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
   const cluster = await ClusterHosts.make(settings);
   // No setting scales down the size at which the WAL is freed early, and this run appends far less.
   const [launcher = ''] = editedBuild([
-    { file: 'partition/manager/partition-manager.js', from: '?? 1 << 30', to: '?? 32 << 20' },
+    { file: 'core/partition/manager/partition-manager.js', from: '?? 1 << 30', to: '?? 32 << 20' },
     { file: 'cli/commands/plan/volumes.js', from: 'walTargetBytes = gib', to: 'walTargetBytes = 32 * mib' },
   ]);
   for (const host of cluster.hosts) host.program = [launcher, 'server'];
@@ -115,6 +115,6 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
     expect(peaks.get(part), part).toBeLessThanOrEqual(bytes);
     expect(peaks.get(part), part).toBeGreaterThan(bytes / 2);
   }
-  // Nodes log too little to fill their files; test/own-logs does that.
+  // Nodes log too little to fill their files; test/lib/own-logs does that.
   expect(peaks.get('logs')).toBeLessThanOrEqual(all.logs);
 });

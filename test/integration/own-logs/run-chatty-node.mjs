@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { setInterval } from 'node:timers';
 import { loadConfiguration, runNode } from '../../../dist/node/index.js';
-import { OwnLog } from '../../../dist/own-logs/own-log.js';
+import { OwnLog } from '../../../dist/lib/own-logs/own-log.js';
 
 const [linesPerSecond, lineBytes, , path] = process.argv.slice(2);
 const { configuration } = loadConfiguration({ file: { path, text: readFileSync(path, 'utf8') } });

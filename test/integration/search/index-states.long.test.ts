@@ -2,8 +2,8 @@
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import type { Segment } from '../../../src/query/common/blocks.js';
-import { readSegment } from '../../../src/query/index/segment-cache.js';
+import type { Segment } from '../../../src/services/query/common/blocks.js';
+import { readSegment } from '../../../src/services/query/index/segment-cache.js';
 import {
   Comparison,
   appendRandomRecords,
@@ -11,8 +11,8 @@ import {
   indexRounds,
   streamOf,
   topicCalls,
-} from '../../query/naive/comparison.js';
-import type { StoredRecord } from '../../query/naive/model.js';
+} from '../../services/query/naive/comparison.js';
+import type { StoredRecord } from '../../services/query/naive/model.js';
 import { rounds } from '../../support/rounds.js';
 import { type TestNode, startTestNode } from '../../support/test-node.js';
 import { SeededRandom, testSeed } from '../support/random.js';

@@ -21,59 +21,71 @@ const step = (name: string, file: string, before: string): DeadlyStep => ({ name
 const leading: readonly DeadlyStep[] = [
   step(
     'the checkpoint is taken',
-    'partition/archive/archiver.js',
+    'core/partition/archive/archiver.js',
     'const { state, lsn, term, confState } = checkpoint;',
   ),
-  step('a chunk or the manifest is stored', 'snapshot/write/writer.js', 'this.#uploadedBytes += bytes.length;'),
-  step('the manifest is stored', 'partition/archive/archiver.js', 'name = written.name;'),
-  step('a quorum has agreed', 'partition/archive/archiver.js', 'await archive.confirm(manifest, name, { signal });'),
-  step('it is confirmed', 'partition/archive/archiver.js', 'await committed.propose({ archivedLsn: lsn,'),
-  step('a trim is decided', 'partition/archive/trim-proposer.js', 'await this.#parts.committed.propose({ ...relied,'),
-  step('the log is to be trimmed', 'partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
+  step('a chunk or the manifest is stored', 'core/snapshot/write/writer.js', 'this.#uploadedBytes += bytes.length;'),
+  step('the manifest is stored', 'core/partition/archive/archiver.js', 'name = written.name;'),
+  step(
+    'a quorum has agreed',
+    'core/partition/archive/archiver.js',
+    'await archive.confirm(manifest, name, { signal });',
+  ),
+  step('it is confirmed', 'core/partition/archive/archiver.js', 'await committed.propose({ archivedLsn: lsn,'),
+  step(
+    'a trim is decided',
+    'core/partition/archive/trim-proposer.js',
+    'await this.#parts.committed.propose({ ...relied,',
+  ),
+  step('the log is to be trimmed', 'core/partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
 ];
 
 /** Of a leader, too. */
 const collecting: readonly DeadlyStep[] = [
   step(
     'a manifest is collected',
-    'snapshot/gc/collector.js',
+    'core/snapshot/gc/collector.js',
     'await run.delete([`${archive.prefixes.manifests}${name}`]);',
   ),
   step(
     'confirmations are collected',
-    'snapshot/gc/collector.js',
+    'core/snapshot/gc/collector.js',
     'await this.delete(names.map((name) => `${this.#archive.prefixes.confirmations}${name}`));',
   ),
   step(
     'chunks are collected',
-    'snapshot/gc/collector.js',
+    'core/snapshot/gc/collector.js',
     'await run.delete(objects.slice(at, at + deletionObjects));',
   ),
 ];
 
 /** Of a replica that fetches, each on the way on which the one before has died. */
 const fetching: readonly DeadlyStep[] = [
-  step('a snapshot is found', 'partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
+  step('a snapshot is found', 'core/partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
   step(
     'a chunk is fetched',
-    'snapshot/read/archived-objects.js',
+    'core/snapshot/read/archived-objects.js',
     'return await onObject(store, object, () => store.get(object, { bytesMax: chunk',
   ),
-  step('the store is built', 'partition/replica/replica-snapshots.js', 'await prepareInstallation(environment.disk,'),
-  step('the import is decided', 'partition/replica/replica-snapshots.js', 'await markReady(environment.disk,'),
+  step(
+    'the store is built',
+    'core/partition/replica/replica-snapshots.js',
+    'await prepareInstallation(environment.disk,',
+  ),
+  step('the import is decided', 'core/partition/replica/replica-snapshots.js', 'await markReady(environment.disk,'),
   step(
     'it is renamed',
-    'partition/install/installation.js',
+    'core/partition/install/installation.js',
     'await disk.syncDirectory(parentOf(directory));\n}\nexport async function finishInstallation',
   ),
-  step('the log is to begin anew', 'partition/install/installation.js', 'await resetLog(log, start, held);'),
+  step('the log is to begin anew', 'core/partition/install/installation.js', 'await resetLog(log, start, held);'),
   step(
     'the old store is to go',
-    'partition/install/installation.js',
+    'core/partition/install/installation.js',
     'await disk.removeTree(directory);\n    await disk.syncDirectory(parent);',
   ),
-  step('it is to take its name', 'partition/install/installation.js', 'await disk.rename(ready, directory);'),
-  step('it has its name', 'partition/install/installation.js', 'await settle(disk, directory);\n    return true;'),
+  step('it is to take its name', 'core/partition/install/installation.js', 'await disk.rename(ready, directory);'),
+  step('it has its name', 'core/partition/install/installation.js', 'await settle(disk, directory);\n    return true;'),
 ];
 
 /** A snapshot may take half of it. */

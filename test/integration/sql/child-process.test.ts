@@ -47,7 +47,7 @@ test('the node outlives its child process, and the child does not outlive the no
 
 test.runIf(isSoak)('without DuckDB a statement gets a clear error, and all else works', async () => {
   const host = await ServerHost.make(smallSettings);
-  host.program = editedBuild([{ file: 'sql/child/main.js', from: '@duckdb/node-api', to: '@duckdb/missing' }]);
+  host.program = editedBuild([{ file: 'services/sql/child/main.js', from: '@duckdb/node-api', to: '@duckdb/missing' }]);
   await host.start();
   const client = host.client();
   await expect(client.sql.query('SELECT 1')).rejects.toMatchObject({

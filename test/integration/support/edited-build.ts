@@ -35,9 +35,9 @@ export function editedBuild(edits: readonly Edit[]): readonly string[] {
 export const collectingAfter = (graceMs: number): readonly Edit[] => [
   { file: 'node/snapshots.js', from: 'const graceMs = snapshots.collectGraceMs;', to: `const graceMs = ${graceMs};` },
   {
-    file: 'cluster/common/partition-options.js',
+    file: 'server/cluster/common/partition-options.js',
     from: 'graceMs: snapshots.collectGraceMs,',
     to: `graceMs: ${graceMs},`,
   },
-  { file: 'cluster/common/partition-options.js', from: 'snapshots.collectGraceMs / 4', to: `${graceMs / 4}` },
+  { file: 'server/cluster/common/partition-options.js', from: 'snapshots.collectGraceMs / 4', to: `${graceMs / 4}` },
 ];

@@ -1,7 +1,7 @@
 /** The real disk with faults in front of it. LevelDB goes past it. */
-import { DiskError } from '../../../src/base/ports/disk.js';
-import type { Disk, DiskErrorCode, DiskFile } from '../../../src/base/ports/disk.js';
-import { nodeDisk } from '../../../src/platform/node-disk.js';
+import { DiskError } from '../../../src/lib/base/ports/disk.js';
+import type { Disk, DiskErrorCode, DiskFile } from '../../../src/lib/base/ports/disk.js';
+import { nodeDisk } from '../../../src/lib/platform/node-disk.js';
 
 export type DiskOperation = 'open' | 'write' | 'datasync' | 'rename' | 'syncDirectory';
 

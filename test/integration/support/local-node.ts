@@ -2,8 +2,8 @@
 import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Environment } from '../../../src/base/ports/environment.js';
-import { noLogger } from '../../../src/base/ports/logger.js';
+import type { Environment } from '../../../src/lib/base/ports/environment.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../../src/node/index.js';
 import type { RunningNode } from '../../../src/node/index.js';

@@ -1,8 +1,8 @@
 // A node whose log cannot be synced any more from the moment it gets SIGUSR2: a disk cannot be broken from outside.
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
-import { DiskError } from '../../../dist/base/ports/disk.js';
-import { nodeDisk } from '../../../dist/platform/node-disk.js';
+import { DiskError } from '../../../dist/lib/base/ports/disk.js';
+import { nodeDisk } from '../../../dist/lib/platform/node-disk.js';
 import { loadConfiguration, startNode } from '../../../dist/node/index.js';
 
 let broken = false;

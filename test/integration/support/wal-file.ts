@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { RawFrame } from '../../../src/wal/frame.js';
-import { scanGroup } from '../../../src/wal/group-scan.js';
-import { decodeHeaderBlock, headerBlockBytes } from '../../../src/wal/segment-format.js';
+import type { RawFrame } from '../../../src/core/wal/frame.js';
+import { scanGroup } from '../../../src/core/wal/group-scan.js';
+import { decodeHeaderBlock, headerBlockBytes } from '../../../src/core/wal/segment-format.js';
 
 export interface FoundGroup {
   readonly number: number;

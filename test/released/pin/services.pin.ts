@@ -2,9 +2,9 @@
 import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
-import { initProducerIdApi } from '../../../src/protocols/kafka/records/messages.js';
+import { initProducerIdApi } from '../../../src/services/protocols/kafka/records/messages.js';
 import type { ServerHost } from '../../integration/support/server-process.js';
-import { commit, joinAlone } from '../../kafka/groups/support.js';
+import { commit, joinAlone } from '../../services/protocols/kafka/groups/support.js';
 import { eventually } from '../../support/patience.js';
 import { startAgent } from '../support/agent.js';
 import { streamPartitions } from '../support/contents.js';

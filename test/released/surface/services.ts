@@ -6,7 +6,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import { freeDevPorts, freePorts } from '../../integration/support/free-ports.js';
 import { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
-import { MockApiServer } from '../../operator/mock-api-server.js';
+import { MockApiServer } from '../../collect/operator/mock-api-server.js';
 import { eventually } from '../../support/patience.js';
 import { startAgent } from '../support/agent.js';
 import type { Build } from '../support/build.js';

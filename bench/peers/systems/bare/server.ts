@@ -13,7 +13,7 @@ import * as net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
-import { widenWindows } from '../../../../src/protocols/grpc/flow-control.js';
+import { widenWindows } from '../../../../src/services/protocols/grpc/flow-control.js';
 import { countBytes, methods, pack } from './wire.js';
 
 type Call = ServerDuplexStream<Buffer, Buffer>;

@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import { isLogboomError } from '../../../base/errors.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
 import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
 import {
   durationArgument,

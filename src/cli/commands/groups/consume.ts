@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { orAborted } from '../../../base/abort.js';
+import { orAborted } from '../../../lib/async/abort.js';
 import type { Consumer, LogboomClient, RecordLoss } from '../../../client/index.js';
 import {
   durationArgument,

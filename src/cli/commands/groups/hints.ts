@@ -1,5 +1,5 @@
-import { isLogboomError } from '../../../base/errors.js';
-import type { LogboomError, Reason } from '../../../base/errors.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { LogboomError, Reason } from '../../../lib/base/errors.js';
 import type { LogboomClient } from '../../../client/index.js';
 import { withClient } from '../../common/context.js';
 import type { CommonOptions } from '../../common/context.js';

@@ -1,7 +1,7 @@
 /** Single requests to the Kubernetes API server, whose failures say what to do. */
-import { findApiServer, isHttpUrl, kubernetesApi } from '../../../agent/containers/api-server.js';
-import { HttpStatusError } from '../../../agent/containers/json-api.js';
-import type { JsonApi } from '../../../agent/containers/json-api.js';
+import { findApiServer, isHttpUrl, kubernetesApi } from '../../../lib/kubernetes/api-server.js';
+import { HttpStatusError } from '../../../lib/kubernetes/json-api.js';
+import type { JsonApi } from '../../../lib/kubernetes/json-api.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import type { CommandIo } from '../../common/io.js';
 

@@ -1,6 +1,6 @@
 /** Takes nodes out of the cluster before their StatefulSet loses their pods. A pod's number is its node id. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLogboomError } from '../../../base/errors.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { isClientError } from '../../../client/common/errors.js';
 import type { LogboomClient, Membership } from '../../../client/index.js';
 import type { CommonOptions } from '../../common/context.js';

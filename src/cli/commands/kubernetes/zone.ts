@@ -1,7 +1,7 @@
 /** A pod cannot have its node's labels as variables, so it has to ask for its zone. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { parseDocument } from 'yaml';
-import { decodeTextFile } from '../../../base/text-file.js';
+import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { CommandError } from '../../common/failure.js';
 import type { CommandIo } from '../../common/io.js';
 import { askApiServer } from './api.js';

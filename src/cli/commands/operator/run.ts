@@ -1,10 +1,10 @@
-import { findApiServer, isHttpUrl } from '../../../agent/containers/api-server.js';
-import { Operator } from '../../../operator/operator.js';
-import { groupLengthMax } from '../../../operator/wanted.js';
-import { Field } from '../../../pipelines/field.js';
-import { readListenAddress, readName, readTopic } from '../../../pipelines/values.js';
-import { HealthServer, listeningAt, type ProbeResult } from '../../../platform/health-server.js';
-import { makeLogger } from '../../../platform/pino-logger.js';
+import { findApiServer, isHttpUrl } from '../../../lib/kubernetes/api-server.js';
+import { Operator } from '../../../collect/operator/operator.js';
+import { groupLengthMax } from '../../../collect/operator/wanted.js';
+import { Field } from '../../../server/pipelines/field.js';
+import { readListenAddress, readName, readTopic } from '../../../server/pipelines/values.js';
+import { HealthServer, listeningAt, type ProbeResult } from '../../../lib/platform/health-server.js';
+import { makeLogger } from '../../../lib/platform/pino-logger.js';
 import { withClient } from '../../common/context.js';
 import type { CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';

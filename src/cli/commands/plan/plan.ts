@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { formatDurationMs } from '../../../base/units.js';
+import { formatDurationMs } from '../../../lib/base/units.js';
 import { durationArgument, makeContext, positiveArgument, sizeArgument, toJsonLine } from '../../common/context.js';
 import type { OutputFormat } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';

@@ -1,5 +1,5 @@
 /** How large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
-import type { Configuration } from '../../../config/index.js';
+import type { Configuration } from '../../../server/config/index.js';
 
 export interface Workload {
   /** Before compression, to the whole cluster. */

@@ -1,0 +1,76 @@
+/** Hands each pipeline to the collector of its source. A collector's code is loaded when a pipeline first needs it. */
+import type { ContainersSource, FilesSource, ListenerSource, PipelineSpec } from '../../server/pipelines/pipeline.js';
+import type { CollectorParts, PreparedPipeline } from './common/parts.js';
+import type { AgentSettings } from './config/settings.js';
+import type { ContainerCollector } from './containers/container-collector.js';
+import { FileCollector } from './files/file-collector.js';
+import { Globs } from './files/globs.js';
+import { FileResources } from './files/resources.js';
+import type { ListenerCollector } from './listeners/listener-collector.js';
+
+export class Collectors {
+  readonly #parts: CollectorParts;
+  readonly #settings: AgentSettings;
+  readonly #resources: FileResources;
+  readonly #files: FileCollector;
+  #containers: ContainerCollector | undefined;
+  #listeners: ListenerCollector | undefined;
+
+  constructor(parts: CollectorParts, settings: AgentSettings) {
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#resources = new FileResources({ openFilesMax: settings.limits.openFiles, logger: parts.logger });
+    this.#files = new FileCollector(parts, this.#resources);
+  }
+
+  /** @returns why a pipeline cannot run, by its name */
+  async apply(pipelines: readonly PreparedPipeline[]): Promise<Map<string, Error>> {
+    const having = <Source extends PipelineSpec['source']>(...types: Source['type'][]): PreparedPipeline<Source>[] =>
+      pipelines.filter((pipeline): pipeline is PreparedPipeline<Source> => types.includes(pipeline.source.type));
+    const containers = having<ContainersSource>('containers');
+    const listeners = having<ListenerSource>('syslog', 'lumberjack');
+    if (containers.length > 0 && !this.#containers) {
+      const { ContainerCollector } = await import('./containers/container-collector.js');
+      this.#containers = new ContainerCollector(this.#parts, this.#settings.containers, this.#resources);
+    }
+    if (listeners.length > 0 && !this.#listeners) {
+      const { ListenerCollector } = await import('./listeners/listener-collector.js');
+      this.#listeners = new ListenerCollector(this.#parts, this.#settings.listeners);
+    }
+    const failures = await Promise.all([
+      this.#files.apply(having<FilesSource>('files')),
+      this.#containers?.apply(containers),
+      this.#listeners?.apply(listeners),
+    ]);
+    return new Map(failures.flatMap((byName) => [...(byName ?? [])]));
+  }
+
+  /** How many of the files that are followed each glob of the pipeline matches. */
+  matches({ source }: PipelineSpec): Map<string, number> {
+    if (source.type !== 'files') return new Map();
+    const { paths } = this.#files;
+    const count = (globs: Globs): number => paths.filter((file) => globs.matches(file)).length;
+    return new Map(source.paths.map((glob) => [glob, count(new Globs([glob], source.exclude))]));
+  }
+
+  /** For a dry run: takes the files as complete. */
+  finish(): Promise<void> {
+    return this.#files.finish();
+  }
+
+  problems(): string[] {
+    return [...this.#files.problems(), ...(this.#containers?.problems() ?? [])];
+  }
+
+  /** Before delivery closes: listeners wait for what they have received to be stored. */
+  async closeListeners(): Promise<void> {
+    const listeners = this.#listeners;
+    this.#listeners = undefined;
+    await listeners?.close();
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.closeListeners(), this.#files.close(), this.#containers?.close()]);
+    this.#resources.close();
+  }
+}

@@ -1,0 +1,20 @@
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
+import type { LineProcessorFactory } from './line-processor.js';
+import type { Labels, SourceRegistry } from './source.js';
+
+/** What every collector is given. */
+export interface CollectorParts {
+  readonly registry: SourceRegistry;
+  readonly logger: Logger;
+  /** Every record of this agent gets these: `host`, and those of its configuration. */
+  readonly labels: Labels;
+}
+
+/** A pipeline that is ready to run. An unchanged pipeline stays the same object. */
+export interface PreparedPipeline<Source extends PipelineSpec['source'] = PipelineSpec['source']> extends PipelineSpec {
+  readonly source: Source;
+  readonly processor: LineProcessorFactory;
+  /** Whether it may read the file at this real path. A central pipeline may read only what the agent's configuration allows. */
+  readonly mayRead: (realPath: string) => boolean;
+}

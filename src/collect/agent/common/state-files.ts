@@ -1,0 +1,56 @@
+/** Files of the state directory. The server's disk port is not used, because it loads the storage code. */
+import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+
+/** Writes are durable when they resolve. One file takes one write at a time. */
+export interface StateFiles {
+  /** Undefined when there is no such file. */
+  read(name: string): Promise<string | undefined>;
+  /** In one step. */
+  replace(name: string, text: string): Promise<void>;
+  /** To a file that `replace` has made. A crash may leave a part of the text. */
+  append(name: string, text: string): Promise<void>;
+}
+
+export function stateFilesIn(directory: string): StateFiles {
+  return {
+    read: (name) =>
+      readFile(join(directory, name), 'utf8').catch((error: NodeJS.ErrnoException) => {
+        if (error.code === 'ENOENT') return undefined;
+        throw error;
+      }),
+    async replace(name, text) {
+      const path = join(directory, name);
+      await mkdir(directory, { recursive: true, mode: 0o700 });
+      await writeAndSync(`${path}.new`, 'w', text);
+      await rename(`${path}.new`, path);
+      await writeAndSync(directory, 'r');
+    },
+    append: (name, text) => writeAndSync(join(directory, name), 'a', text),
+  };
+}
+
+async function writeAndSync(path: string, flags: string, text?: string): Promise<void> {
+  // Checkpoints hold pieces of log lines.
+  const file = await open(path, flags, 0o600);
+  try {
+    if (text !== undefined) await file.writeFile(text);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Group commit: each call is answered by a run of `write` that begins after it. Runs do not overlap. `write` must not reject. */
+export function groupCommit<Result>(write: () => Promise<Result>): () => Promise<Result> {
+  const mutex = new Semaphore(1);
+  let next: Promise<Result> | undefined;
+  return () => {
+    next ??= mutex.run(() => {
+      next = undefined;
+      return write();
+    });
+    return next;
+  };
+}

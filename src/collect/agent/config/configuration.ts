@@ -1,0 +1,88 @@
+/** Puts the settings together from the file and the flags, as often as the file changes. */
+import { stat } from 'node:fs/promises';
+import path from 'node:path';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Field } from '../../../server/pipelines/field.js';
+import { readSmallFile } from '../../../server/pipelines/small-file.js';
+import { readPath } from '../../../server/pipelines/values.js';
+import type { LocalPlace } from '../../../server/pipelines/values.js';
+import { mergeSettings, readSettings } from './settings.js';
+import type { AgentSettings, GivenSettings } from './settings.js';
+
+/** What the environment gives. */
+export interface Defaults {
+  readonly home: string;
+  readonly stateDir: string;
+  readonly nodeName: string | undefined;
+}
+
+export class Configuration {
+  readonly file: string | undefined;
+  readonly #flags: GivenSettings;
+  readonly #defaults: Defaults;
+  /** The file's content at the last `load` and at the last look; undefined when it could not be read. */
+  #loaded: string | undefined;
+  #seen: string | undefined;
+
+  constructor(file: string | undefined, flags: GivenSettings, defaults: Defaults) {
+    this.file = file === undefined ? undefined : path.resolve(file);
+    this.#flags = flags;
+    this.#defaults = defaults;
+  }
+
+  /** @throws LogboomError CONFIGURATION_INVALID */
+  async load({ isDryRun = false } = {}): Promise<AgentSettings> {
+    const settings = await this.#read((root, place) => {
+      const own = readSettings(root, place, isDryRun);
+      const taken = own.pipelines.find(({ name }) => this.#flags.pipelines.some((other) => other.name === name));
+      if (taken) root.refuse(`the pipeline of the command line is named ${taken.name}; rename the one in this file`);
+      return mergeSettings(own, this.#flags);
+    });
+    const { stateDir, nodeName } = this.#defaults;
+    const given = settings ?? this.#flags;
+    return { stateDir, ...given, containers: { ...(nodeName !== undefined && { nodeName }), ...given.containers } };
+  }
+
+  /** Also of a file whose other settings are wrong. @throws LogboomError CONFIGURATION_INVALID */
+  async stateDirectory(): Promise<string> {
+    const inFile = (root: Field, place: LocalPlace): string | undefined => {
+      const field = new Map(root.value === null ? [] : root.entries()).get('stateDir');
+      return field && readPath(field, place);
+    };
+    return this.#flags.stateDir ?? (await this.#read(inFile)) ?? this.#defaults.stateDir;
+  }
+
+  /** As `load`, for an agent that is to run. */
+  async loadRunnable(): Promise<AgentSettings> {
+    const settings = await this.load();
+    if (settings.pipelines.length > 0 || settings.group !== undefined) return settings;
+    const problem = `${this.file ?? 'the command line'} has nothing to collect: it needs "pipelines" or a "group"`;
+    throw new LogboomError('CONFIGURATION_INVALID', problem);
+  }
+
+  /**
+   * True once the file has differed from what was loaded, in the same way, at two looks in a row: one that is being written
+   * is left alone. Content is compared, because editors and Kubernetes replace files and links in ways that a watch misses.
+   */
+  async hasChanged(): Promise<boolean> {
+    const { file } = this;
+    if (file === undefined) return false;
+    const stats = await stat(file).catch(() => undefined);
+    // A pipe can be read only once.
+    if (stats?.isFile() === false) return false;
+    const before = this.#seen;
+    this.#seen = (await readSmallFile(file).catch(() => undefined))?.toString('latin1');
+    return this.#seen === before && this.#seen !== this.#loaded;
+  }
+
+  /** Undefined without a file. */
+  async #read<Result>(read: (root: Field, place: LocalPlace) => Result): Promise<Result | undefined> {
+    const { file } = this;
+    if (file === undefined) return undefined;
+    this.#loaded = undefined;
+    const bytes = await readSmallFile(file);
+    this.#loaded = bytes.toString('latin1');
+    const { readYaml } = await import('../../../server/pipelines/yaml-file.js');
+    return readYaml(file, bytes, (root) => read(root, { directory: path.dirname(file), home: this.#defaults.home }));
+  }
+}

@@ -1,0 +1,45 @@
+/** Which containers a pipeline takes. */
+import type { ContainerSelector, ContainersSource } from '../../../server/pipelines/pipeline.js';
+import type { ContainerFacts } from './container.js';
+
+/** Undefined: it depends on an environment or on labels that are not known. */
+export type Verdict = boolean | undefined;
+
+/** A container must meet every condition of `include`, and none of `exclude`. */
+export function selects(source: Pick<ContainersSource, 'include' | 'exclude'>, container: ContainerFacts): Verdict {
+  const included = conditions(source.include, container);
+  const excluded = conditions(source.exclude, container);
+  if (included.includes(false) || excluded.includes(true)) return false;
+  return included.includes(undefined) || excluded.includes(undefined) ? undefined : true;
+}
+
+function conditions(selector: ContainerSelector, container: ContainerFacts): Verdict[] {
+  const ofList = (patterns: readonly string[] | undefined, value: string): Verdict[] =>
+    patterns?.length ? [value !== '' && patterns.some((pattern) => matchesPattern(pattern, value))] : [];
+  const ofPairs = (patterns: ContainerSelector['env'], values: ContainerFacts['env']): Verdict[] =>
+    Object.entries(patterns ?? {}).map(([name, pattern]) => {
+      const value = values?.get(name);
+      return values && value !== undefined && matchesPattern(pattern, value);
+    });
+  return [
+    ...ofList(selector.names, container.name),
+    ...ofList(selector.namespaces, container.namespace),
+    ...ofPairs(selector.env, container.env),
+    ...ofPairs(selector.labels, container.labels),
+  ];
+}
+
+/** `*` stands for any text. Without a regular expression, so that no value can make it backtrack. */
+export function matchesPattern(pattern: string, text: string): boolean {
+  const [first = '', ...middle] = pattern.split('*');
+  const last = middle.pop();
+  if (last === undefined) return text === first;
+  if (!text.startsWith(first)) return false;
+  let from = first.length;
+  for (const part of middle) {
+    const at = text.indexOf(part, from);
+    if (at < 0) return false;
+    from = at + part.length;
+  }
+  return text.length - from >= last.length && text.endsWith(last);
+}

@@ -1,0 +1,180 @@
+import { assert } from '../../../lib/base/assert.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import type { RecordSetWriter } from '../../../lib/records/writer.js';
+import type { ClientClock } from '../../../client/common/ports.js';
+import { bytesOfEdits } from './checkpoint-entries.js';
+import type { Edits } from './checkpoint-entries.js';
+import type { BufferPool } from './buffer-pool.js';
+import type { Writer } from './server.js';
+
+/** What is stored together or not at all. */
+export interface Piece {
+  readonly records?: RecordSetWriter | undefined;
+  readonly edits: Edits;
+  /** It is not sent before this has resolved. */
+  readonly after?: Promise<void> | undefined;
+  /** Somebody waits for the acknowledgement. */
+  readonly isUrgent?: boolean;
+  readonly onStored?: () => void;
+}
+
+export interface BatcherOptions {
+  readonly writer: Writer;
+  readonly pool: BufferPool;
+  readonly clock: ClientClock;
+  /** Called when a batch is complete. It is not sent before this has resolved. */
+  readonly prepare: () => Promise<void>;
+  /** After the `onStored` of a batch's pieces. */
+  readonly onStored: () => void;
+  readonly onFailure: (error: unknown) => void;
+}
+
+class Batch {
+  records: RecordSetWriter | undefined;
+  readonly edits: Edits = new Map();
+  readonly after: Promise<void>[] = [];
+  readonly callbacks: (() => void)[] = [];
+  /** The size of its pieces. Where they share labels or keys, the batch is smaller. */
+  bytes = 0;
+}
+
+/** A batch of this size leaves at once. */
+const fullBytes = 256 * 1024;
+/** A larger piece keeps its buffer; smaller ones are copied together. */
+const copiedBytesMax = 64 * 1024;
+/** Stands for the memory of a piece's objects, and for label set numbers that get longer in a batch. */
+const pieceBytes = 256;
+const inFlightBatchesMax = 4;
+const lingerMs = 5;
+/** An append costs both sides much the same with one record as with a hundred, so small ones keep this distance. */
+const smallBatchEveryMs = 100;
+const editsLingerMs = 1000;
+
+/** Gathers pieces into batches, and sends them in order through one writer. */
+export class Batcher {
+  /** The size of the pieces that are not acknowledged. */
+  pendingBytes = 0;
+  readonly #options: BatcherOptions;
+  #open: Batch | undefined;
+  #dueMs = Infinity;
+  #timer: Timer | undefined;
+  #sealedAtMs = -Infinity;
+  #sealedCount = 0;
+  #sending: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(options: BatcherOptions) {
+    this.#options = options;
+  }
+
+  /** @throws when no batch can hold it; nothing has changed then */
+  add({ records, edits, after, isUrgent = false, onStored }: Piece): void {
+    assert(!this.#isClosed, () => 'a piece is added to a closed batcher');
+    const { writer, pool, clock } = this.#options;
+    const recordCount = records?.recordCount ?? 0;
+    const bytes = (records?.payloadBytes ?? 0) + recordCount + bytesOfEdits(edits) + pieceBytes;
+    const { batchBytes, batchRecords, changeEntries } = writer.limits;
+    const fitsInto = (batch: Batch | undefined): boolean =>
+      (batch?.bytes ?? 0) + bytes <= batchBytes &&
+      (batch?.records?.recordCount ?? 0) + recordCount <= batchRecords &&
+      (batch?.edits.size ?? 0) + edits.size <= changeEntries;
+    if (!fitsInto(undefined))
+      throw new Error(
+        `${recordCount} records and their checkpoint, ${bytes} bytes together, do not fit into one batch: ` +
+          "raise the server's limits.batchBytes or limits.batchRecords",
+      );
+    if (!fitsInto(this.#open) || (this.#open?.records !== undefined && bytes > copiedBytesMax)) this.#seal();
+
+    const batch = (this.#open ??= new Batch());
+    if (batch.records === undefined) batch.records = records;
+    else if (records !== undefined) {
+      batch.records.writeAll(records);
+      pool.give(records);
+    }
+    for (const [key, value] of edits) batch.edits.set(key, value);
+    if (after !== undefined) batch.after.push(after);
+    if (onStored !== undefined) batch.callbacks.push(onStored);
+    batch.bytes += bytes;
+    this.pendingBytes += bytes;
+
+    if (batch.bytes >= fullBytes) return this.#seal();
+    const nowMs = clock.monotonicMs();
+    if (isUrgent) this.#sealBy(nowMs + lingerMs);
+    else if (records === undefined) this.#sealBy(nowMs + editsLingerMs);
+    else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + smallBatchEveryMs));
+  }
+
+  /** What has gathered leaves without lingering. */
+  hurry(): void {
+    if (this.#open !== undefined) this.#sealBy(this.#options.clock.monotonicMs());
+  }
+
+  /** What is pending is dropped, though some of it may still be stored. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#options.writer.close();
+  }
+
+  #sealBy(dueMs: number): void {
+    if (dueMs >= this.#dueMs) return;
+    const { clock } = this.#options;
+    this.#dueMs = dueMs;
+    this.#timer?.cancel();
+    this.#timer = clock.setAwaitedTimer(Math.max(0, dueMs - clock.monotonicMs()), () => {
+      this.#timer = undefined;
+      // Otherwise it gathers more, until an answer comes.
+      if (this.#sealedCount < inFlightBatchesMax) this.#seal();
+    });
+  }
+
+  #seal(): void {
+    const batch = this.#open;
+    if (batch === undefined) return;
+    this.#open = undefined;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#dueMs = Infinity;
+    this.#sealedAtMs = this.#options.clock.monotonicMs();
+    this.#sealedCount += 1;
+    this.#sending = Promise.all([this.#sending, this.#options.prepare(), ...batch.after]).then(
+      () => void this.#send(batch),
+    );
+  }
+
+  async #send(batch: Batch): Promise<void> {
+    if (this.#isClosed) return;
+    const set: [string, Buffer][] = [];
+    const remove: string[] = [];
+    for (const [key, value] of batch.edits) {
+      if (value === undefined) remove.push(key);
+      else set.push([key, value]);
+    }
+    try {
+      await this.#options.writer.send(batch.records, { set, remove });
+      this.#stored(batch);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #stored(batch: Batch): void {
+    if (this.#isClosed) return;
+    this.#sealedCount -= 1;
+    this.pendingBytes -= batch.bytes;
+    const sealedBytes = this.pendingBytes - (this.#open?.bytes ?? 0);
+    assert(
+      Math.sign(sealedBytes) === Math.sign(this.#sealedCount),
+      () => `${this.#sealedCount} batches in flight have ${sealedBytes} bytes`,
+    );
+    // Only here: the buffer of a batch that failed may still wait to be compressed.
+    this.#options.pool.give(batch.records);
+    if (this.#timer === undefined) this.#seal();
+    for (const callback of batch.callbacks) callback();
+    this.#options.onStored();
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#isClosed) this.#options.onFailure(error);
+  }
+}

@@ -1,0 +1,272 @@
+import { assert } from '../../../lib/base/assert.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import { ledgerTopic } from '../../../lib/base/shards.js';
+import { nodePorts } from '../../../client/common/ports.js';
+import type { ClientClock } from '../../../client/common/ports.js';
+import type { SourceCheckpoint, Labels, Loss, AgentSource, SourceHandle, SourceRegistry } from '../common/source.js';
+import { stateFilesIn } from '../common/state-files.js';
+import type { StateFiles } from '../common/state-files.js';
+import { Ledger } from '../ledger/ledger.js';
+import { Caps } from './caps.js';
+import type { CapOptions } from './caps.js';
+import { Feed } from './feed.js';
+import type { FeedParts } from './feed.js';
+import { Lane } from './lane.js';
+import type { LaneParts } from './lane.js';
+import { Positions } from './positions.js';
+import type { Position } from './positions.js';
+import { BufferPool } from './buffer-pool.js';
+import { Scheduler } from './scheduler.js';
+import type { Server } from './server.js';
+import type { DeliveryStatus } from './status.js';
+
+export interface DeliveryOptions extends CapOptions {
+  readonly server: Server;
+  readonly stateDirectory: string;
+  /** The agent's producer id in every topic. */
+  readonly identity: string;
+  /** The ledger's records get these. */
+  readonly labels: Labels;
+  readonly logger: Logger;
+  /** Another live agent has this identity, or an invariant is broken. Nothing is sent any more. */
+  readonly onFatal: (error: Error) => void;
+}
+
+export interface DeliveryPorts {
+  readonly clock: ClientClock;
+  readonly random: () => number;
+  readonly files: StateFiles;
+}
+
+/** So long `saved` waits for the server when the local copy can answer. */
+const savedMsMax = 2000;
+
+/** Takes the records of all sources to their topics, each once and in order. docs/send/agent-guarantees.md says how. */
+export class Delivery implements SourceRegistry {
+  readonly #clock: ClientClock;
+  readonly #positions: Positions;
+  readonly #ledger: Ledger;
+  readonly #ledgerFeed: Feed;
+  readonly #scheduler: Scheduler;
+  readonly #laneParts: LaneParts;
+  readonly #feedParts: FeedParts;
+  readonly #lanes = new Map<string, Lane>();
+  /** By id. The first of a list has the source's position; the others were added before it was done. */
+  readonly #feeds = new Map<string, Feed[]>();
+  /** Their claims were refused. */
+  readonly #waitingFeeds = new Set<Feed>();
+  /** Called at each change, until they are taken out. */
+  readonly #watchers = new Set<() => void>();
+  #closing: Promise<void> | undefined;
+  #isStopped = false;
+
+  /** Reads the state directory, and does not wait for the server. */
+  static async open(options: DeliveryOptions, ports?: DeliveryPorts): Promise<Delivery> {
+    const { clock, random, files } = ports ?? { ...nodePorts, files: stateFilesIn(options.stateDirectory) };
+    const positions = new Positions(files, clock, options.logger);
+    await positions.load();
+    const ledger = await Ledger.open({ ...options, files, clock, wake: () => delivery.#ledgerFeed.wake() });
+    const delivery: Delivery = new Delivery(options, { clock, random, files }, positions, ledger);
+    return delivery;
+  }
+
+  private constructor(
+    options: DeliveryOptions,
+    { clock, random }: DeliveryPorts,
+    positions: Positions,
+    ledger: Ledger,
+  ) {
+    const { server, identity, logger } = options;
+    const pool = new BufferPool();
+    const laneCount = (): number => Math.max(1, [...this.#lanes.values()].filter(isInUse).length);
+    const scheduler = new Scheduler(clock, new Caps(options, clock), laneCount, () => this.#tellWatchers());
+    this.#clock = clock;
+    this.#positions = positions;
+    this.#ledger = ledger;
+    this.#scheduler = scheduler;
+    const onFatal = (error: Error): void => {
+      this.#stop();
+      options.onFatal(error);
+    };
+    this.#laneParts = {
+      ...{ server, identity, positions, pool, clock, random, logger },
+      onOpened: (lane) => this.#opened(lane),
+      onChange: () => this.#changed(),
+      onFatal,
+    };
+    this.#feedParts = {
+      ...{ scheduler, positions, ledger, pool, clock, logger, onFatal },
+      claim: (feed) => this.#claim(feed),
+      onArrived: (feed) => this.#dropObsolete(feed.source.id),
+      onEnded: (id) => this.#forget(id),
+      onDone: (feed) => this.#done(feed),
+    };
+    this.#ledgerFeed = this.#add(ledger, ledgerTopic);
+  }
+
+  add(source: AgentSource, topic: string): SourceHandle {
+    if (this.#isStopped) {
+      let closing: Promise<void> | undefined;
+      return { wake: () => {}, remove: () => (closing ??= source.close()) };
+    }
+    const { wake, remove } = this.#add(source, topic);
+    return { wake, remove };
+  }
+
+  async saved(topic: string): Promise<ReadonlyMap<string, SourceCheckpoint>> {
+    const lane = this.#laneOf(topic);
+    const hasCopy = this.#positions.knows(topic);
+    lane.users += 1;
+    lane.open();
+    const isKnown = (): boolean => lane.session !== undefined || (hasCopy && lane.problem !== undefined);
+    await this.#until(() => isKnown() || this.#isStopped, hasCopy ? savedMsMax : undefined);
+    lane.users -= 1;
+    const checkpoints = this.#positions.of(topic);
+    checkpoints.delete(this.#ledger.id);
+    return checkpoints;
+  }
+
+  forget(id: string): void {
+    const last = this.#feeds.get(id)?.at(-1);
+    if (last === undefined && !this.#isStopped) this.#forget(id);
+    else if (last?.state === 'removed') last.isForgotten = true;
+  }
+
+  loss(loss: Loss): void {
+    void this.#ledger.add([{ ...loss, count: 1 }]);
+  }
+
+  status(): DeliveryStatus {
+    const ledger = this.#ledger.summary();
+    const feeds = [...this.#feeds.values()].map((ofId) => ofId.at(-1) as Feed);
+    return {
+      lanes: [...this.#lanes.values()].filter(isShown).map((lane) => lane.status()),
+      sources: feeds.filter((feed) => feed !== this.#ledgerFeed).map((feed) => feed.status()),
+      ledger: { ...ledger, problem: this.#ledgerFeed.lane.problem ?? ledger.problem },
+    };
+  }
+
+  /** Goes on for at most `graceMs`, while there is something to store and a server to take it. Then it closes the sources. */
+  close(graceMs = 3000): Promise<void> {
+    return (this.#closing ??= this.#close(graceMs));
+  }
+
+  async #close(graceMs: number): Promise<void> {
+    const scheduler = this.#scheduler;
+    const working = (): Lane[] => (this.#isStopped ? [] : [...this.#lanes.values()].filter(({ problem }) => !problem));
+    const isAllStored = (): boolean => {
+      for (const lane of working()) lane.hurry();
+      return !scheduler.isRunning && working().every(({ pendingBytes }) => pendingBytes === 0);
+    };
+    const wantsTurn = (lane: Lane): boolean =>
+      scheduler.isWanted(lane) || [...this.#waitingFeeds].some((feed) => feed.lane === lane);
+    await this.#until(() => !working().some(wantsTurn) && isAllStored(), graceMs / 2);
+    scheduler.stop();
+    await this.#until(isAllStored, graceMs / 2);
+    this.#stop();
+    const feeds = [...this.#feeds.values()].flat().filter((feed) => feed !== this.#ledgerFeed);
+    await Promise.all(feeds.map((feed) => feed.close()));
+    // Last, since a source that closes may report what it leaves unread.
+    await this.#ledgerFeed.close();
+    await this.#positions.close();
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#scheduler.stop();
+    for (const lane of this.#lanes.values()) lane.close();
+    this.#tellWatchers();
+  }
+
+  #laneOf(topic: string): Lane {
+    const lane = this.#lanes.get(topic) ?? new Lane(topic, this.#laneParts);
+    this.#lanes.set(topic, lane);
+    if (this.#isStopped) lane.close();
+    return lane;
+  }
+
+  #add(source: AgentSource, topic: string): Feed {
+    const before = this.#feeds.get(source.id) ?? [];
+    const lane = this.#laneOf(topic);
+    const feed = new Feed(source, lane, this.#feedParts);
+    this.#feeds.set(source.id, [...before, feed]);
+    lane.users += 1;
+    lane.open();
+    feed.wake();
+    return feed;
+  }
+
+  /**
+   * A source is restored only from a checkpoint that nothing can overtake: the feed before it is done, and neither its lane nor the
+   * one that it comes from has anything of it in flight.
+   */
+  #claim(feed: Feed): Position | undefined {
+    const { source, lane } = feed;
+    const first = this.#feeds.get(source.id)?.[0];
+    assert(first !== undefined, () => `${source.id} claims its position after it is done`);
+    // It would wait for ever for the acknowledgement of its last turn.
+    if (first !== feed && first.state === 'ended' && first.lane !== lane && first.lane.isRefused) void first.close();
+    if (first !== feed) first.lane.hurry();
+    const home = this.#laneOf(this.#positions.get(source.id)?.topic ?? lane.topic);
+    if (first !== feed || !lane.settle(source.id) || !(home.settle(source.id) || home.isRefused)) {
+      this.#waitingFeeds.add(feed);
+      return undefined;
+    }
+    return this.#positions.claim(source.id, lane.topic);
+  }
+
+  #opened(lane: Lane): void {
+    for (const feed of [...this.#feeds.values()].flat()) if (feed.lane === lane) feed.reopened();
+  }
+
+  #done(feed: Feed): void {
+    const { id } = feed.source;
+    const rest = this.#feeds.get(id)?.filter((other) => other !== feed) ?? [];
+    if (rest.length === 0) this.#feeds.delete(id);
+    else this.#feeds.set(id, rest);
+    assert(feed.lane.users > 0, () => `${id} leaves ${feed.lane.topic}, which has no users`);
+    feed.lane.users -= 1;
+    if (feed.isForgotten) this.#forget(id);
+    this.#changed();
+  }
+
+  #forget(id: string): void {
+    this.#positions.forget(id);
+    this.#dropObsolete(id);
+  }
+
+  #dropObsolete(id: string): void {
+    for (const lane of this.#lanes.values()) lane.dropObsolete(id);
+  }
+
+  #changed(): void {
+    const waiting = [...this.#waitingFeeds];
+    this.#waitingFeeds.clear();
+    for (const feed of waiting) feed.wake();
+    this.#scheduler.poke();
+    this.#tellWatchers();
+  }
+
+  #tellWatchers(): void {
+    for (const watcher of this.#watchers) watcher();
+  }
+
+  #until(condition: () => boolean, timeoutMs: number | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer?.cancel();
+        this.#watchers.delete(watcher);
+        resolve();
+      };
+      const watcher = (): void => (condition() ? end() : undefined);
+      const timer = timeoutMs === undefined ? undefined : this.#clock.setAwaitedTimer(timeoutMs, end);
+      this.#watchers.add(watcher);
+      watcher();
+    });
+  }
+}
+
+const isInUse = ({ users, pendingBytes }: Lane): boolean => users > 0 || pendingBytes > 0;
+
+/** Also one that nobody uses any more, while sources that have moved on may wait for its checkpoint. */
+const isShown = (lane: Lane): boolean => isInUse(lane) || (lane.problem !== undefined && !lane.isRefused);

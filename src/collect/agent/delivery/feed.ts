@@ -1,0 +1,280 @@
+import { assert, InvariantViolation } from '../../../lib/base/assert.js';
+import { backoffMs } from '../../../lib/async/backoff.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { ClientClock } from '../../../client/common/ports.js';
+import { messageOf, Problem } from '../../../lib/base/problem.js';
+import type { SourceCheckpoint, AgentSource, SourceHandle, TurnOutcome } from '../common/source.js';
+import { isMarked, withLosses } from '../ledger/ledger.js';
+import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
+import type { Lane } from './lane.js';
+import { defaultLimits, recordLimitsOf } from './limits.js';
+import { noCheckpoint } from './positions.js';
+import type { Position, Positions } from './positions.js';
+import type { BufferPool } from './buffer-pool.js';
+import type { Scheduler, Schedulable } from './scheduler.js';
+import { StoredCount } from './status.js';
+import type { DeliveredSourceStatus } from './status.js';
+import { TurnOutput } from './turn-output.js';
+
+export interface FeedParts {
+  readonly scheduler: Scheduler;
+  readonly positions: Positions;
+  readonly ledger: Ledger;
+  readonly pool: BufferPool;
+  readonly clock: ClientClock;
+  readonly logger: Logger;
+  /** Where the source goes on. Undefined while that is not certain; the feed is then woken when it may be. */
+  readonly claim: (feed: Feed) => Position | undefined;
+  /** The first acknowledgement after a claim. */
+  readonly onArrived: (feed: Feed) => void;
+  /** The last turn of the source is stored. */
+  readonly onEnded: (id: string) => void;
+  /** It will commit nothing more. */
+  readonly onDone: (feed: Feed) => void;
+  /** An invariant is broken. */
+  readonly onFatal: (error: Error) => void;
+}
+
+/** So long a source waits for the server's checkpoint, before it is given the local copy to follow its files meanwhile. */
+const localCopyAfterMs = 500;
+/** How long a removal waits for the source's current call, and for its `close`. */
+const removalMsMax = 2000;
+const hangingMs = 10_000;
+const retryLimits = { minMs: 200, maxMs: 10_000 };
+
+/** Drives one source: restores it, reads it in turns, and hands them to its lane. */
+export class Feed implements SourceHandle, Schedulable {
+  readonly source: AgentSource;
+  readonly lane: Lane;
+  /** `ended`: it stays open until its last turn is acknowledged, because that may have to be read again. */
+  state: 'running' | 'ended' | 'removed' | 'done' = 'running';
+  /** The source's checkpoint is deleted when this feed is done. */
+  isForgotten = false;
+  readonly #parts: FeedParts;
+  readonly #problem: Problem;
+  readonly #stored = new StoredCount();
+  readonly #localCopyTimer: Timer;
+  #losses: LossTotals = {};
+  /** What the source was last restored for. It may be read only while this is the lane's session. */
+  #restored: { readonly session: object; readonly position: Position } | undefined;
+  /** The last that the source was given, by `restore` or `stored`. */
+  #given: SourceCheckpoint | undefined;
+  #hasArrived = false;
+  #isAwake = false;
+  #turn: Promise<number> | undefined;
+  #turnBeganMs = 0;
+  #output: TurnOutput | undefined;
+  #failures = 0;
+  #retryTimer: Timer | undefined;
+  #removal: Promise<void> | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(source: AgentSource, lane: Lane, parts: FeedParts) {
+    this.source = source;
+    this.lane = lane;
+    this.#parts = parts;
+    const messages = { begins: 'source failed; retrying', ends: 'source recovered' };
+    this.#problem = new Problem(parts.logger, messages, { source: source.id });
+    this.#localCopyTimer = parts.clock.setTimer(localCopyAfterMs, () => parts.scheduler.request(this, undefined));
+  }
+
+  readonly wake = (): void => {
+    this.#isAwake = true;
+    if (this.state === 'running' && this.#turn === undefined && this.#retryTimer === undefined)
+      this.#parts.scheduler.request(this, this.lane);
+  };
+
+  readonly remove = (): Promise<void> => (this.state === 'ended' ? Promise.resolve() : this.close());
+
+  /** As `remove`, also for a source that has ended. */
+  close(): Promise<void> {
+    return (this.#removal ??= new Promise((resolve) => {
+      const timer = this.#parts.clock.setAwaitedTimer(removalMsMax, () => {
+        if (this.state === 'removed') void this.#finish();
+        resolve();
+      });
+      if (this.state !== 'done') this.state = 'removed';
+      // A turn that is in progress is committed first.
+      void Promise.resolve(this.#turn)
+        .then(() => (this.state === 'removed' ? this.#finish() : this.#closing))
+        .then(() => resolve(timer.cancel()));
+    }));
+  }
+
+  /** The lane has a new session, and has dropped what was not acknowledged. */
+  reopened(): void {
+    // Without a position, the server has said that it has the last turn.
+    if (this.state === 'ended' && this.#parts.positions.get(this.source.id) === undefined)
+      return this.#lastTurnStored();
+    if (this.state === 'ended') this.state = 'running';
+    this.wake();
+  }
+
+  takeTurn(quotaBytes: number): Promise<number> | undefined {
+    if (this.state !== 'running' || this.#turn !== undefined || this.#retryTimer !== undefined) return undefined;
+    this.#turnBeganMs = this.#parts.clock.monotonicMs();
+    // Not at once: the source may call `wake` or `remove` before its first wait.
+    this.#turn = Promise.resolve(quotaBytes)
+      .then((bytes) => this.#restoreAndRead(bytes))
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => {
+        // These losses belong to a dropped turn. Its records are read again, but a source tells of a gap only once.
+        void this.#record(this.#output?.losses.filter(({ cause }) => !isMarked(cause)) ?? []);
+        this.#turn = undefined;
+        this.#output = undefined;
+        if (this.#isAwake) this.wake();
+      });
+    return this.#turn;
+  }
+
+  cutShort(): void {
+    this.#output?.cutShort();
+  }
+
+  status(): DeliveredSourceStatus {
+    const { id } = this.source;
+    const { pipeline, labels, unreadBytes, problem } = this.source.status();
+    const turnMs = this.#turn === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#turnBeganMs;
+    const hanging = turnMs < hangingMs ? undefined : `a read has not returned for ${Math.round(turnMs / 1000)} s`;
+    return {
+      id,
+      pipeline,
+      topic: this.lane.topic,
+      labels,
+      lagBytes: unreadBytes + this.lane.pendingBytesOf(id),
+      problem: this.#problem.text ?? hanging ?? problem,
+      losses: this.#losses,
+      ...this.#stored.status(),
+    };
+  }
+
+  async #restoreAndRead(quotaBytes: number): Promise<number> {
+    const { scheduler, pool } = this.#parts;
+    if (!this.#mayRead()) await this.#restore();
+    if (this.state !== 'running' || !this.#mayRead() || !scheduler.hasRoom(this.lane)) return 0;
+    this.#isAwake = false;
+    const output = new TurnOutput(pool, this.lane.limits ?? defaultLimits, quotaBytes);
+    this.#output = output;
+    const outcome = await this.source.read(output);
+    return this.#mayRead() ? this.#commit(output, outcome) : 0;
+  }
+
+  #mayRead(): boolean {
+    return this.#restored !== undefined && this.#restored.session === this.lane.session;
+  }
+
+  async #restore(): Promise<void> {
+    const { positions, claim, scheduler } = this.#parts;
+    if (this.state !== 'running') return;
+    const { session } = this.lane;
+    const position = claim(this);
+    this.#isAwake = position !== undefined;
+    if (position === undefined && this.#given !== undefined) return;
+    this.#localCopyTimer.cancel();
+    scheduler.withdraw(this, undefined);
+    const saved = (position ?? positions.get(this.source.id))?.acknowledged ?? noCheckpoint;
+    await this.source.restore(saved, recordLimitsOf(this.lane.limits ?? defaultLimits));
+    this.#given = saved;
+    if (session !== undefined && position !== undefined && this.#closing === undefined)
+      this.#restored = { session, position };
+  }
+
+  #commit({ records, valueBytes, losses }: TurnOutput, outcome: TurnOutcome): number {
+    const { source, lane } = this;
+    const { ledger } = this.#parts;
+    assert(this.#restored !== undefined, () => `${source.id} commits a turn before it is restored`);
+    const hasEnded = outcome === 'ended';
+    const checkpoint = hasEnded ? noCheckpoint : new Map(source.checkpoint());
+    const bytes = lane.commit({
+      id: source.id,
+      position: this.#restored.position,
+      records,
+      valueBytes,
+      checkpoint,
+      hasEnded,
+      recorded: this.#record(losses.splice(0)),
+      isUrgent: records !== undefined && source.stored !== undefined && source !== ledger,
+      onStored: (recordCount) => this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint),
+    });
+    this.#failures = 0;
+    this.#problem.clear();
+    if (outcome === 'more') this.#isAwake = true;
+    if (hasEnded) {
+      this.state = 'ended';
+      this.#removal = undefined;
+    }
+    return bytes;
+  }
+
+  #record(losses: readonly CountedLoss[]): Promise<void> | undefined {
+    const { ledger } = this.#parts;
+    // An entry about an entry of the ledger would never end.
+    if (losses.length === 0 || this.source === ledger) return undefined;
+    this.#losses = withLosses(this.#losses, losses);
+    return ledger.add(losses, this.source.id, this.lane.topic);
+  }
+
+  /** @param checkpoint undefined for the last turn */
+  #acknowledged(recordCount: number, valueBytes: number, checkpoint: SourceCheckpoint | undefined): void {
+    this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
+    if (!this.#hasArrived) this.#parts.onArrived(this);
+    this.#hasArrived = true;
+    if (checkpoint === undefined) this.#parts.onEnded(this.source.id);
+    if (this.state === 'done') return;
+    if (checkpoint === undefined) return this.#lastTurnStored();
+    this.#given = checkpoint;
+    this.source.stored?.(checkpoint);
+  }
+
+  #lastTurnStored(): void {
+    this.source.stored?.(this.source.checkpoint());
+    void this.#finish();
+  }
+
+  /** What the turn has written is dropped, and the source goes back to its checkpoint. */
+  #failed(error: unknown): number {
+    this.#restored = undefined;
+    if (error instanceof InvariantViolation) {
+      this.#parts.onFatal(error);
+      return 0;
+    }
+    if (this.state !== 'running') return 0;
+    this.#problem.set(messageOf(error));
+    this.#failures += 1;
+    this.#retryTimer = this.#parts.clock.setTimer(backoffMs(retryLimits, this.#failures), () => {
+      this.#retryTimer = undefined;
+      this.wake();
+    });
+    return 0;
+  }
+
+  #finish(): Promise<void> {
+    assert(this.state !== 'done', () => `${this.source.id} is closed twice`);
+    const { scheduler, positions, logger, onDone } = this.#parts;
+    const acknowledged = positions.get(this.source.id)?.acknowledged;
+    this.state = 'done';
+    this.#restored = undefined;
+    this.#localCopyTimer.cancel();
+    this.#retryTimer?.cancel();
+    scheduler.withdraw(this, this.lane);
+    this.#closing = Promise.resolve(this.#turn)
+      .then(() => this.#closeSource(acknowledged))
+      .catch((error: unknown) => {
+        if (error instanceof InvariantViolation) this.#parts.onFatal(error);
+        else logger.warn('a source could not be closed', { source: this.source.id, error });
+      });
+    onDone(this);
+    return this.#closing;
+  }
+
+  /** A source that closes reports as lost what it holds beyond its checkpoint, so it must not be left with an outdated one. */
+  async #closeSource(acknowledged: SourceCheckpoint | undefined): Promise<void> {
+    try {
+      if (acknowledged !== undefined && acknowledged !== this.#given)
+        await this.source.restore(acknowledged, recordLimitsOf(this.lane.limits ?? defaultLimits));
+    } finally {
+      await this.source.close();
+    }
+  }
+}

@@ -1,0 +1,137 @@
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import type { ClientClock } from '../../../client/common/ports.js';
+import type { Caps } from './caps.js';
+
+export interface Schedulable {
+  /** Resolves to the bytes that it has to send; never rejects. Undefined when it has no use for a turn now. */
+  takeTurn(quotaBytes: number): Promise<number> | undefined;
+  /** Its turn is overdue, and should end soon. */
+  cutShort(): void;
+}
+
+/** Takes the records of its tasks, which get turns only while it has room. */
+export interface TaskDestination {
+  /** Undefined while it takes nothing. */
+  readonly session: object | undefined;
+  readonly pendingBytes: number;
+}
+
+/** This limits the records that are read and not acknowledged. Destinations get equal shares, so one that is stuck leaves room for the others. */
+const pendingBytesMax = 12 * 1024 * 1024;
+const shareBytesMax = 3 * 1024 * 1024;
+const quotaBytesMax = 512 * 1024;
+/** Some wait for the disk while another computes. */
+const turnsMax = 3;
+/** A turn that takes longer no longer counts among those: its read may hang for ever. */
+const overdueMs = 250;
+
+/** Gives turns round-robin: among destinations, and among the tasks of each. */
+export class Scheduler {
+  readonly #clock: ClientClock;
+  readonly #caps: Caps;
+  readonly #destinationCount: () => number;
+  readonly #onTurnOver: () => void;
+  /** Both in the order of their next turns. No queue is empty. */
+  readonly #queues = new Map<TaskDestination | undefined, Set<Schedulable>>();
+  #runningCount = 0;
+  #isScheduled = false;
+  #pauseTimer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(clock: ClientClock, caps: Caps, destinationCount: () => number, onTurnOver: () => void) {
+    this.#clock = clock;
+    this.#caps = caps;
+    this.#destinationCount = destinationCount;
+    this.#onTurnOver = onTurnOver;
+  }
+
+  /** Whether turns are in progress that are not overdue. */
+  get isRunning(): boolean {
+    return this.#runningCount > 0;
+  }
+
+  isWanted(destination: TaskDestination): boolean {
+    return this.#queues.has(destination);
+  }
+
+  hasRoom({ session, pendingBytes }: TaskDestination): boolean {
+    return session !== undefined && pendingBytes < this.#shareBytes();
+  }
+
+  /** @param destination the turn waits until this has room */
+  request(task: Schedulable, destination: TaskDestination | undefined): void {
+    this.#queues.set(destination, (this.#queues.get(destination) ?? new Set()).add(task));
+    this.poke();
+  }
+
+  withdraw(task: Schedulable, destination: TaskDestination | undefined): void {
+    const queue = this.#queues.get(destination);
+    if (queue?.delete(task) === true && queue.size === 0) this.#queues.delete(destination);
+  }
+
+  /** A destination may have room now. */
+  poke(): void {
+    if (this.#isScheduled || this.#pauseTimer !== undefined || this.#queues.size === 0) return;
+    this.#isScheduled = true;
+    // A source that never waits must not keep answers and timers from being heard.
+    setImmediate(this.#giveTurns);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#pauseTimer?.cancel();
+  }
+
+  #shareBytes(): number {
+    return Math.min(shareBytesMax, pendingBytesMax / this.#destinationCount());
+  }
+
+  readonly #giveTurns = (): void => {
+    this.#isScheduled = false;
+    if (this.#isStopped) return;
+    const pauseMs = this.#caps.pauseMs();
+    if (pauseMs > 0) {
+      this.#pauseTimer = this.#clock.setAwaitedTimer(pauseMs, () => {
+        this.#pauseTimer = undefined;
+        this.poke();
+      });
+      return;
+    }
+    const quotaBytes = Math.min(quotaBytesMax, this.#shareBytes() / 4, this.#caps.turnBytesMax);
+    for (let task; this.#runningCount < turnsMax && (task = this.#next()) !== undefined;) {
+      const turn = task.takeTurn(quotaBytes);
+      if (turn !== undefined) void this.#watch(task, turn);
+    }
+    this.#onTurnOver();
+  };
+
+  #next(): Schedulable | undefined {
+    for (const [destination, queue] of this.#queues) {
+      if (destination !== undefined && !this.hasRoom(destination)) continue;
+      const [task] = queue;
+      queue.delete(task as Schedulable);
+      this.#queues.delete(destination);
+      if (queue.size > 0) this.#queues.set(destination, queue);
+      return task;
+    }
+    return undefined;
+  }
+
+  async #watch(task: Schedulable, turn: Promise<number>): Promise<void> {
+    let counts = true;
+    const release = (): void => {
+      if (counts) this.#runningCount -= 1;
+      counts = false;
+      this.poke();
+      this.#onTurnOver();
+    };
+    this.#runningCount += 1;
+    const timer = this.#clock.setTimer(overdueMs, () => {
+      task.cutShort();
+      release();
+    });
+    this.#caps.spend(await turn);
+    timer.cancel();
+    release();
+  }
+}

@@ -1,0 +1,111 @@
+/** The server, as a lane sees it. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { CheckpointEdit, EncodedRecords, LogboomClient } from '../../../client/index.js';
+import type { ServerLimits } from './limits.js';
+
+/** A restore changes the epoch alone; a topic that is deleted and created again differs in both. */
+export interface TopicLife {
+  readonly createdMs: number;
+  readonly epoch: number;
+}
+
+/** One producer on one shard, from the moment that it has fenced its earlier runs. */
+export interface Writer {
+  readonly stream: string;
+  readonly life: TopicLife;
+  readonly limits: ServerLimits;
+  /** Undefined when the server has no checkpoint of this producer. */
+  readonly saved: ReadonlyMap<string, Buffer> | undefined;
+  /** Stores both or neither, in the order of the calls. It waits for an absent server, and its first failure is final. */
+  send(records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void>;
+  /** False when a `send` would fail for what has happened to the stream or the producer. */
+  isCurrent(): Promise<boolean>;
+  close(): void;
+}
+
+export interface OpenOptions {
+  /** Whether a missing topic is created. */
+  readonly mayCreate: boolean;
+  readonly signal: AbortSignal;
+  /** Nothing was stored for a while, and the writer goes on trying. */
+  readonly onInterruption: (error: Error) => void;
+}
+
+export interface Server {
+  /** @throws RivalError when somebody else has taken the producer since this server last opened it */
+  open(topic: string, producerId: string, options: OpenOptions): Promise<Writer>;
+}
+
+export class RivalError extends Error {
+  override readonly name = 'RivalError';
+
+  constructor(topic: string, producerId: string) {
+    super(
+      `another agent with the identity ${JSON.stringify(producerId)} has taken over the topic ${JSON.stringify(topic)}. ` +
+        'If a machine or a state directory was copied, give one of the two another name and an empty state directory',
+    );
+  }
+}
+
+/** Giving up costs only a second reading of what was not acknowledged. */
+const giveUpAfterMs = 5 * 60_000;
+
+export function serverOf(client: LogboomClient): Server {
+  /** By stream: the epochs under which this process last wrote. */
+  const held = new Map<string, { readonly epoch: number; readonly streamEpoch: number }>();
+  return {
+    async open(topic, producerId, { mayCreate, signal, onInterruption }) {
+      const life = await lifeOf(client, topic, mayCreate, signal);
+      const { stream } = await client.shardOf(topic, { producerId }, { signal });
+      const mine = held.get(stream);
+      if (mine !== undefined) {
+        const now = await client.producer(stream, producerId, { signal });
+        if (now.streamEpoch === mine.streamEpoch && now.epoch > mine.epoch) throw new RivalError(topic, producerId);
+        // An attempt that fails may have raised the epoch all the same.
+        held.delete(stream);
+      }
+      const writer = await client.checkpoints.writer(stream, producerId, { signal, giveUpAfterMs, onInterruption });
+      const { entries, version, epoch, streamEpoch } = writer.saved;
+      const { recordBytes, batchBytes, batchRecords, labels, checkpoints } = writer.limits;
+      held.set(stream, { epoch, streamEpoch });
+      return {
+        stream,
+        life,
+        limits: {
+          recordBytes,
+          attributes: labels.attributesPerRecord,
+          labels: labels.labelsPerSet,
+          labelBytes: labels.labelBytesPerSet,
+          batchBytes,
+          batchRecords,
+          changeEntries: checkpoints.changeEntries,
+        },
+        saved: version === 0 ? undefined : entries,
+        send: (records, edit) => writer.send(records, edit),
+        async isCurrent() {
+          const now = await client.producer(stream, producerId, { signal }).catch(unlessMissing);
+          return now?.epoch === epoch && now.streamEpoch === streamEpoch;
+        },
+        close: () => writer.close(),
+      };
+    },
+  };
+}
+
+async function lifeOf(
+  client: LogboomClient,
+  topic: string,
+  mayCreate: boolean,
+  signal: AbortSignal,
+): Promise<TopicLife> {
+  const { createdMs, epoch } = await client.streams.get(topic, { signal }).catch(async (error: unknown) => {
+    if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    await client.topics.ensure(topic, { signal });
+    return client.streams.get(topic, { signal });
+  });
+  return { createdMs, epoch };
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+}

@@ -1,0 +1,124 @@
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { writeBytesAttribute } from '../../../lib/records/writer.js';
+import type { RecordSetWriter } from '../../../lib/records/writer.js';
+import { encodeLabels } from '../../../client/append/labels.js';
+import type { LabelSet } from '../../../client/append/labels.js';
+import type { Labels, Loss, RecordOutput } from '../common/source.js';
+import { isMarked } from '../ledger/ledger.js';
+import type { CountedLoss } from '../ledger/ledger.js';
+import { recordFramingBytes } from './limits.js';
+import type { ServerLimits } from './limits.js';
+import type { BufferPool } from './buffer-pool.js';
+
+/** Beyond so many in one turn, gaps too are summed up. */
+const lossesMax = 100;
+const overdueQuotaBytes = 64 * 1024;
+
+const labelSets = new WeakMap<Labels, LabelSet | undefined>();
+
+/**
+ * The attributes of the next record. All turns share it, because a source writes a record and its attributes without waiting in
+ * between.
+ */
+const staged = new ByteBuffer(16 * 1024);
+
+/**
+ * What one turn of a source writes. It joins a batch only when the turn is over, so a source that hangs or throws affects no other.
+ * A record that the server would refuse, and with it the whole lane, is cut down here, and the ledger is told.
+ */
+export class TurnOutput implements RecordOutput {
+  isFull = false;
+  /** Undefined before the first record. */
+  records: RecordSetWriter | undefined;
+  valueBytes = 0;
+  readonly losses: CountedLoss[] = [];
+  readonly #pool: BufferPool;
+  readonly #limits: ServerLimits;
+  readonly #recordsMax: number;
+  #quotaBytes: number;
+  #labels: Labels | undefined;
+  #labelSet = 0;
+  #stagedBytes = 0;
+  #stagedCount = 0;
+
+  constructor(pool: BufferPool, limits: ServerLimits, quotaBytes: number) {
+    this.#pool = pool;
+    this.#limits = limits;
+    this.#quotaBytes = Math.min(quotaBytes, limits.batchBytes / 8);
+    // The rest is for the records that the last line completes: some 200 for each of a container's outputs, when a trace was none.
+    this.#recordsMax = Math.max(limits.batchRecords / 2, limits.batchRecords - 1024);
+  }
+
+  /** The turn ends soon. Not with its next record: a source that is slow to begin each turn would never get anywhere. */
+  cutShort(): void {
+    this.#quotaBytes = Math.min(this.#quotaBytes, overdueQuotaBytes);
+  }
+
+  write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void {
+    const records = (this.records ??= this.#pool.take());
+    if (labels !== this.#labels) {
+      const set = this.#labelSetOf(labels);
+      this.#labelSet = set === undefined ? 0 : records.labelSet(set.bytes, set.identity);
+      this.#labels = labels;
+    }
+    const isTooLarge =
+      end - start + this.#stagedBytes + recordFramingBytes > this.#limits.recordBytes ||
+      this.#stagedCount > this.#limits.attributes;
+    const keptEnd = isTooLarge ? start + this.#cutDown(labels, end - start) : end;
+    staged.length = this.#stagedBytes;
+    records.write(this.#labelSet, value, start, keptEnd, staged, timeNanos);
+    this.#stagedBytes = 0;
+    this.#stagedCount = 0;
+    this.valueBytes += keptEnd - start;
+    this.isFull = records.payloadBytes >= this.#quotaBytes || records.recordCount >= this.#recordsMax;
+  }
+
+  attribute(key: string, value: Buffer, start: number, end: number): void {
+    staged.length = this.#stagedBytes;
+    writeBytesAttribute(staged, key, value, start, end);
+    this.#stagedBytes = staged.length;
+    this.#stagedCount += 1;
+  }
+
+  loss(loss: Loss): void {
+    const { losses } = this;
+    const maySum = isMarked(loss.cause) || losses.length >= lossesMax;
+    const index = maySum ? losses.findLastIndex(({ cause, file }) => cause === loss.cause && file === loss.file) : -1;
+    const sum = losses[index];
+    if (sum === undefined) losses.push({ ...loss, count: 1 });
+    else losses[index] = { ...sum, count: sum.count + 1, bytes: sum.bytes + loss.bytes };
+  }
+
+  /** Drops the attributes. @returns how much of the value fits */
+  #cutDown(labels: Labels, valueBytes: number): number {
+    const keptBytes = Math.max(0, Math.min(valueBytes, this.#limits.recordBytes - recordFramingBytes));
+    const bytes = valueBytes - keptBytes + this.#stagedBytes;
+    this.loss({
+      labels,
+      cause: 'cut',
+      bytes,
+      detail: "the record was beyond the server's limits, and has no attributes",
+    });
+    this.#stagedBytes = 0;
+    return keptBytes;
+  }
+
+  #labelSetOf(labels: Labels): LabelSet | undefined {
+    if (!labelSets.has(labels)) labelSets.set(labels, encodeLabels(labels));
+    const set = labelSets.get(labels);
+    const { labels: countMax, labelBytes: bytesMax } = this.#limits;
+    if (set === undefined || (set.count <= countMax && set.textBytes <= bytesMax)) return set;
+    let bytes = 0;
+    const kept = Object.fromEntries(
+      Object.entries(labels)
+        .toSorted((left, right) => textBytesOf(left) - textBytesOf(right))
+        .filter((pair, index) => index < countMax && (bytes += textBytesOf(pair)) <= bytesMax),
+    );
+    const keptSet = encodeLabels(kept);
+    const detail = "the labels were beyond the server's limits; the longest are left out";
+    this.loss({ labels: kept, cause: 'cut', bytes: set.textBytes - (keptSet?.textBytes ?? 0), detail });
+    return keptSet;
+  }
+}
+
+const textBytesOf = ([key, value]: [string, string]): number => Buffer.byteLength(key) + Buffer.byteLength(value);

@@ -1,0 +1,98 @@
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { FilesSource } from '../../../server/pipelines/pipeline.js';
+import { encodingNamed } from '../../../lib/content/encoding.js';
+import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
+import type { Collector } from '../common/source.js';
+import { FileSet } from './file-set.js';
+import type { FileRule } from './file-set.js';
+import { FirstRun } from './first-run.js';
+import { Globs } from './globs.js';
+import type { FileResources } from './resources.js';
+
+type FilesPipeline = PreparedPipeline<FilesSource>;
+
+/** Runs the pipelines whose source is files of this machine. */
+export class FileCollector implements Collector<FilesPipeline> {
+  readonly #parts: CollectorParts;
+  readonly #set: FileSet;
+  readonly #rules = new WeakMap<FilesPipeline, FileRule>();
+  /** By the name of the pipeline. */
+  readonly #firstRuns = new Map<string, FirstRun>();
+  readonly #applying = new Semaphore(1);
+
+  constructor(parts: CollectorParts, resources: FileResources) {
+    this.#parts = parts;
+    this.#set = new FileSet({ idPrefix: 'file:', registry: parts.registry, resources, logger: parts.logger });
+  }
+
+  /** Resolves when the files that are there are open. */
+  apply(pipelines: readonly FilesPipeline[]): Promise<ReadonlyMap<string, Error>> {
+    return this.#applying.run(() => this.#apply(pipelines));
+  }
+
+  /** Directories and files that match and cannot be read, and have no source to say so. */
+  problems(): string[] {
+    return this.#set.problems();
+  }
+
+  /** The live names of its sources. */
+  get paths(): string[] {
+    return this.#set.paths;
+  }
+
+  /** Takes the files as complete: every source ends when it is read. */
+  finish(): Promise<void> {
+    return this.#set.finish();
+  }
+
+  async close(): Promise<void> {
+    await this.#applying.drained();
+    await this.#set.close();
+    await Promise.all([...this.#firstRuns.values()].map(({ handle }) => handle.remove()));
+    this.#firstRuns.clear();
+  }
+
+  async #apply(pipelines: readonly FilesPipeline[]): Promise<Map<string, Error>> {
+    for (const [name, firstRun] of this.#firstRuns) {
+      const pipeline = pipelines.find((other) => other.name === name);
+      if (pipeline?.source.start === firstRun.start && pipeline.topic === firstRun.topic) continue;
+      this.#firstRuns.delete(name);
+      await firstRun.handle.remove();
+      this.#parts.registry.forget(firstRun.id);
+    }
+    const failures = new Map<string, Error>();
+    const rules: FileRule[] = [];
+    for (const pipeline of pipelines)
+      try {
+        rules.push(this.#ruleOf(pipeline));
+      } catch (error) {
+        failures.set(pipeline.name, error as Error);
+      }
+    await this.#set.apply(rules);
+    return failures;
+  }
+
+  #ruleOf(pipeline: FilesPipeline): FileRule {
+    const { name, topic, source } = pipeline;
+    const known = this.#rules.get(pipeline);
+    if (known && known.ready === this.#firstRuns.get(name)?.ready) return known;
+    const encoding = source.encoding === undefined ? undefined : encodingNamed(source.encoding);
+    if (source.encoding !== undefined && encoding === undefined)
+      throw new Error(`the encoding ${JSON.stringify(source.encoding)} is unknown; try utf-8, utf-16le, gbk or latin1`);
+    const globs = new Globs(source.paths, source.exclude);
+    const isNew = !this.#firstRuns.has(name);
+    const firstRun = this.#firstRuns.get(name) ?? new FirstRun(this.#parts.registry, name, topic, source.start);
+    this.#firstRuns.set(name, firstRun);
+    const rule: FileRule = {
+      pipeline,
+      globs,
+      labels: { ...this.#parts.labels, ...pipeline.labels },
+      encoding,
+      startsAtEnd: source.start === 'end' ? (live) => (isNew && firstRun.isNow) || firstRun.wasThere(live) : undefined,
+      firstRunMs: () => firstRun.sinceMs,
+      ready: firstRun.ready,
+    };
+    this.#rules.set(pipeline, rule);
+    return rule;
+  }
+}

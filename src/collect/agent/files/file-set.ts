@@ -1,0 +1,346 @@
+import path from 'node:path';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { hostFiles } from '../../tailer/file-system.js';
+import type { FileSystem } from '../../tailer/file-system.js';
+import type { GenerationRecord } from '../../tailer/generation.js';
+import { isAbsence, liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths.js';
+import { isOwn } from '../../tailer/tracker.js';
+import type { PreparedPipeline } from '../common/parts.js';
+import type { SourceCheckpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
+import { heldBytesOf } from '../processing/state.js';
+import { notAllowed } from './access.js';
+import { filesOf, processorStateOf } from './checkpoint.js';
+import { FileSource } from './file-source.js';
+import type { FileSourceOptions } from './file-source.js';
+import { FileFinder } from './finder.js';
+import type { Globs } from './globs.js';
+import { Owners } from './owners.js';
+import type { FileResources } from './resources.js';
+
+/** The files of one pipeline. An unchanged rule must stay the same object. */
+export interface FileRule {
+  readonly pipeline: PreparedPipeline;
+  readonly globs: Globs;
+  /** Its sources get these and `file`. */
+  readonly labels: Labels;
+  readonly encoding?: string | undefined;
+  /** In place of the pipeline's. */
+  readonly mayRead?: (realPath: string) => boolean;
+  /** Asked, once `ready` has resolved, of a file that `apply` has found and that has no checkpoint. */
+  readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
+  /** When the pipeline first ran, once `ready` has resolved. A rotated file that was written later is never history. */
+  readonly firstRunMs?: () => number;
+  readonly ready?: Promise<void> | undefined;
+}
+
+export interface FileSetOptions {
+  /** The id of a source is this and its path. All checkpoints with such an id belong to the set. */
+  readonly idPrefix: string;
+  readonly registry: SourceRegistry;
+  readonly resources: FileResources;
+  readonly logger: Logger;
+  readonly files?: FileSystem | undefined;
+}
+
+interface Running {
+  readonly rule: FileRule;
+  readonly source: FileSource;
+  readonly handle: SourceHandle;
+  readonly isInitial: boolean;
+}
+
+interface Topic {
+  /** The sources that the topic's checkpoints name are running, and `Owners` knows their files. */
+  readonly ready: Promise<void>;
+  isAsking: boolean;
+  askedAtMs: number;
+}
+
+/** The first answer about checkpoints may come from a copy that is out of date. */
+const askAgainMs = 60_000;
+
+/** Runs one source for each log that some globs match, and for each that has vanished with lines unread. */
+export class FileSet {
+  readonly #options: FileSetOptions;
+  readonly #files: FileSystem;
+  readonly #owners = new Owners();
+  /** By live path. */
+  readonly #running = new Map<string, Running>();
+  readonly #topics = new Map<string, Topic>();
+  /** Why a name that matches has no source. */
+  #refused = new Map<string, string>();
+  #toldProblems = new Set<string>();
+  #rules: readonly FileRule[] = [];
+  #finder: FileFinder | undefined;
+  #appliedAtMs = 0;
+  /** The rules whose first search is in progress. */
+  #newRules: readonly FileRule[] = [];
+  readonly #work = new Semaphore(1);
+  #isFinished = false;
+  #isClosed = false;
+
+  constructor(options: FileSetOptions) {
+    this.#options = options;
+    this.#files = options.files ?? hostFiles;
+  }
+
+  get sources(): FileSource[] {
+    return [...this.#running.values()].map(({ source }) => source);
+  }
+
+  /** The live names of the sources. */
+  get paths(): string[] {
+    return [...this.#running.keys()];
+  }
+
+  /** Those that belong to no source. */
+  problems(): string[] {
+    return [...(this.#finder?.problems() ?? []), ...this.#refused.values()];
+  }
+
+  /** The first rule that matches a file gets it. Resolves when the files that are there are open. One call at a time. */
+  async apply(rules: readonly FileRule[]): Promise<void> {
+    if (rules.length === this.#rules.length && rules.every((rule, index) => rule === this.#rules[index])) return;
+    const former = this.#finder;
+    const { resources, files } = this.#options;
+    const onFound = (paths: readonly string[], isAll: boolean): Promise<void> =>
+      this.#inOrder(() => this.#consider(paths, isAll));
+    this.#finder = new FileFinder({ globs: rules.map(({ globs }) => globs), files, resources, onFound });
+    await this.#inOrder(async () => {
+      this.#newRules = rules.filter((rule) => !this.#rules.includes(rule));
+      this.#rules = rules;
+      this.#appliedAtMs = Date.now();
+      const topics = new Set(rules.map(({ pipeline }) => pipeline.topic));
+      for (const topic of this.#topics.keys()) if (!topics.has(topic)) this.#topics.delete(topic);
+      for (const topic of topics) this.#topic(topic);
+      await Promise.all([...this.#running].map(([live, running]) => this.#reassign(live, running)));
+    });
+    await this.#finder.search();
+    this.#newRules = [];
+    await former?.close();
+    await Promise.all(this.sources.map(({ opened }) => opened));
+  }
+
+  /** Looks for new files now. */
+  async search(): Promise<void> {
+    await this.#finder?.search();
+  }
+
+  /** Nothing more will be written: after a last search, every source ends when it is read. */
+  async finish(): Promise<void> {
+    await this.#finder?.search();
+    await this.#finder?.close();
+    this.#isFinished = true;
+    for (const source of this.sources) source.finish();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#finder?.close();
+    await this.#work.drained();
+    await Promise.all([...this.#running].map(([live, running]) => this.#stop(live, running)));
+  }
+
+  #inOrder(work: () => Promise<void>): Promise<void> {
+    return this.#work
+      .run(() => (this.#isClosed ? undefined : work()))
+      .catch((error: Error) => this.#options.logger.error('file collection failed to start', { cause: error.message }));
+  }
+
+  #ruleFor(live: string, real: string | undefined): FileRule | undefined {
+    const mayRead = (rule: FileRule): boolean => real === undefined || (rule.mayRead ?? rule.pipeline.mayRead)(real);
+    return this.#rules.find((rule) => rule.globs.matches(live) && mayRead(rule));
+  }
+
+  async #consider(paths: readonly string[], isAll: boolean): Promise<void> {
+    const found = new Set(paths);
+    if (isAll) this.#tellOfDirectories();
+    const told = this.#refused;
+    if (isAll) this.#refused = new Map();
+    const refuse = (at: string, cause: string): void => {
+      if (!told.has(at)) this.#options.logger.warn('A file is not read', { file: at, cause });
+      this.#refused.set(at, `cannot read ${at}: ${cause}`);
+    };
+    let livePaths: Set<string | undefined> | undefined;
+    const considered = new Set<string>();
+    for (const at of paths) {
+      const live = this.#liveOf(at, found);
+      if (this.#running.has(live) || considered.has(live)) continue;
+      const file = found.has(live) ? live : at;
+      let real;
+      try {
+        real = await this.#files.realpath(file);
+        if ((await this.#files.stat(real)).isDirectory()) continue;
+      } catch (error) {
+        if (!isAbsence(error)) refuse(file, (error as Error).message);
+        // An event also names a file that has just been rotated away.
+        found.delete(file);
+        continue;
+      }
+      considered.add(live);
+      if (real !== file) {
+        // A link is passed over if its target is read under its own name, or through another link.
+        livePaths ??= new Set(this.sources.map(({ livePath }) => livePath));
+        if (livePaths.has(real) || (this.#ruleFor(real, real) && this.#liveOf(real, found) !== live)) continue;
+        livePaths.add(real);
+      }
+      const rule = this.#ruleFor(live, real);
+      if (rule) this.#start(live, rule, this.#newRules.includes(rule));
+      else if (this.#ruleFor(live, undefined)) refuse(file, notAllowed);
+    }
+    for (const [name, topic] of isAll ? this.#topics : [])
+      if (!topic.isAsking && performance.now() - topic.askedAtMs > askAgainMs) void this.#ask(name, topic);
+  }
+
+  #tellOfDirectories(): void {
+    const problems = new Set(this.#finder?.problems());
+    for (const cause of problems)
+      if (!this.#toldProblems.has(cause)) this.#options.logger.warn('A directory is not searched', { cause });
+    this.#toldProblems = problems;
+  }
+
+  /** The name of the log that a file belongs to: of `app.log.1` that is `app.log`. */
+  #liveOf(at: string, found: ReadonlySet<string>): string {
+    return this.#running.has(at) ? at : (this.#rotatedFrom(at, found) ?? at);
+  }
+
+  #rotatedFrom(at: string, found: ReadonlySet<string>): string | undefined {
+    const candidates = liveNamesOf(path.basename(at)).map((name) => path.join(path.dirname(at), name));
+    const known = candidates.find((live) => this.#running.has(live) || found.has(live));
+    if (known !== undefined) return this.#liveOf(known, found);
+    // These endings show a rotation also while there is no live file.
+    const plain = withoutArchiveSuffix(at).replace(/(?<=\.[a-z]+)\.\d{1,3}$/i, '');
+    return plain !== at && this.#ruleFor(plain, undefined) ? plain : undefined;
+  }
+
+  #sourceOptions(live: string, rule: FileRule, isInitial: boolean): FileSourceOptions {
+    const { idPrefix, resources, logger, files } = this.#options;
+    const { pipeline, globs, encoding, mayRead } = rule;
+    // A new log may be rotated before it is found.
+    const sinceMs = Math.max(this.#appliedAtMs, Date.now() - resources.timings.lingerMs);
+    const isOld = (writtenMs: number): boolean => writtenMs < sinceMs && writtenMs <= (rule.firstRunMs?.() ?? Infinity);
+    // The path of an entry is real, while a glob may go through links.
+    const isMatched = (real: string): boolean => globs.matches(path.join(path.dirname(live), path.basename(real)));
+    return {
+      id: idPrefix + live,
+      path: live,
+      pipeline,
+      labels: { ...rule.labels, file: live },
+      format: 'plain',
+      encoding,
+      resources,
+      logger,
+      files,
+      mayRead,
+      owners: this.#owners,
+      isHistory: (entry) => !isMatched(entry.path) && isOld(Number(entry.modifiedNs / 1_000_000n)),
+      mayComeBack: true,
+      startsAtEnd: isInitial ? rule.startsAtEnd : undefined,
+      ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(() => {}),
+      onClosed: (hasEnded) => {
+        // A reload during the last turn has put a successor in its place.
+        if (!hasEnded || this.#running.get(live)?.rule !== rule) return;
+        this.#running.delete(live);
+        if (this.#isFinished) return;
+        // A new file of that name may have been passed over while the source was ending.
+        void this.#inOrder(() => this.#consider([live], false));
+      },
+    };
+  }
+
+  #start(live: string, rule: FileRule, isInitial: boolean, successor?: FileSource): void {
+    const source = successor ?? new FileSource(this.#sourceOptions(live, rule, isInitial));
+    if (this.#isFinished) source.finish();
+    this.#running.set(live, {
+      rule,
+      source,
+      handle: source.addTo(this.#options.registry, rule.pipeline.topic),
+      isInitial,
+    });
+  }
+
+  async #stop(live: string, { handle }: Running): Promise<void> {
+    this.#running.delete(live);
+    await handle.remove();
+  }
+
+  async #reassign(live: string, running: Running): Promise<void> {
+    const { source, isInitial } = running;
+    const rule = this.#ruleFor(live, source.livePath);
+    if (rule === running.rule || source.hasEnded) return;
+    const successor = rule && source.successor(this.#sourceOptions(live, rule, isInitial));
+    await this.#stop(live, running);
+    if (rule) this.#start(live, rule, isInitial, successor);
+  }
+
+  #topic(name: string): Topic {
+    const known = this.#topics.get(name);
+    if (known) return known;
+    const state = { isAsking: false, askedAtMs: 0 };
+    const topic = Object.assign(state, { ready: this.#ask(name, state) });
+    this.#topics.set(name, topic);
+    return topic;
+  }
+
+  async #ask(topic: string, state: Omit<Topic, 'ready'>): Promise<void> {
+    state.isAsking = true;
+    // It fails only when the agent stops.
+    const saved = await this.#options.registry.saved(topic).catch(() => undefined);
+    if (saved) await this.#inOrder(() => this.#recover(topic, saved));
+    Object.assign(state, { isAsking: false, askedAtMs: performance.now() });
+  }
+
+  /** Takes up the logs that only a checkpoint knows of. */
+  async #recover(topic: string, saved: ReadonlyMap<string, SourceCheckpoint>): Promise<void> {
+    const { idPrefix } = this.#options;
+    for (const [id, checkpoint] of saved) {
+      if (!id.startsWith(idPrefix)) continue;
+      const live = id.slice(idPrefix.length);
+      let records;
+      try {
+        records = filesOf(checkpoint, live).generations;
+      } catch {
+        // Its source reports a checkpoint that cannot be read.
+        continue;
+      }
+      this.#owners.saved(live, records, false);
+      if (this.#running.has(live)) continue;
+      const rule = this.#ruleFor(live, await this.#files.realpath(live).catch(() => undefined));
+      if (rule) this.#start(live, rule, false);
+      else await this.#forgetIfGone(id, live, records, processorStateOf(checkpoint));
+    }
+    // While its log was not known, a rotated file may have been taken for a log of its own.
+    for (const [live, running] of this.#running) {
+      const isUnread = running.rule.pipeline.topic === topic && running.source.checkpoint().size === 0;
+      if (isUnread && !saved.has(running.source.id) && this.#rotatedFrom(live, new Set()) !== undefined)
+        await this.#stop(live, running);
+    }
+  }
+
+  /** While a file is left, the checkpoint stays: its pipeline may come back. */
+  async #forgetIfGone(
+    id: string,
+    live: string,
+    records: readonly GenerationRecord[],
+    state: Buffer | undefined,
+  ): Promise<void> {
+    const directories = this.#options.resources.directoriesOf(this.#files);
+    for (const at of new Set([live, ...records.map((record) => record.path)])) {
+      if (!(await this.#files.stat(at).then(() => false, isAbsence))) return;
+      const listing = await directories.list(path.dirname(at)).catch(() => undefined);
+      if (listing?.rotatedNames(path.basename(at)).length) return;
+    }
+    for (const record of records) {
+      const { path: file, position, seen } = record;
+      const bytes = isOwn(record) && record.state !== 'missing' ? seen.offset - position.offset : 0;
+      if (bytes > 0 && record.finishedStamp === undefined)
+        this.#options.registry.loss({ labels: { file: live }, cause: 'deleted', bytes, file, offset: position.offset });
+    }
+    const bytes = state ? heldBytesOf(state) : 0;
+    const detail = 'a record was unfinished when its pipeline was removed, and its file is gone';
+    if (bytes > 0) this.#options.registry.loss({ labels: { file: live }, cause: 'deleted', bytes, file: live, detail });
+    this.#owners.leave(live, true);
+    this.#options.registry.forget(id);
+  }
+}

@@ -1,0 +1,455 @@
+import { assert } from '../../../lib/base/assert.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { LineReader } from '../../../lib/content/line-reader.js';
+import { trailAt } from '../../tailer/edits.js';
+import { hostFiles } from '../../tailer/file-system.js';
+import type { FileSystem } from '../../tailer/file-system.js';
+import type { Fingerprint } from '../../tailer/fingerprint.js';
+import type { Generation, GenerationRecord } from '../../tailer/generation.js';
+import type { LogFile } from '../../tailer/log-file.js';
+import type { Entry } from '../../tailer/paths.js';
+import type { LineConsumer } from '../../tailer/reader.js';
+import { Reading } from '../../tailer/reading.js';
+import type { TrackedFiles } from '../../tailer/tracker.js';
+import type { LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type { PreparedPipeline } from '../common/parts.js';
+import type {
+  SourceCheckpoint,
+  Labels,
+  RecordLimits,
+  RecordOutput,
+  AgentSource,
+  SourceHandle,
+  SourceRegistry,
+  SourceStatus,
+  TurnOutcome,
+} from '../common/source.js';
+import { CheckpointWriter, filesOf, processorStateOf, rotatedOffsetsOf } from './checkpoint.js';
+import { Follower } from './follower.js';
+import type { FollowerUser } from './follower.js';
+import type { Owners } from './owners.js';
+import type { FileResources } from './resources.js';
+import { dropByteOrderMark, firstLines } from './start.js';
+
+export interface FileSourceOptions {
+  readonly id: string;
+  /** The live name, absolute, in `files`. */
+  readonly path: string;
+  readonly pipeline: Pick<PreparedPipeline, 'name' | 'processor' | 'mayRead'>;
+  readonly labels: Labels;
+  readonly format: LineProcessorOptions['format'];
+  readonly encoding?: string | undefined;
+  readonly resources: FileResources;
+  readonly logger: Logger;
+  readonly files?: FileSystem | undefined;
+  /** In place of the pipeline's. */
+  readonly mayRead?: ((realPath: string) => boolean) | undefined;
+  /** Which of the rotated files that are there at first are passed over, if there is no checkpoint. Default: none. */
+  readonly isHistory?: (entry: Entry) => boolean;
+  /** Whether what is there at first is passed over, if there is no checkpoint. */
+  readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
+  /** It does not end while a rotated file is left. A later source would take what is rotated meanwhile for history. */
+  readonly mayComeBack?: boolean;
+  readonly owners?: Owners;
+  /** The files are held, but not read, until this has resolved. */
+  readonly ready?: Promise<void>;
+  /** @param hasEnded its checkpoint is gone */
+  readonly onClosed?: (hasEnded: boolean) => void;
+}
+
+/** What `restore` begins anew. */
+interface Run {
+  readonly processor: LineProcessor;
+  readonly reading: Reading;
+  readonly writer: CheckpointWriter;
+  /** Until the tracker has been given them. */
+  saved: TrackedFiles | undefined;
+  mayNeedHeader: boolean;
+}
+
+/** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to go on. */
+const buffered = { bytes: 4096, waitFactor: 30 };
+/** A trail takes two kilobytes. With this gap between any two, many logs cost no more than few. */
+const trailGapMs = 200;
+
+/** Bytes that become no record do not fill the output, and must not make a turn endless. */
+const turnBytes = 4 * 1024 * 1024;
+
+/** The lines of one log: its live file and what rotation has made of it. */
+export class FileSource implements AgentSource {
+  readonly id: string;
+  readonly #options: FileSourceOptions;
+  readonly #follower: Follower;
+  readonly #user: FollowerUser;
+  #registry: Pick<SourceRegistry, 'loss'> | undefined;
+  #handle: SourceHandle | undefined;
+  #run: Run | undefined;
+  #stored: SourceCheckpoint = new Map();
+  #storedOffsets: Map<number, number> | undefined;
+  #isReady: boolean;
+  #isFinished = false;
+  #isFlushDue = false;
+  /** The current turn takes the files as complete. */
+  #isAtRest = false;
+  #hasEnded = false;
+  #hasBacklog = false;
+  #turnBytes = turnBytes;
+  #isClosed = false;
+  #timer: NodeJS.Timeout | undefined;
+  #lineAtMs = performance.now();
+  #goneAtMs: number | undefined;
+  #trail: { readonly position: Fingerprint; readonly atMs: number } | undefined;
+
+  /** Opens the files at once. @param follower that of a predecessor */
+  constructor(options: FileSourceOptions, follower?: Follower) {
+    this.id = options.id;
+    this.#options = options;
+    const { path, files = hostFiles, encoding, resources, logger, owners, isHistory, startsAtEnd, ready } = options;
+    this.#user = {
+      mayRead: options.mayRead ?? options.pipeline.mayRead,
+      isStored: ({ id, position }) =>
+        ((this.#storedOffsets ??= rotatedOffsetsOf(this.#stored)).get(id) ?? -1) >= position.offset,
+      wake: () => this.#handle?.wake(),
+    };
+    const notesEnd = startsAtEnd !== undefined;
+    this.#follower =
+      follower ?? new Follower({ path, files, encoding, resources, logger, owners, isHistory, notesEnd }, this.#user);
+    this.#follower.user = this.#user;
+    this.#isReady = ready === undefined;
+    void ready?.then(() => {
+      this.#isReady = true;
+      void this.#follower.use(() => this.#resume());
+      this.#user.wake();
+    });
+  }
+
+  /** Resolves when the files that were there at first are open. */
+  get opened(): Promise<void> {
+    return this.#follower.opened;
+  }
+
+  /** The real path of the live file. */
+  get livePath(): string | undefined {
+    return this.#follower.tracker.generations.find(({ entry }) => entry?.isLive)?.entry?.path;
+  }
+
+  /** Its last turn is over. It is closed when that is acknowledged. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  addTo(registry: Pick<SourceRegistry, 'add' | 'loss'>, topic: string): SourceHandle {
+    this.#registry = registry;
+    return (this.#handle = registry.add(this, topic));
+  }
+
+  /**
+   * The same log under another pipeline. It takes over the open files, deleted ones too, if it may read them. Add it when this one
+   * has been removed.
+   */
+  successor(options: FileSourceOptions): FileSource {
+    const mayRead = options.mayRead ?? options.pipeline.mayRead;
+    const isAllowed = this.#follower.tracker.generations.every(({ file, record }) => !file || mayRead(record.path));
+    const isKept = isAllowed && !this.#isClosed && options.encoding === this.#options.encoding;
+    return new FileSource(options, isKept ? this.#follower : undefined);
+  }
+
+  /** For a caller who knows of a change that no event announces. */
+  notice(): void {
+    this.#follower.notice();
+  }
+
+  /** The writer has stopped, but may come back: what is held back goes out. */
+  flush(): void {
+    this.#isFlushDue = true;
+    this.#follower.notice();
+  }
+
+  /** Nothing more will be written. The source ends when all is read. */
+  finish(): void {
+    this.#isFinished = true;
+    this.flush();
+  }
+
+  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
+    return this.#follower.use(() => {
+      const { path, pipeline, labels, format, encoding, resources } = this.#options;
+      const reading = new Reading({
+        lineBytesMax: limits.recordBytes,
+        encoding,
+        skipsHoles: true,
+        leavesTrail: true,
+        halfLineMs: resources.timings.halfLineMs,
+        isComplete: (generation, file) => this.#isAtRest || this.#lineFeedWaitMs(generation, file) <= 0,
+        onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
+      });
+      const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
+      const writer = new CheckpointWriter(saved);
+      this.#run = { processor, reading, writer, saved: filesOf(saved, path), mayNeedHeader: true };
+      this.stored(saved);
+      this.#hasEnded = this.#hasBacklog = false;
+      this.#isFlushDue ||= this.#isFinished;
+      this.#lineAtMs = performance.now();
+      this.#trail = undefined;
+      return this.#resume();
+    });
+  }
+
+  async read(out: RecordOutput): Promise<TurnOutcome> {
+    const run = this.#run;
+    assert(run !== undefined, () => `${this.id} is read before it is restored`);
+    if (this.#isFinished) await this.#options.ready;
+    else if (!this.#isReady) return 'idle';
+    return this.#follower.use(async () => {
+      // A successor may have taken the files over meanwhile.
+      if (this.#follower.user !== this.#user) return 'idle';
+      try {
+        return await this.#turn(run, out);
+      } finally {
+        for (const { file } of this.#follower.tracker.generations) file?.dropGrowth();
+      }
+    });
+  }
+
+  checkpoint(): SourceCheckpoint {
+    return this.#run?.writer.checkpoint ?? new Map();
+  }
+
+  stored(checkpoint: SourceCheckpoint): void {
+    this.#stored = checkpoint;
+    this.#storedOffsets = undefined;
+  }
+
+  status(): SourceStatus {
+    const { unreadBytes, problem } = this.#follower;
+    return { pipeline: this.#options.pipeline.name, labels: this.#options.labels, unreadBytes, problem };
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#options.resources.keepReader(this.#forgetReaders, undefined);
+    if (this.#follower.user === this.#user) await this.#follower.use(() => this.#reportAbandoned());
+    if (this.#follower.user === this.#user) await this.#follower.close(this.#hasEnded);
+    this.#options.onClosed?.(this.#hasEnded);
+  }
+
+  async #turn(run: Run, out: RecordOutput): Promise<TurnOutcome> {
+    const follower = this.#follower;
+    const { tracker } = follower;
+    const { processor } = run;
+    const { labels, resources } = this.#options;
+    if (run.saved) follower.restore(this.#startOf(run.saved));
+    run.saved = undefined;
+    if (this.#hasBacklog && !this.#keepReaders()) {
+      clearTimeout(this.#timer);
+      this.#timer = setTimeout(() => this.#handle?.wake(), resources.timings.pollMs);
+      return 'idle';
+    }
+    const [isFlushDue, isFinished] = [this.#isFlushDue, this.#isFinished];
+    const isOver = this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
+    if (isOver || (isFlushDue && !this.#hasBacklog)) follower.doubt();
+    if (!(await follower.look(this.#hasBacklog))) return 'idle';
+    this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
+    if (run.mayNeedHeader) await this.#readHeader(run);
+
+    const consumer = new ProcessorFeed(processor, out, labels, this.#turnBytes);
+    const outcome = await run.reading.readAll(tracker, consumer);
+    if (consumer.hasTaken) this.#lineAtMs = performance.now();
+    // The reader may be gone by the next turn, which must then get further into a very long line.
+    this.#turnBytes = outcome === 'full' && !consumer.hasTaken ? 2 * this.#turnBytes : turnBytes;
+    for (const loss of follower.losses.take()) out.loss({ ...loss, labels });
+    if (outcome === 'stale') follower.notice();
+    const hasMore =
+      outcome === 'full' || (outcome !== 'stale' && this.#hasBacklog) || (outcome === 'stale' && isFlushDue);
+    this.#hasBacklog = outcome === 'full';
+    this.#keepReaders();
+
+    let waitMs = outcome === 'waiting' ? resources.timings.halfLineMs / 10 : Infinity;
+    if (outcome === 'end' && !hasMore) {
+      this.#goneAtMs = this.#isGone() ? (this.#goneAtMs ?? performance.now()) : undefined;
+      const isDrained = tracker.generations.every((generation) => run.reading.incompleteBytes(generation) === 0);
+      const isLast = this.#isAtRest && (isFinished || !isFlushDue);
+      // A successor that has come during this turn would have the files, and no checkpoint for them.
+      this.#hasEnded = isLast && isDrained && !follower.problem && follower.user === this.#user;
+      // A line that waits for its line feed may belong to the unfinished record.
+      const mayTimeOut = isDrained || this.#options.format !== 'plain';
+      if (this.#isAtRest) processor.flush(out, true);
+      else if (mayTimeOut && this.#silenceMs(processor) <= 0) processor.flush(out, false);
+      if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
+      waitMs = Math.min(
+        mayTimeOut ? this.#silenceMs(processor) : Infinity,
+        await this.#renewTrail(),
+        this.#halfLineMs(run),
+      );
+      if (this.#goneAtMs !== undefined) waitMs = Math.min(waitMs, Math.max(this.#lingerMs(), resources.timings.pollMs));
+    }
+    run.writer.write(
+      tracker.generations.map(({ record }) => record),
+      processor.state(),
+    );
+    clearTimeout(this.#timer);
+    if (this.#hasEnded) return 'ended';
+    if (waitMs < Infinity && !this.#isClosed)
+      this.#timer = setTimeout(() => this.#handle?.wake(), Math.max(waitMs, resources.timings.gatherMs));
+    return hasMore ? 'more' : 'idle';
+  }
+
+  /** A known log goes to its positions without waiting for a turn, so that it holds, and shows as unread, only what is. */
+  #resume(): Promise<void> {
+    const run = this.#run;
+    if (this.#isReady && run?.saved?.sources.length && this.#follower.user === this.#user && !this.#isClosed) {
+      this.#follower.restore(run.saved);
+      run.saved = undefined;
+      this.#follower.notice();
+    }
+    return Promise.resolve();
+  }
+
+  #startOf(saved: TrackedFiles): TrackedFiles {
+    const { path, startsAtEnd } = this.#options;
+    const { endRecords = [] } = this.#follower;
+    const live = endRecords.find(({ state }) => state === 'live');
+    if (saved.sources.length > 0 || this.#isFinished || !live || !startsAtEnd?.(live)) return saved;
+    if (this.#options.owners?.isOwnedByOther(path, live)) return saved;
+    return { sources: [path], generations: endRecords };
+  }
+
+  /** When reading begins in the middle of a file. */
+  async #readHeader(run: Run): Promise<void> {
+    run.mayNeedHeader = false;
+    const [first] = this.#follower.tracker.readable();
+    if (!run.processor.needsHeader || !first?.file || first.record.position.offset === 0) return;
+    // The reader reports a damaged file when it gets there.
+    run.processor.readHeader(await firstLines(first.file, this.#options.encoding).catch(() => []));
+  }
+
+  async #reportAbandoned(): Promise<void> {
+    // Until then nobody knows what earlier runs have stored.
+    if (!this.#isReady || !this.#run) return;
+    const { path, labels } = this.#options;
+    const follower = this.#follower;
+    // A file may have been deleted because it was compressed, which only a complete look shows.
+    const { holdsDeletedFiles } = follower.tracker;
+    if (holdsDeletedFiles) follower.doubt();
+    const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
+    const { generations } = this.#startOf(filesOf(this.#stored, path));
+    for (const loss of follower.losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
+  }
+
+  /** False while it must wait for room. */
+  #keepReaders(): boolean {
+    const { resources } = this.#options;
+    if (!this.#hasBacklog) return resources.keepReader(this.#forgetReaders, undefined);
+    const isBegunArchive = ({ file, record }: Generation): boolean =>
+      !!file?.isCompressed && record.position.offset > 0;
+    const kind = this.#follower.tracker.readable().some(isBegunArchive) ? 'archive' : 'plain';
+    return resources.keepReader(this.#forgetReaders, kind);
+  }
+
+  readonly #forgetReaders = (): void => {
+    for (const generation of this.#follower.tracker.generations) this.#run?.reading.forget(generation);
+  };
+
+  #isGone(): boolean {
+    const isNeeded = ({ entry, record }: Generation): boolean =>
+      entry !== undefined &&
+      (entry.isLive || entry.isLent === true || record.owner !== undefined || this.#options.mayComeBack === true);
+    return !this.#follower.problem && !this.#follower.tracker.generations.some(isNeeded);
+  }
+
+  /** How much longer a log without a live file is followed. */
+  #lingerMs(): number {
+    const activeAtMs = this.#follower.tracker.generations.map((generation) => generation.activeAtMs);
+    return Math.max(this.#goneAtMs ?? 0, ...activeAtMs) + this.#options.resources.timings.lingerMs - performance.now();
+  }
+
+  /** How much longer an unfinished record waits for more lines. */
+  #silenceMs({ flushAfterMs = Infinity }: LineProcessor): number {
+    return this.#lineAtMs + flushAfterMs - performance.now();
+  }
+
+  /** How much longer the end of a file waits for a line feed. A container's runtime always completes its line. */
+  #lineFeedWaitMs({ entry }: Generation, file: LogFile): number {
+    const { format, resources } = this.#options;
+    if (entry?.isLive && format !== 'plain') return Infinity;
+    const factor = entry?.isLive && file.facts.bytes % buffered.bytes === 0 ? buffered.waitFactor : 1;
+    return factor * resources.timings.lastLineMs - file.quietMs;
+  }
+
+  /** When a line without a line feed is due. */
+  #halfLineMs({ reading }: Run): number {
+    const { tracker } = this.#follower;
+    const { halfLineMs } = this.#options.resources.timings;
+    const waitsMs = tracker.readable().map((generation) => {
+      const { file } = generation;
+      if (!file || reading.incompleteBytes(generation) === 0) return Infinity;
+      return tracker.isSuperseded(generation) ? halfLineMs - file.quietMs : this.#lineFeedWaitMs(generation, file);
+    });
+    return Math.min(...waitsMs);
+  }
+
+  /**
+   * The trail finds the position again after an edit. One that lags behind repeats the lines since, and loses none.
+   *
+   * @returns when to try again
+   */
+  async #renewTrail(): Promise<number> {
+    const { resources, format } = this.#options;
+    const live = this.#follower.tracker.readable().find(({ entry }) => entry?.isLive);
+    if (!live?.file || format !== 'plain' || live.record.lacksLineFeed) return Infinity;
+    const { position } = live.record;
+    if (position.offset === 0 || position === this.#trail?.position) return Infinity;
+    const gapMs = Math.max(resources.timings.pollMs, resources.logs * trailGapMs);
+    const waitMs = (this.#trail?.atMs ?? -Infinity) + gapMs - performance.now();
+    if (waitMs > 0) return waitMs;
+    live.record.trail = (await trailAt(live.file, position)) ?? live.record.trail;
+    this.#trail = { position, atMs: performance.now() };
+    return Infinity;
+  }
+}
+
+/** Gives the lines of one turn to the processor. */
+class ProcessorFeed implements LineConsumer {
+  hasTaken = false;
+  readonly #processor: LineProcessor;
+  readonly #out: RecordOutput;
+  readonly #labels: Labels;
+  #bytesLeft: number;
+
+  constructor(processor: LineProcessor, out: RecordOutput, labels: Labels, bytesMax: number) {
+    this.#bytesLeft = bytesMax;
+    this.#processor = processor;
+    this.#out = out;
+    this.#labels = labels;
+  }
+
+  get isFull(): boolean {
+    return this.#out.isFull || this.#bytesLeft <= 0;
+  }
+
+  onChunk(bytes: number): void {
+    this.#bytesLeft -= bytes;
+  }
+
+  take(line: LineReader, record: GenerationRecord): void {
+    if (record.lines === 0) {
+      this.#processor.beginFile();
+      dropByteOrderMark(line);
+    } else if (line.holeBytes > 0) {
+      const detail = 'the file has NUL bytes in place of lines, as after a power loss';
+      const { path: file } = record;
+      this.#out.loss({
+        labels: this.#labels,
+        cause: 'damaged',
+        bytes: line.holeBytes,
+        file,
+        offset: line.offset,
+        detail,
+      });
+    }
+    this.#processor.push(line, this.#out);
+    this.hasTaken = true;
+  }
+}

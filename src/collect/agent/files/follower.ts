@@ -1,0 +1,334 @@
+import path from 'node:path';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { TailerEvent } from '../../tailer/events.js';
+import type { FileSystem } from '../../tailer/file-system.js';
+import type { GenerationRecord } from '../../tailer/generation.js';
+import { listFiles } from '../../tailer/paths.js';
+import type { Entry, Listing } from '../../tailer/paths.js';
+import { isOwn, Tracker } from '../../tailer/tracker.js';
+import type { TrackedFiles } from '../../tailer/tracker.js';
+import { openAllowed } from './access.js';
+import type { Holder } from './descriptors.js';
+import { Losses } from './losses.js';
+import { OwnerUndecided } from './owners.js';
+import type { Owners } from './owners.js';
+import type { FileResources, Polled } from './resources.js';
+import { atEnd } from './start.js';
+import type { Watch } from './watcher.js';
+
+export interface FollowerOptions {
+  readonly path: string;
+  readonly files: FileSystem;
+  readonly encoding: string | undefined;
+  readonly resources: FileResources;
+  readonly logger: Logger;
+  readonly owners: Owners | undefined;
+  /** Which of the rotated files that are there at first are passed over, if the log has no checkpoint. */
+  readonly isHistory: ((entry: Entry) => boolean) | undefined;
+  readonly notesEnd: boolean;
+}
+
+/** The source that reads the files. */
+export interface FollowerUser {
+  mayRead(realPath: string): boolean;
+  isStored(record: GenerationRecord): boolean;
+  wake(): void;
+}
+
+/** After a change that no event announced, as on a network file system, a log is polled often for this long. */
+const distrustMs = 60_000;
+const scanAttemptsMax = 4;
+/** After so many in a row it is a problem, and left to the polls. */
+const failedLooksMax = 50;
+
+/** Keeps the files of one log open and its tracker up to date, whether or not they are being read. */
+export class Follower implements Holder, Polled {
+  readonly tracker: Tracker;
+  readonly losses = new Losses();
+  /** The first look is over. */
+  readonly opened: Promise<void>;
+  user: FollowerUser;
+  /** The generations of the first look, behind their last lines. */
+  endRecords: GenerationRecord[] | undefined;
+  readonly #options: FollowerOptions;
+  /** The key is the path of a live name: that of the log, and those that its links lead to. */
+  readonly #watches = new Map<string, Watch | undefined>();
+  #listing: Listing = { entries: [], obstacles: [], names: [] };
+  /** The rotated files of the first look. Which of them are history may be known only later. */
+  #firstRotated: readonly Entry[] | undefined;
+  /** Until then the tracker only holds the files: all of them, since nobody knows yet which have been read. */
+  #isRestored = false;
+  #change: 'none' | 'growth' | 'any' = 'any';
+  #isReleased = false;
+  #failure: Error | undefined;
+  #failedLooks = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #lookedAtMs = -Infinity;
+  #scannedAtMs = -Infinity;
+  #distrustUntilMs = 0;
+  #isClosed = false;
+
+  constructor(options: FollowerOptions, user: FollowerUser) {
+    this.#options = options;
+    this.user = user;
+    const { path: source, files, encoding, resources, owners } = options;
+    const directories = resources.directoriesOf(files);
+    this.tracker = new Tracker({
+      paths: [source],
+      history: (entry) => this.#isRestored && this.#isHistory(entry),
+      decompress: true,
+      lingerMs: resources.timings.lingerMs,
+      missingMax: 4,
+      acceptsMismatch: true,
+      onEvent: (event, record) => this.#onEvent(event, record),
+      isStored: (record) => this.user.isStored(record),
+      knownElsewhere: async (file) => (this.#isRestored ? owners?.judge(source, file) : undefined),
+      access: {
+        list: async () => (this.#listing = await this.#list()),
+        open: (at, mayDecompress) =>
+          openAllowed(files, at, (real) => this.user.mayRead(real), { mayDecompress, padding: { encoding } }),
+        findByInode: async (directory, inode) =>
+          (await directories.list(directory).catch(() => undefined))?.pathOfInode(inode),
+      },
+    });
+    owners?.join(source, () => this.notice());
+    resources.startPolling(this);
+    this.opened = this.#lookInBackground();
+  }
+
+  get openFiles(): number {
+    return this.tracker.openFiles;
+  }
+
+  get unreadBytes(): number {
+    return this.tracker.generations.reduce((sum, { record, entry }) => {
+      if (!isOwn(record) || record.state === 'missing' || record.finishedStamp !== undefined) return sum;
+      // Only the size of an archive is known.
+      const bytes = record.position.offset === 0 ? Math.max(record.seen.offset, entry?.bytes ?? 0) : record.seen.offset;
+      return sum + Math.max(0, bytes - record.position.offset);
+    }, 0);
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#change === 'none' && this.unreadBytes === 0;
+  }
+
+  get isUnwatched(): boolean {
+    for (const watch of this.#watches.values()) if (!watch?.isActive) return true;
+    const isSilent = this.tracker.generations.some(({ file, entry }) => file && (!entry || file.isPadded));
+    return isSilent || performance.now() < this.#distrustUntilMs;
+  }
+
+  get problem(): string | undefined {
+    const obstacle = this.tracker.obstacles[0];
+    return this.#failure?.message ?? (obstacle && `cannot read ${obstacle.path}: ${obstacle.error.message}`);
+  }
+
+  /** The generations that go when their files are closed. */
+  get deleted(): GenerationRecord[] {
+    const { generations } = this.tracker;
+    return generations.flatMap(({ record, file }) => {
+      if (!file?.facts.isDeleted || !isOwn(record) || record.isHistory) return [];
+      const hasCopy = generations.some((other) => other.record.copyOf === record.id);
+      return hasCopy || (!this.#isRestored && this.#isHistory({ ...file.facts, path: record.path })) ? [] : [record];
+    });
+  }
+
+  /** Runs `work` while nothing else touches the files. */
+  use<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#options.resources.descriptors.use(this, work);
+  }
+
+  /** Within `use`. */
+  restore(saved: TrackedFiles): void {
+    this.losses.restore(saved.generations);
+    this.tracker.restore(saved);
+    this.#options.owners?.saved(this.#options.path, saved.generations, true);
+    this.#isRestored = true;
+    this.#change = 'any';
+  }
+
+  /** Anything may have happened to the files. */
+  notice(): void {
+    this.#noticed('any');
+  }
+
+  /** Within `use`: the next `look` is a full one. */
+  doubt(): void {
+    this.#change = 'any';
+  }
+
+  /**
+   * Within `use`: brings the tracker up to date. False when nothing may be read now; the user is then woken later.
+   *
+   * @param hasBacklog growth can wait, since there is enough to read
+   */
+  async look(hasBacklog = false): Promise<boolean> {
+    const change = this.#isReleased ? 'any' : this.#change;
+    if (change === 'none' || (change === 'growth' && hasBacklog)) return true;
+    this.#change = 'none';
+    this.#lookedAtMs = performance.now();
+    try {
+      if (change === 'growth' && (await this.tracker.scanGrowth())) {
+        // Lines that a copy lacks must not be read before the copy is known. Its event is older than they are, and is heard by
+        // the second turn of the event loop from now.
+        await nextTurn().then(() => nextTurn());
+        if (!this.#needsScan()) return true;
+        this.#change = 'none';
+      }
+      for (let attempt = 0; attempt < scanAttemptsMax; attempt += 1) {
+        if (await this.#scan()) return true;
+        await sleep(attempt);
+      }
+      if (++this.#failedLooks > failedLooksMax) throw new Error('its files change during every scan, so none is read');
+      this.notice();
+    } catch (error) {
+      if (!this.#failure) this.#options.logger.warn('A file cannot be read', { cause: (error as Error).message });
+      this.#failure = error as Error;
+      this.#change = 'any';
+    }
+    return false;
+  }
+
+  async poll(): Promise<void> {
+    if (this.#isClosed) return;
+    const { lingerMs } = this.#options.resources.timings;
+    // A scan closes the rotated files whose time is up.
+    const isLingering = this.tracker.generations.some(({ file, entry }) => file && !entry?.isLive);
+    const isDue = isLingering && performance.now() - this.#scannedAtMs > lingerMs / 2;
+    for (const watch of this.#watches.values()) if (watch && !watch.isActive) watch.renew();
+    if (!isDue && this.#change === 'none' && this.tracker.obstacles.length === 0) {
+      const lookedAtMs = this.#lookedAtMs;
+      if (!(await this.#hasChanged().catch(() => true))) return;
+      // Otherwise an event has announced the change meanwhile.
+      if (this.#change !== 'none' || this.#lookedAtMs !== lookedAtMs) return;
+      this.#distrustUntilMs = performance.now() + distrustMs;
+      for (const watch of this.#watches.values()) watch?.renew();
+    }
+    this.#change = 'any';
+    await this.#lookInBackground();
+  }
+
+  async release(): Promise<void> {
+    this.#isReleased = true;
+    await this.tracker.release();
+  }
+
+  async close(isForgotten: boolean): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#options.resources.stopPolling(this);
+    for (const watch of this.#watches.values()) watch?.close();
+    await this.use(() => this.tracker.close());
+    this.#options.owners?.leave(this.#options.path, isForgotten);
+  }
+
+  #needsScan(): boolean {
+    return this.#change === 'any';
+  }
+
+  #noticed(change: 'growth' | 'any'): void {
+    if (this.#change !== 'any') this.#change = change;
+    if (this.#timer || this.#isClosed) return;
+    const delayMs = this.#lookedAtMs + this.#options.resources.timings.gatherMs - performance.now();
+    const act = (): void => {
+      this.#timer = undefined;
+      if (this.#needsScan()) void this.#lookInBackground();
+      else this.user.wake();
+    };
+    this.#timer = setTimeout(act, Math.max(0, delayMs));
+  }
+
+  async #lookInBackground(): Promise<void> {
+    // Growth is left to the next turn, which needs the new bytes anyway.
+    await this.use(async () => !this.#isClosed && this.#needsScan() && this.look());
+    if (!this.#isClosed) this.user.wake();
+  }
+
+  async #scan(): Promise<boolean> {
+    const { owners, path: source, notesEnd, encoding } = this.#options;
+    const { tracker } = this;
+    owners?.follow(tracker.generations);
+    try {
+      if (!(await tracker.scan())) return false;
+      if (this.#isRestored) owners?.publish(source, tracker.generations);
+    } catch (error) {
+      if (error instanceof OwnerUndecided) return false;
+      throw error;
+    } finally {
+      owners?.withdraw(source);
+    }
+    this.#scannedAtMs = performance.now();
+    this.#isReleased = false;
+    this.#failure = undefined;
+    this.#failedLooks = 0;
+    this.#firstRotated ??= this.#listing.entries.filter(({ isLive }) => !isLive);
+    if (notesEnd) this.endRecords ??= await Promise.all(tracker.generations.map((each) => atEnd(each, encoding)));
+    const isKnown = (entry: Entry): boolean => tracker.generations.some(({ record }) => record.inode === entry.inode);
+    this.losses.noteUnreadable(tracker.obstacles, this.#listing, (entry) => isKnown(entry) || this.#isHistory(entry));
+    return true;
+  }
+
+  /** An archive has another stamp than its original, but the same time, at least to the second. */
+  #isHistory({ stamp, modifiedNs, path: file }: Pick<Entry, 'stamp' | 'modifiedNs' | 'path'>): boolean {
+    const isArchiveOf = (old: Entry): boolean =>
+      path.extname(file) !== path.extname(old.path) &&
+      /\.[a-z]\w*$/.test(file) &&
+      old.modifiedNs / 1_000_000_000n === modifiedNs / 1_000_000_000n;
+    const { isHistory } = this.#options;
+    return this.#firstRotated?.some((old) => (old.stamp === stamp || isArchiveOf(old)) && isHistory?.(old)) ?? false;
+  }
+
+  async #list(): Promise<Listing> {
+    const { path: source, files, resources, owners } = this.#options;
+    const livePaths = new Set<string>();
+    const listing = await listFiles(new Map([[source, source]]), files, async (directory, liveName) => {
+      livePaths.add(path.join(directory, liveName));
+      await this.#watch(directory, liveName);
+      return (await resources.directoriesOf(files).list(directory)).rotatedNames(liveName);
+    });
+    for (const [livePath, watch] of this.#watches)
+      if (!livePaths.has(livePath) && this.#watches.delete(livePath)) watch?.close();
+    const entries = [...listing.entries];
+    for (const { path: at } of owners?.lentTo(source) ?? []) {
+      const [entry] = (await listFiles(new Map([[at, source]]), files, () => Promise.resolve([]))).entries;
+      if (entry && !entries.some(({ inode }) => inode === entry.inode))
+        entries.push({ ...entry, isLive: false, givenIndex: undefined, isLent: true });
+    }
+    return { ...listing, entries };
+  }
+
+  async #watch(directory: string, liveName: string): Promise<void> {
+    const livePath = path.join(directory, liveName);
+    if (this.#watches.get(livePath)) return;
+    const at = await this.#options.files.watchPath?.(directory).catch(() => undefined);
+    if (this.#isClosed || this.#watches.get(livePath)) return;
+    const onEvent = (name: string | undefined, isWrite: boolean): void =>
+      this.#noticed(isWrite && name === liveName && !this.problem ? 'growth' : 'any');
+    this.#watches.set(livePath, at === undefined ? at : this.#options.resources.watcher.watch(at, liveName, onEvent));
+  }
+
+  async #hasChanged(): Promise<boolean> {
+    const { generations } = this.tracker;
+    const stampsOf = (entries: readonly Entry[]): string => entries.map(({ path: at, stamp }) => at + stamp).join();
+    const live = generations.find(({ entry }) => entry?.isLive)?.entry;
+    const known = this.#listing.entries.map((entry) => (entry.isLive && live ? live : entry));
+    const { entries, obstacles } = await this.#list();
+    if (obstacles.length > 0 || stampsOf(entries) !== stampsOf(known)) return true;
+    for (const { file, entry } of generations)
+      if (file && (!entry || file.isPadded) && (await file.hasChanged())) return true;
+    return false;
+  }
+
+  #onEvent(event: TailerEvent, record: GenerationRecord | undefined): void {
+    const { logger } = this.#options;
+    if (event.type === 'loss') this.losses.add(event, record);
+    else if (event.type === 'unreadable')
+      logger.warn('A file cannot be read', { file: event.file, cause: event.error.message });
+    else if (event.type === 'edited' && event.keptLines === undefined)
+      logger.warn('A file was edited among the lines that were sent, and is read again', { file: event.file });
+    else logger.debug('A file has changed', { file: event.file, change: event.type });
+  }
+}

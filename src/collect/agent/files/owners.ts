@@ -1,0 +1,174 @@
+/**
+ * One file may be found under the names of several logs: through links, or because it was renamed from one to another. The log
+ * that had it first owns it and reads it, wherever it goes. The others keep track of it without reading, tell the owner where it
+ * is, and go on at the owner's position if that one lets go of it.
+ */
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
+import type { LogFile } from '../../tailer/log-file.js';
+import type { Entry } from '../../tailer/paths.js';
+import { isOwn } from '../../tailer/tracker.js';
+
+interface Log {
+  records: readonly GenerationRecord[];
+  /** The inodes under which it is in the index. */
+  inodes: readonly string[];
+  /** The inodes that its current scan has found to be new. It has no records of them yet. */
+  readonly claimed: Set<string>;
+  /** Undefined when no source runs for it. */
+  onLent: (() => void) | undefined;
+  /** It has been restored and has not looked at its files since, so its records may be incomplete. */
+  isRestored: boolean;
+}
+
+export class Owners {
+  /** The key is the path of the source. */
+  readonly #logs = new Map<string, Log>();
+  readonly #ownerOfInode = new Map<string, string>();
+  /** For each owner, the entries that other logs have found for it. */
+  readonly #lent = new Map<string, Map<string, Entry[]>>();
+  /** Where the owner stands, also after it has dropped the generation. */
+  readonly #originals = new WeakMap<GenerationRecord, GenerationRecord>();
+  readonly #judging = new Semaphore(1);
+
+  /** @param onLent another log has seen a file of this one change */
+  join(source: string, onLent: () => void): void {
+    this.#log(source).onLent = onLent;
+  }
+
+  /** @param isForgotten its checkpoint goes too */
+  leave(source: string, isForgotten: boolean): void {
+    this.#log(source).onLent = undefined;
+    this.#lend(source, []);
+    if (!isForgotten) return;
+    this.#index(source, []);
+    this.#logs.delete(source);
+  }
+
+  /** From a checkpoint. @param isRestore false when the source may know better by now */
+  saved(source: string, records: readonly GenerationRecord[], isRestore: boolean): void {
+    if (!isRestore && this.#log(source).records.length > 0) return;
+    this.#index(source, records);
+    this.#log(source).isRestored = true;
+  }
+
+  /** After a scan. */
+  publish(source: string, generations: readonly Generation[]): void {
+    this.#index(
+      source,
+      generations.map(({ record }) => record),
+    );
+    this.#log(source).isRestored = false;
+    this.#lend(source, generations);
+  }
+
+  /** After a scan that has failed. */
+  withdraw(source: string): void {
+    const { claimed, inodes } = this.#log(source);
+    for (const inode of claimed)
+      if (this.#ownerOfInode.get(inode) === source && !inodes.includes(inode)) this.#ownerOfInode.delete(inode);
+    claimed.clear();
+  }
+
+  isOwnedByOther(source: string, { inode, born }: GenerationRecord): boolean {
+    const owner = this.#ownerOfInode.get(inode) ?? source;
+    return owner !== source && this.#log(owner).records.some((other) => other.inode === inode && other.born === born);
+  }
+
+  lentTo(source: string): Entry[] {
+    return [...(this.#lent.get(source)?.values() ?? [])].flat();
+  }
+
+  /**
+   * Where `source` begins in a file that is new to it, if another log knows the file. Otherwise the file is its own from now on.
+   */
+  judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
+    return this.#judging.run(() => this.#judge(source, file));
+  }
+
+  /** Before a scan: moves the positions in the files of others, and takes over those that their owners have let go. */
+  follow(generations: readonly Generation[]): void {
+    for (const { record } of generations) {
+      if (!record.owner) continue;
+      const log = this.#logs.get(record.owner.source);
+      if (log?.onLent && log.isRestored) continue;
+      const owned = log?.records.filter(isOwn) ?? [];
+      const current =
+        owned.find((other) => isSameFile(other, record)) ?? owned.find(({ id }) => id === record.owner?.id);
+      const original = current ?? this.#originals.get(record);
+      if (original) {
+        this.#originals.set(record, original);
+        Object.assign(record, startOf(original));
+      }
+      record.owner = current && log?.onLent ? { source: record.owner.source, id: current.id } : undefined;
+    }
+  }
+
+  async #judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
+    const { inode, bornNs } = file.facts;
+    const owner = this.#ownerOfInode.get(inode) ?? source;
+    const log = owner === source ? undefined : this.#logs.get(owner);
+    const own = log?.records.filter((record) => isOwn(record) && record.inode === inode) ?? [];
+    for (const record of own) {
+      // Where the time of birth is that of the last change, only content shows that an inode was not used again.
+      const isSame = record.born === String(bornNs) || (bornNs === file.facts.changedNs && record.seen.offset > 0);
+      if (!isSame || record.isHistory || !(await file.has(record.seen))) continue;
+      return { ...startOf(record), owner: log?.onLent && { source: owner, id: record.id } };
+    }
+    if (log?.claimed.has(inode)) throw new OwnerUndecided();
+    this.#ownerOfInode.set(inode, source);
+    this.#log(source).claimed.add(inode);
+    return undefined;
+  }
+
+  #log(source: string): Log {
+    const log = this.#logs.get(source) ?? {
+      records: [],
+      inodes: [],
+      claimed: new Set(),
+      onLent: undefined,
+      isRestored: true,
+    };
+    this.#logs.set(source, log);
+    return log;
+  }
+
+  #index(source: string, records: readonly GenerationRecord[]): void {
+    const log = this.#log(source);
+    for (const inode of [...log.inodes, ...log.claimed])
+      if (this.#ownerOfInode.get(inode) === source) this.#ownerOfInode.delete(inode);
+    log.claimed.clear();
+    log.records = records;
+    log.inodes = records.filter(({ owner }) => !owner).map(({ inode }) => inode);
+    for (const { inode, state, owner } of records)
+      if (!owner && (state !== 'missing' || !this.#ownerOfInode.has(inode))) this.#ownerOfInode.set(inode, source);
+  }
+
+  #lend(source: string, generations: readonly Generation[]): void {
+    const stampsOf = (entries: Entry[] = []): string => entries.map(({ path, stamp }) => path + stamp).join();
+    const owners = generations.flatMap(({ record }) => record.owner?.source ?? []);
+    for (const owner of new Set([...owners, ...this.#lent.keys()])) {
+      const lent = this.#lent.get(owner) ?? new Map<string, Entry[]>();
+      const entries = generations.flatMap(({ record, entry }) => (record.owner?.source === owner && entry) || []);
+      if (stampsOf(entries) === stampsOf(lent.get(source))) continue;
+      if (entries.length > 0) lent.set(source, entries);
+      else lent.delete(source);
+      if (lent.size > 0) this.#lent.set(owner, lent);
+      else this.#lent.delete(owner);
+      this.#logs.get(owner)?.onLent?.();
+    }
+  }
+}
+
+/** Two logs have found a file at the same moment. The later one must scan again. */
+export class OwnerUndecided extends Error {
+  override readonly name = 'OwnerUndecided';
+}
+
+function isSameFile(a: GenerationRecord, b: GenerationRecord): boolean {
+  return a.inode === b.inode && a.born === b.born && a.seen.head === b.seen.head;
+}
+
+function startOf({ position, lines, lacksLineFeed }: GenerationRecord): NewRecord {
+  return { position, lines, lacksLineFeed };
+}

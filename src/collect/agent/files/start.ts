@@ -1,0 +1,53 @@
+/** Beginning in the middle of a file. */
+import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
+import { LineReader } from '../../../lib/content/line-reader.js';
+import { fingerprintOf } from '../../tailer/fingerprint.js';
+import type { Generation, GenerationRecord } from '../../tailer/generation.js';
+import type { LogFile } from '../../tailer/log-file.js';
+
+const lastLineBytesMax = 1024 * 1024;
+const headerBytesMax = 64 * 1024;
+const utf8Mark = Buffer.from('\ufeff');
+
+/** The record of a generation whose complete lines are passed over. */
+export async function atEnd({ record, file }: Generation, encoding: string | undefined): Promise<GenerationRecord> {
+  if (!file) return { ...record };
+  if (record.state !== 'live' || file.isCompressed) {
+    const position = file.isCompressed ? record.position : file.seen;
+    return { ...record, position, seen: position, isHistory: true, finishedStamp: file.facts.stamp };
+  }
+  const edges = await file.edgesAt(await lastLineStart(file, encoding).catch(() => 0));
+  return edges?.offset ? { ...record, position: fingerprintOf(edges), lines: 1 } : { ...record };
+}
+
+async function lastLineStart(file: LogFile, encoding: string | undefined): Promise<number> {
+  const lineFeed = lineFeedOf(encodingOf(await file.head(), encoding).name);
+  const end = file.seen.offset - (file.seen.offset % lineFeed.length);
+  for (const length of [4096, lastLineBytesMax]) {
+    const bytes = await file.bytesBefore(end, length);
+    let found = bytes.lastIndexOf(lineFeed);
+    while (found > 0 && found % lineFeed.length !== 0) found = bytes.lastIndexOf(lineFeed, found - 1);
+    if (found >= 0) return end - bytes.length + found + lineFeed.length;
+  }
+  return end > lastLineBytesMax ? end : 0;
+}
+
+/** The lines in which a header may be. */
+export async function firstLines(file: LogFile, encoding: string | undefined): Promise<Iterable<LineReader>> {
+  const chunks = file.chunks(0);
+  const head = Buffer.from((await chunks.next()).value?.subarray(0, headerBytesMax) ?? []);
+  await chunks.return();
+  const lines = new LineReader({ lineBytesMax: headerBytesMax, encoding });
+  lines.push(head);
+  return (function* () {
+    while (lines.next()) {
+      if (lines.lineNumber === 1) dropByteOrderMark(lines);
+      yield lines;
+    }
+  })();
+}
+
+/** The tailer keeps that of UTF-8, since `append` stores it byte for byte. */
+export function dropByteOrderMark(first: LineReader): void {
+  if (first.buffer.subarray(first.start, first.end).indexOf(utf8Mark) === 0) first.start += utf8Mark.length;
+}

@@ -1,0 +1,141 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import { isAbsence, liveNamesOf } from '../../tailer/paths.js';
+
+/** @param name undefined when anything in the directory may have changed @param isWrite the name still stands for the same file */
+export type WatchListener = (name: string | undefined, isWrite: boolean) => void;
+
+export interface Watch {
+  /** False while the directory is absent, or the system has no watch left. The caller must then poll. */
+  readonly isActive: boolean;
+  /** Watches the directory that has the path now. */
+  renew(): void;
+  close(): void;
+}
+
+interface Watched {
+  readonly path: string;
+  /** By live name; under undefined, those that hear of all names. */
+  readonly listeners: Map<string | undefined, Set<WatchListener>>;
+  watcher: fs.FSWatcher | undefined;
+  pause: NodeJS.Timeout | undefined;
+  events: number;
+  countedSinceMs: number;
+}
+
+/**
+ * The system reports every write, which costs more than reading the line. So a directory with more events than this in one period
+ * is not watched during the next, unless it has so many files that looking at them all would cost more.
+ */
+const flood = { events: 50, periodMs: 100, namesMax: 16 };
+
+/** One watch for each directory, however many listen to it. Events can get lost, so listeners also poll now and then. */
+export class DirectoryWatcher {
+  readonly #watched = new Map<string, Watched>();
+  readonly #logger: Logger;
+  readonly #watch: typeof fs.watch;
+  #hasWarned = false;
+
+  constructor(logger: Logger, watch = fs.watch) {
+    this.#logger = logger;
+    this.#watch = watch;
+  }
+
+  /** @param liveName only this name and those that rotation makes of it are of interest */
+  watch(directory: string, liveName: string | undefined, listener: WatchListener): Watch {
+    const watched: Watched = this.#watched.get(directory) ?? {
+      path: directory,
+      listeners: new Map(),
+      watcher: undefined,
+      pause: undefined,
+      events: 0,
+      countedSinceMs: 0,
+    };
+    this.#watched.set(directory, watched);
+    const listeners = watched.listeners.get(liveName) ?? new Set();
+    const own: WatchListener = (name, isWrite) => listener(name, isWrite);
+    watched.listeners.set(liveName, listeners.add(own));
+    if (!watched.watcher) this.#start(watched);
+    return {
+      get isActive() {
+        return watched.watcher !== undefined || watched.pause !== undefined;
+      },
+      renew: () => void (listeners.has(own) && this.#start(watched)),
+      close: () => {
+        if (!listeners.delete(own)) return;
+        if (listeners.size === 0) watched.listeners.delete(liveName);
+        if (watched.listeners.size === 0) this.#drop(watched);
+      },
+    };
+  }
+
+  close(): void {
+    for (const watched of this.#watched.values()) this.#drop(watched);
+  }
+
+  #drop(watched: Watched): void {
+    stop(watched);
+    clearTimeout(watched.pause);
+    this.#watched.delete(watched.path);
+  }
+
+  #start(watched: Watched): void {
+    if (watched.pause) return;
+    const former = watched.watcher;
+    watched.watcher = undefined;
+    try {
+      watched.watcher = this.#watch(watched.path, (type, name) => this.#onEvent(watched, name, type === 'change'));
+      watched.watcher.on('error', () => {
+        stop(watched);
+        tellAll(watched);
+      });
+    } catch (error) {
+      // Whoever lists the directory tells of missing rights.
+      if (isAbsence(error) || (error as NodeJS.ErrnoException).code === 'EACCES' || this.#hasWarned) return;
+      this.#hasWarned = true;
+      this.#logger.warn(
+        'A directory cannot be watched and is polled instead. On Linux, see fs.inotify.max_user_watches and max_user_instances',
+        { directory: watched.path, cause: (error as Error).message },
+      );
+    } finally {
+      former?.close();
+    }
+  }
+
+  #onEvent(watched: Watched, name: string | null, isWrite: boolean): void {
+    // An event of the directory itself comes under its own name.
+    if (name === null || (!isWrite && name === path.basename(watched.path))) {
+      this.#start(watched);
+      return tellAll(watched);
+    }
+    const { listeners } = watched;
+    const isLiveWrite = isWrite && listeners.has(name);
+    for (const key of isLiveWrite ? [undefined, name] : [undefined, name, ...liveNamesOf(name)])
+      for (const listener of listeners.get(key) ?? []) listener(name, isWrite);
+    if (isWrite && listeners.size <= flood.namesMax) this.#count(watched);
+  }
+
+  #count(watched: Watched): void {
+    const nowMs = performance.now();
+    if (nowMs - watched.countedSinceMs > flood.periodMs) [watched.countedSinceMs, watched.events] = [nowMs, 0];
+    if (++watched.events <= flood.events || !watched.watcher) return;
+    stop(watched);
+    watched.pause = setTimeout(() => {
+      watched.pause = undefined;
+      this.#start(watched);
+      tellAll(watched);
+    }, flood.periodMs);
+    // What is read during the pause must not rely on events.
+    tellAll(watched);
+  }
+}
+
+function stop(watched: Watched): void {
+  watched.watcher?.close();
+  watched.watcher = undefined;
+}
+
+function tellAll({ listeners }: Watched): void {
+  for (const group of listeners.values()) for (const listener of group) listener(undefined, false);
+}

@@ -1,0 +1,102 @@
+/** Where a listener of the agent writes: bodies go to its source, and what it has to drop goes to the ledger. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { nodeClock } from '../../../lib/platform/node-clock.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
+import { MessageSource } from './message-source.js';
+import type { LogboomError, Reason } from '../../../lib/base/errors.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import type { Format } from '../../../services/ingest/format.js';
+import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
+import type { ReceiverSink } from '../../../services/protocols/common/receiver.js';
+import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
+import type { Labels, SourceHandle } from '../common/source.js';
+
+export const receiverLimits = { bodyBytes: 16 * 2 ** 20, connections: 1024, receiveTimeoutMs: 60_000 };
+
+/** Drops come one datagram at a time, so those of this period are one entry of the ledger. Refusals are logged as seldom. */
+const reportMs = 10_000;
+
+/** The protocols' own messages for these name settings of the server, which an agent does not have. */
+const ownCauses: Partial<Record<Reason, string>> = {
+  REQUEST_TOO_LARGE: `a window exceeds ${receiverLimits.bodyBytes} bytes: lower the sender's bulk_max_size`,
+  QUEUE_FULL: `the listener has ${receiverLimits.connections} connections already`,
+  DEADLINE_EXCEEDED: 'the sender was too slow to finish a message or window that it had begun',
+};
+
+export class ListenerSink implements ReceiverSink {
+  readonly bodyBytes = receiverLimits.bodyBytes;
+  readonly #parts: CollectorParts;
+  readonly #labels: Labels;
+  readonly #source: MessageSource;
+  readonly #handle: SourceHandle;
+  readonly #memory = new Semaphore(receiverLimits.bodyBytes);
+  readonly #logRate = new LogRate(reportMs);
+  /** Not in the ledger yet, by their cause. */
+  readonly #drops = new Map<string, { messages: number; bytes: number }>();
+  #dropTimer: Timer | undefined;
+
+  constructor(parts: CollectorParts, id: string, { name, topic, labels }: PreparedPipeline) {
+    this.#parts = parts;
+    this.#labels = { ...parts.labels, ...labels };
+    this.#source = new MessageSource({ id, pipeline: name, labels: this.#labels, bodyBytes: this.bodyBytes });
+    this.#handle = parts.registry.add(this.#source, topic);
+  }
+
+  /** Aborts when nothing more will be stored. */
+  get closed(): AbortSignal {
+    return this.#source.closed;
+  }
+
+  get isMemoryAwaited(): boolean {
+    return this.#memory.isAwaited;
+  }
+
+  reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
+    return this.#memory.acquire(bytes, signal);
+  }
+
+  async write<Options>(format: Format<Options, MessageOutput>, options: Options, body: Buffer): Promise<void> {
+    const stored = this.#source.add(body.length, (out) => format.decode(body, out, options));
+    this.#handle.wake();
+    try {
+      await stored;
+    } catch (error) {
+      if (!this.closed.aborted) this.refused(error);
+      throw error;
+    }
+  }
+
+  refused(error: unknown, peer?: string): void {
+    const heldBack = this.#logRate.take(nodeClock.monotonicMs());
+    if (heldBack === undefined) return;
+    const details = isLogboomError(error) ? { cause: ownCauses[error.reason] ?? error.message } : { error };
+    this.#parts.logger.warn('a sender was refused', { source: this.#source.id, peer, ...details, heldBack });
+  }
+
+  dropped(messages: number, bytes: number, error: LogboomError): void {
+    const cause = error.reason === 'QUEUE_FULL' ? 'listeners.queueBytes is full, and UDP cannot wait' : error.message;
+    const before = this.#drops.get(cause) ?? { messages: 0, bytes: 0 };
+    this.#drops.set(cause, { messages: before.messages + messages, bytes: before.bytes + bytes });
+    this.#dropTimer ??= nodeClock.setTimer(reportMs, () => this.#reportDrops());
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.remove();
+    this.#reportDrops();
+    this.#parts.registry.forget(this.#source.id);
+  }
+
+  #reportDrops(): void {
+    const { registry, logger } = this.#parts;
+    const source = this.#source.id;
+    for (const [cause, { messages, bytes }] of this.#drops) {
+      const detail = `${source}: ${messages} ${messages === 1 ? 'message' : 'messages'}: ${cause}`;
+      registry.loss({ labels: this.#labels, cause: 'dropped', bytes, detail });
+      logger.warn('messages were dropped', { source, messages, cause });
+    }
+    this.#drops.clear();
+    this.#dropTimer?.cancel();
+    this.#dropTimer = undefined;
+  }
+}

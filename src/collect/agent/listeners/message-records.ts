@@ -1,0 +1,110 @@
+/** Collects the records that the server's formats make of a body, so that delivery can take them in several turns. */
+import { LabelSets } from '../../../services/ingest/label-sets.js';
+import type { LabelPair, LabelSet } from '../../../services/ingest/label-sets.js';
+import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
+import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
+
+export interface MessageRecord {
+  labels: Labels;
+  value: Buffer;
+  timeNanos: bigint | undefined;
+  readonly attributes: LabelPair[];
+  cutBytes: number;
+  /** Why it did not parse. */
+  unparsed: string | undefined;
+}
+
+/** As the server's default of `ingest.nesting`. */
+const nesting = 64;
+const nothing = Buffer.alloc(0);
+
+export class MessageRecords implements MessageOutput {
+  /** With false the formats also keep within the limit on the bytes of attributes. */
+  readonly hasLabelCodec = false;
+  readonly limits: MessageOutput['limits'];
+  readonly #ownLabels: Labels;
+  readonly #sets = new LabelSets(1);
+  readonly #labels = new WeakMap<LabelSet, Labels>();
+  #records: MessageRecord[] = [];
+  #open: MessageRecord;
+
+  /** @param ownLabels of every record, unless its message has a label of the same name */
+  constructor(ownLabels: Labels, limits: RecordLimits, bodyBytes: number) {
+    this.#ownLabels = ownLabels;
+    this.#open = this.#emptyRecord();
+    const records = {
+      recordBytesMax: limits.recordBytes,
+      attributesPerRecordMax: limits.attributes,
+      labelledAttributesPerRecordMax: limits.attributes,
+      attributeBytesPerRecordMax: limits.attributeBytes,
+    };
+    this.limits = { bodyBytes, nesting, records };
+  }
+
+  /** The records since the last call. */
+  take(): MessageRecord[] {
+    const records = this.#records;
+    this.#records = [];
+    return records;
+  }
+
+  labels(pairs: Iterable<LabelPair>): LabelSet {
+    const list = [...pairs];
+    const set = this.#sets.of(list);
+    if (!this.#labels.has(set)) this.#labels.set(set, { ...this.#ownLabels, ...Object.fromEntries(list) });
+    return set;
+  }
+
+  begin(): void {
+    this.#open = this.#emptyRecord();
+  }
+
+  value(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    // A copy, because the JSON parser reuses its buffer.
+    this.#open.value = Buffer.from(bytes.subarray(start, end));
+  }
+
+  timestamp(nanos: bigint): void {
+    if (BigInt.asIntN(64, nanos) === nanos) this.#open.timeNanos = nanos;
+    else this.attribute('timestamp_unix_nanos', String(nanos));
+  }
+
+  timestampWords(low: number, high: number): void {
+    this.#open.timeNanos = (BigInt(high | 0) << 32n) + BigInt(low >>> 0);
+  }
+
+  attribute(key: string, value: string): void {
+    this.#open.attributes.push([key, value]);
+  }
+
+  onCut(bytes: number): void {
+    this.#open.cutBytes = bytes;
+  }
+
+  onUnparsed(why: string): void {
+    this.#open.unparsed = why;
+  }
+
+  end(set?: LabelSet): void {
+    this.#open.labels = (set && this.#labels.get(set)) ?? this.#ownLabels;
+    this.#records.push(this.#open);
+  }
+
+  #emptyRecord(): MessageRecord {
+    const labels = this.#ownLabels;
+    return { labels, value: nothing, timeNanos: undefined, attributes: [], cutBytes: 0, unparsed: undefined };
+  }
+}
+
+/** @param origin names the listener in the ledger */
+export function writeRecord(record: MessageRecord, origin: string, out: RecordOutput): void {
+  const { labels, value, cutBytes, unparsed } = record;
+  if (cutBytes > 0) out.loss({ labels, cause: 'cut', bytes: cutBytes, detail: origin });
+  if (unparsed !== undefined)
+    out.loss({ labels, cause: 'unparsed', bytes: value.length, detail: `${origin}: ${unparsed}` });
+  for (const [key, text] of record.attributes) {
+    const bytes = Buffer.from(text);
+    out.attribute(key, bytes, 0, bytes.length);
+  }
+  out.write(labels, value, 0, value.length, record.timeNanos);
+}

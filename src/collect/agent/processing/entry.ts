@@ -1,0 +1,74 @@
+import { copyBytes } from '../../../lib/parsers/json-scanner.js';
+
+const noBytes: Buffer = Buffer.alloc(0);
+const heldBytesMin = 512;
+/** A larger buffer is given up after use: a thousand sources must not each keep that of their longest record. */
+const keptBytesMax = 16 * 1024;
+
+/** One or more lines on their way to a record. Whoever is given one copies what it keeps. */
+export class Entry {
+  buffer: Buffer = noBytes;
+  start = 0;
+  end = 0;
+  /** In the file, behind its first line. */
+  offset = 0;
+  /** How much is missing at its end. */
+  cutBytes = 0;
+  /** The container runtime's, of its first line. */
+  timeNanos: bigint | undefined = undefined;
+  /** Why it cannot be parsed. */
+  problem: string | undefined = undefined;
+
+  /** A carriage return comes from CRLF, or from a container's terminal. */
+  dropCarriageReturn(): void {
+    if (this.end > this.start && this.buffer[this.end - 1] === 0x0d && this.cutBytes === 0) this.end -= 1;
+  }
+}
+
+/** An entry that waits for more, in a buffer of its own. */
+export class HeldEntry extends Entry {
+  isOpen = false;
+
+  begin(first: Entry): void {
+    this.isOpen = true;
+    this.end = 0;
+    this.offset = first.offset;
+    this.cutBytes = 0;
+    this.timeNanos = first.timeNanos;
+    this.problem = undefined;
+  }
+
+  /** What goes beyond `bytesMax` is counted as cut, and so is all that follows a cut. */
+  append(more: Entry, bytesMax = Infinity): void {
+    const bytes = more.end - more.start;
+    const taken = this.cutBytes > 0 ? 0 : Math.max(0, Math.min(bytes, bytesMax - this.end));
+    // One more byte, for `appendLine`.
+    if (this.end + taken + 1 > this.buffer.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(this.end + taken + 1, 2 * this.end, heldBytesMin));
+      this.buffer.copy(larger, 0, 0, this.end);
+      this.buffer = larger;
+    }
+    this.end = copyBytes(more.buffer, more.start, more.start + taken, this.buffer, this.end);
+    this.cutBytes += bytes - taken + more.cutBytes;
+    this.problem ??= more.problem;
+  }
+
+  hold(first: Entry): void {
+    this.begin(first);
+    this.append(first);
+  }
+
+  canTakeLine(line: Entry, bytesMax: number): boolean {
+    return this.cutBytes === 0 && this.end + 1 + line.end - line.start <= bytesMax;
+  }
+
+  appendLine(line: Entry): void {
+    this.buffer[this.end++] = 0x0a;
+    this.append(line);
+  }
+
+  close(): void {
+    this.isOpen = false;
+    if (this.buffer.length > keptBytesMax) this.buffer = noBytes;
+  }
+}

@@ -1,0 +1,50 @@
+import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { RecordOutput } from '../common/source.js';
+import type { Entry } from './entry.js';
+import type { RecordWriter } from './record-writer.js';
+
+/** Decides where the records of one output end, and gives them to its writer. */
+export interface Joiner {
+  /** As that of LineProcessor. */
+  readonly flushAfterMs: number | undefined;
+  readonly needsHeader?: boolean;
+  beginFile?(): void;
+  push(line: Entry, out: RecordOutput): void;
+  flush(out: RecordOutput): void;
+  /** Undefined while a new joiner would do the same. */
+  save(): JoinerState | undefined;
+  /** From a joiner of the same configuration. */
+  restore(state: JoinerState): void;
+}
+
+export interface JoinerState {
+  /** The text that is not yet in a record, oldest first. */
+  readonly held: readonly Entry[];
+  /** Only this kind of joiner knows what the two mean. */
+  readonly phase: number;
+  readonly memory: Buffer | undefined;
+}
+
+/** Each line is a record. */
+export class SingleLines implements Joiner {
+  readonly flushAfterMs = undefined;
+  readonly #writer: RecordWriter;
+  readonly #parser: FieldParser | undefined;
+
+  constructor(writer: RecordWriter, parser: FieldParser | undefined) {
+    this.#writer = writer;
+    this.#parser = parser;
+  }
+
+  push(line: Entry, out: RecordOutput): void {
+    this.#writer.write(line, this.#parser, out);
+  }
+
+  flush(): void {}
+
+  save(): undefined {
+    return undefined;
+  }
+
+  restore(): void {}
+}

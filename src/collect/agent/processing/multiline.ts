@@ -1,0 +1,118 @@
+/** Joins lines by a rule: a start pattern, or one for stack traces. */
+import type { FieldParser } from '../../../lib/parsers/fields.js';
+import { begins, continues, follows, mayContinue, verdictMask } from '../../../lib/parsers/traces.js';
+import type { LineRule } from '../../../lib/parsers/traces.js';
+import type { RecordOutput } from '../common/source.js';
+import { Entry, HeldEntry } from './entry.js';
+import type { Joiner, JoinerState } from './joiner.js';
+import type { RecordWriter } from './record-writer.js';
+
+/** With more in a row, the trace is taken to have ended before them. */
+const doubtfulLinesMax = 200;
+
+export class Multiline implements Joiner {
+  readonly #writer: RecordWriter;
+  readonly #parser: FieldParser | undefined;
+  readonly #rule: LineRule;
+  readonly #timeoutMs: number;
+  /** With its doubtful lines, which are at its end. */
+  readonly #record = new HeldEntry();
+  /** Where each doubtful line begins in the record, and what it would need as a record of its own. */
+  readonly #starts: number[] = [];
+  readonly #offsets: number[] = [];
+  readonly #times: (bigint | undefined)[] = [];
+  #doubtful = 0;
+  #phase = 0;
+
+  constructor(writer: RecordWriter, parser: FieldParser | undefined, rule: LineRule, timeoutMs: number) {
+    this.#writer = writer;
+    this.#parser = parser;
+    this.#rule = rule;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get flushAfterMs(): number | undefined {
+    return this.#record.isOpen ? this.#timeoutMs : undefined;
+  }
+
+  push(line: Entry, out: RecordOutput): void {
+    const record = this.#record;
+    const step = this.#rule(this.#phase, line.buffer, line.start, line.end);
+    const verdict = step & verdictMask;
+    const fits = record.isOpen && record.canTakeLine(line, this.#writer.joinedBytesMax);
+    if (record.isOpen && this.#endsDoubt(verdict, line, fits)) {
+      this.#close(out);
+      return this.push(line, out);
+    }
+    if (verdict !== mayContinue) this.#doubtful = 0;
+    if (verdict === begins || !fits) {
+      // What does not fit goes on in a further record.
+      if (record.isOpen) this.#close(out);
+      record.hold(line);
+    } else if (verdict === mayContinue) this.#appendDoubtful(line);
+    else record.appendLine(line);
+    this.#phase = step - verdict;
+  }
+
+  flush(out: RecordOutput): void {
+    while (this.#record.isOpen) this.#close(out);
+  }
+
+  save(): JoinerState | undefined {
+    const record = this.#record;
+    if (!record.isOpen) return undefined;
+    const sure = Object.assign(new Entry(), record, { end: this.#sureEnd() });
+    return { held: [sure, ...this.#doubtfulLines(record.buffer)], phase: this.#phase, memory: undefined };
+  }
+
+  restore({ held: [sure, ...doubtful], phase }: JoinerState): void {
+    if (sure === undefined) return;
+    this.#record.hold(sure);
+    for (const line of doubtful) this.#appendDoubtful(line);
+    this.#phase = phase;
+  }
+
+  /** Whether the record ends before its doubtful lines, after which `line` must be judged anew. */
+  #endsDoubt(verdict: number, line: Entry, fits: boolean): boolean {
+    if (verdict === continues) return false;
+    if (verdict === begins || verdict === follows) return this.#doubtful > 0;
+    return !fits || this.#doubtful >= doubtfulLinesMax || line.problem !== undefined || line.cutBytes > 0;
+  }
+
+  #appendDoubtful(line: Entry): void {
+    const index = this.#doubtful++;
+    this.#starts[index] = this.#record.end + 1;
+    this.#offsets[index] = line.offset;
+    this.#times[index] = line.timeNanos;
+    this.#record.appendLine(line);
+  }
+
+  /** Writes the record without its doubtful lines, and takes those again. */
+  #close(out: RecordOutput): void {
+    const record = this.#record;
+    const again =
+      this.#doubtful === 0 ? undefined : this.#doubtfulLines(Buffer.from(record.buffer.subarray(0, record.end)));
+    record.end = this.#sureEnd();
+    this.#writer.write(record, this.#parser, out);
+    record.close();
+    this.#doubtful = 0;
+    this.#phase = 0;
+    if (again !== undefined) for (const line of again) this.push(line, out);
+  }
+
+  #sureEnd(): number {
+    return this.#doubtful === 0 ? this.#record.end : (this.#starts[0] as number) - 1;
+  }
+
+  #doubtfulLines(buffer: Buffer): Entry[] {
+    return Array.from({ length: this.#doubtful }, (_, index) => {
+      const line = new Entry();
+      line.buffer = buffer;
+      line.start = this.#starts[index] as number;
+      line.end = index + 1 < this.#doubtful ? (this.#starts[index + 1] as number) - 1 : this.#record.end;
+      line.offset = this.#offsets[index] as number;
+      line.timeNanos = this.#times[index];
+      return line;
+    });
+  }
+}

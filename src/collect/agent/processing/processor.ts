@@ -1,0 +1,203 @@
+/** The chain of one source: container format, then for each output its partial line, its joiner and its writer. */
+import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
+import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type { RecordOutput } from '../common/source.js';
+import { Entry, HeldEntry } from './entry.js';
+import type { Joiner } from './joiner.js';
+import { RecordWriter } from './record-writer.js';
+import type { TimeFinder } from './record-writer.js';
+import { decodeState, encodeState } from './state.js';
+import type { OutputState, ProcessorState } from './state.js';
+
+/** What the sources of a pipeline share. */
+export interface Plan {
+  /** As in ProcessorState. */
+  readonly configuration: number;
+  readonly parser: FieldParser | undefined;
+  readonly findTime: TimeFinder | undefined;
+  joiner(writer: RecordWriter, isContainer: boolean): Joiner;
+}
+
+interface Output {
+  readonly writer: RecordWriter;
+  readonly joiner: Joiner;
+  readonly partial: HeldEntry;
+  /** As in OutputState. */
+  timeNanos: bigint | undefined;
+}
+
+const warnings: Readonly<Record<string, string>> = {
+  'invalid-encoding': "the line is not valid in the source's encoding",
+  'cr-line-ends': 'the file seems to end its lines with CR alone; lines must end with LF or CRLF',
+  'utf-16-without-mark': "the file seems to be UTF-16 without a byte order mark; set the source's encoding",
+};
+const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the line is not in the CRI format' };
+
+/** Shared by all sources: a line is processed in one go. */
+const container = new ContainerLineParser();
+const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
+
+export class Processor implements LineProcessor {
+  readonly #plan: Plan;
+  readonly #options: LineProcessorOptions;
+  /** By the number of the stream: lines without one, then stdout and stderr of a container. */
+  readonly #outputs: Output[] = [];
+  readonly #line = new Entry();
+  /** Writes what a saved state held that cannot be continued. It comes before anything else. */
+  #writeForeign: ((out: RecordOutput) => void) | undefined;
+  #state: Buffer | undefined;
+  #hasChanged = false;
+
+  constructor(plan: Plan, options: LineProcessorOptions) {
+    this.#plan = plan;
+    this.#options = options;
+    const { labels, format, limits, state } = options;
+    const isContainer = format !== 'plain';
+    for (const own of isContainer
+      ? [labels, { ...labels, stream: 'stdout' }, { ...labels, stream: 'stderr' }]
+      : [labels]) {
+      const writer = new RecordWriter(own, limits, plan.findTime);
+      const joiner = plan.joiner(writer, isContainer);
+      this.#outputs.push({ writer, joiner, partial: new HeldEntry(), timeNanos: undefined });
+    }
+    if (state !== undefined && state.length > 0) this.#restore(state);
+  }
+
+  get flushAfterMs(): number | undefined {
+    if (this.#writeForeign !== undefined) return 0;
+    return this.#outputs.find(({ joiner }) => joiner.flushAfterMs !== undefined)?.joiner.flushAfterMs;
+  }
+
+  get needsHeader(): boolean {
+    return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
+  }
+
+  readHeader(lines: Iterable<Line>): void {
+    const { joiner } = this.#outputs[0] as Output;
+    this.beginFile();
+    for (const line of lines) {
+      joiner.push(this.#plainEntry(line), nowhere);
+      if (!this.needsHeader) break;
+    }
+    joiner.flush(nowhere);
+  }
+
+  beginFile(): void {
+    this.#hasChanged = true;
+    for (const { joiner } of this.#outputs.slice(-2)) joiner.beginFile?.();
+  }
+
+  push(line: Line, out: RecordOutput): void {
+    this.#hasChanged = true;
+    this.#writeForeign?.(out);
+    const { format } = this.#options;
+    const entry = this.#plainEntry(line);
+    const own = this.#outputs[0] as Output;
+    if (format === 'plain') return own.joiner.push(entry, out);
+    const { buffer, start, end } = line;
+    if (format === 'cri' ? container.readCri(buffer, start, end) : container.readDocker(buffer, start, end))
+      return this.#pushPiece(entry, out);
+    entry.problem ??= damaged[format];
+    own.writer.write(entry, undefined, out);
+  }
+
+  flush(out: RecordOutput, isEnd: boolean): void {
+    this.#hasChanged = true;
+    this.#writeForeign?.(out);
+    for (const output of this.#outputs) {
+      if (isEnd && output.partial.isOpen) this.#closePartial(output, out);
+      output.joiner.flush(out);
+    }
+  }
+
+  state(): Buffer | undefined {
+    if (!this.#hasChanged || this.#writeForeign !== undefined) return this.#state;
+    this.#hasChanged = false;
+    const outputs: OutputState[] = [];
+    for (const [stream, { joiner, partial, timeNanos }] of this.#outputs.entries()) {
+      const saved = joiner.save();
+      if (saved === undefined && !partial.isOpen) continue;
+      const time = saved?.held.length ? timeNanos : undefined;
+      outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved });
+    }
+    const state = outputs.length === 0 ? undefined : encodeState({ configuration: this.#plan.configuration, outputs });
+    if (state === undefined || this.#state?.equals(state) !== true) this.#state = state;
+    return this.#state;
+  }
+
+  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning }: Line): Entry {
+    const entry = this.#line;
+    entry.buffer = buffer;
+    entry.start = start;
+    entry.end = end;
+    entry.offset = offset;
+    entry.cutBytes = oversizeBytes > 0 ? Math.max(1, oversizeBytes - (end - start)) : 0;
+    entry.timeNanos = undefined;
+    entry.problem = warning === undefined ? undefined : (warnings[warning] ?? warning);
+    entry.dropCarriageReturn();
+    return entry;
+  }
+
+  /** Takes what `container` has just read. */
+  #pushPiece(piece: Entry, out: RecordOutput): void {
+    const { timeNanos, isPartial } = container;
+    const output = this.#outputs[container.isStderr ? 2 : 1] as Output;
+    const other = this.#outputs[container.isStderr ? 1 : 2] as Output;
+    piece.buffer = container.buffer;
+    piece.start = container.start;
+    piece.end = container.end;
+    piece.timeNanos = timeNanos;
+    // A source whose stdout is busy is never silent, so the runtime's clock tells when its stderr has been.
+    const waitMs = other.joiner.flushAfterMs;
+    if (waitMs !== undefined && Number(timeNanos - (other.timeNanos ?? 0n)) > waitMs * 1e6) other.joiner.flush(out);
+    output.timeNanos = timeNanos;
+    const { partial } = output;
+    if (!isPartial && !partial.isOpen) {
+      piece.dropCarriageReturn();
+      return output.joiner.push(piece, out);
+    }
+    if (!partial.isOpen) partial.begin(piece);
+    partial.append(piece, this.#options.limits.recordBytes);
+    if (!isPartial) this.#closePartial(output, out);
+  }
+
+  #closePartial({ partial, joiner }: Output, out: RecordOutput): void {
+    partial.dropCarriageReturn();
+    joiner.push(partial, out);
+    partial.close();
+  }
+
+  #restore(bytes: Buffer): void {
+    const { labels, limits } = this.#options;
+    const { configuration, parser, findTime } = this.#plan;
+    const steps: ((out: RecordOutput) => void)[] = [];
+    let state: ProcessorState = { configuration, outputs: [] };
+    try {
+      state = decodeState(bytes);
+    } catch (error) {
+      const detail = `the unfinished record in the checkpoint cannot be read: ${(error as Error).message}`;
+      steps.push((out) => out.loss({ labels, cause: 'damaged', bytes: bytes.length, detail }));
+    }
+    for (const { stream, timeNanos, partial, joiner } of state.outputs) {
+      // The lines of a plain file and those of a container never share an output.
+      const output = (stream === 0) === (this.#options.format === 'plain') ? this.#outputs[stream] : undefined;
+      const foreign: Entry[] = [];
+      if (joiner !== undefined && output !== undefined && state.configuration === configuration)
+        output.joiner.restore(joiner);
+      else foreign.push(...(joiner?.held ?? []));
+      if (output !== undefined) output.timeNanos = timeNanos;
+      if (partial !== undefined && output !== undefined) output.partial.hold(partial);
+      else if (partial !== undefined) foreign.push(partial);
+      const writer = output?.writer ?? new RecordWriter(labels, limits, findTime);
+      for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
+    }
+    this.#state = bytes;
+    this.#hasChanged = true;
+    if (steps.length === 0) return;
+    this.#writeForeign = (out) => {
+      this.#writeForeign = undefined;
+      for (const step of steps) step(out);
+    };
+  }
+}

@@ -1,0 +1,155 @@
+/** The last step of the chain: an entry becomes a record within the limits, with its fields, its time and its marks. */
+import { isUtf8 } from '../../../lib/base/protobuf.js';
+import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/fields.js';
+import type { FieldKey, FieldParser } from '../../../lib/parsers/fields.js';
+import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
+import type { Entry } from './entry.js';
+
+/** The event time in nanoseconds, or why there is none. */
+export type TimeFinder = (fields: Fields) => bigint | string;
+
+const problemKey = 'parse_error';
+const cutKey = 'cut_bytes';
+/** The tags and lengths around an attribute. */
+const attributeOverheadBytes = 12;
+const problemBytesMax = 200;
+const cutMarkBytes = cutKey.length + 16 + attributeOverheadBytes;
+/** What a record that is cut or joined leaves free, so that it can be marked. */
+const marksBytes = cutMarkBytes + problemKey.length + problemBytesMax + attributeOverheadBytes;
+
+/** Shared by all sources: a record is written in one go. */
+const fields = new Fields();
+
+export class RecordWriter {
+  readonly #labels: Labels;
+  readonly #limits: RecordLimits;
+  readonly #findTime: TimeFinder | undefined;
+  /** The names that no field may have, as a query spells them. */
+  #taken: ReadonlySet<string> | undefined;
+
+  constructor(labels: Labels, limits: RecordLimits, findTime: TimeFinder | undefined) {
+    this.#labels = labels;
+    this.#limits = limits;
+    this.#findTime = findTime;
+  }
+
+  /** How large lines that are joined may get. */
+  get joinedBytesMax(): number {
+    const { recordBytes } = this.#limits;
+    return Math.max(recordBytes - marksBytes, recordBytes >> 1);
+  }
+
+  write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
+    const { buffer, start, end } = entry;
+    if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
+    let { problem, timeNanos } = entry;
+    if (problem === undefined && (parser === undefined || skipBlanks(buffer, start, end) === end))
+      return out.write(this.#labels, buffer, start, end, timeNanos);
+    fields.clear();
+    if (problem === undefined && parser !== undefined) {
+      problem = parser(buffer, start, end, fields);
+      const time = this.#findTime?.(fields);
+      if (typeof time === 'string') problem ??= time;
+      else timeNanos = time ?? timeNanos;
+      const invalid = this.#mendFields();
+      problem ??= invalid;
+    }
+    let mark = problem === undefined ? undefined : markOf(problem);
+    const excess = this.#excess(end - start, mark);
+    if (excess !== undefined && fields.count > 0) {
+      fields.clear();
+      problem = `the fields are left out: ${excess}`;
+      mark = markOf(problem);
+    }
+    for (let index = 0; index < fields.count; index += 1) {
+      const { text } = fields.keys[index] as FieldKey;
+      out.attribute(
+        text,
+        fields.buffers[index] as Buffer,
+        fields.starts[index] as number,
+        fields.ends[index] as number,
+      );
+    }
+    // A line that fills the record stays whole; then only the ledger tells of it.
+    if (mark !== undefined && this.#excess(end - start, mark) === undefined)
+      out.attribute(problemKey, mark, 0, mark.length);
+    out.write(this.#labels, buffer, start, end, timeNanos);
+    if (mark !== undefined)
+      out.loss({
+        labels: this.#labels,
+        cause: 'unparsed',
+        bytes: end - start,
+        offset: entry.offset,
+        detail: mark.toString(),
+      });
+  }
+
+  /** It is not parsed: its last field would be wrong without a sign. */
+  #writeCut({ buffer, start, end, cutBytes, timeNanos, offset }: Entry, out: RecordOutput): void {
+    const { recordBytes, attributes, attributeBytes } = this.#limits;
+    const isMarked = attributes > 0 && Math.min(attributeBytes, recordBytes) >= cutMarkBytes;
+    const kept = characterStart(buffer, start, Math.min(end, start + recordBytes - (isMarked ? cutMarkBytes : 0)));
+    const bytes = cutBytes + end - kept;
+    const mark = Buffer.from(String(bytes));
+    if (isMarked) out.attribute(cutKey, mark, 0, mark.length);
+    out.write(this.#labels, buffer, start, kept, timeNanos);
+    const detail = `the line is longer than the ${recordBytes} bytes that a record can hold`;
+    out.loss({ labels: this.#labels, cause: 'cut', bytes, offset, detail });
+  }
+
+  /** Renames the fields that would hide a label or a mark, as LogQL does, and makes their values UTF-8, which the server demands. */
+  #mendFields(): string | undefined {
+    const taken = (this.#taken ??= new Set(
+      [...Object.keys(this.#labels), problemKey, cutKey].map((name) => fieldKey(name).queryName),
+    ));
+    let problem: string | undefined;
+    for (let index = 0; index < fields.count; index += 1) {
+      let key = fields.keys[index] as FieldKey;
+      while (taken.has(key.queryName)) key = fields.keys[index] = renamed(key);
+      if (isUtf8(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number))
+        continue;
+      const value = Buffer.from(fields.text(index));
+      [fields.buffers[index], fields.starts[index], fields.ends[index]] = [value, 0, value.length];
+      problem = notUtf8;
+    }
+    return problem;
+  }
+
+  /** Which limit the record would pass with the fields and the mark. */
+  #excess(valueBytes: number, mark: Buffer | undefined): string | undefined {
+    const { recordBytes, attributes, attributeBytes } = this.#limits;
+    const count = fields.count + (mark === undefined ? 0 : 1);
+    let bytes = mark === undefined ? 0 : problemKey.length + mark.length;
+    for (let index = 0; index < fields.count; index += 1)
+      bytes +=
+        (fields.keys[index] as FieldKey).bytes + (fields.ends[index] as number) - (fields.starts[index] as number);
+    if (count > attributes) return `a record can have ${attributes} attributes`;
+    if (bytes > attributeBytes) return `a record can have ${attributeBytes} bytes of attributes`;
+    if (valueBytes + bytes + count * attributeOverheadBytes > recordBytes)
+      return `a record can have ${recordBytes} bytes`;
+    return undefined;
+  }
+}
+
+const renamedKeys = new WeakMap<FieldKey, FieldKey>();
+
+function renamed(key: FieldKey): FieldKey {
+  let other = renamedKeys.get(key);
+  if (other === undefined) renamedKeys.set(key, (other = fieldKey(`${key.text}_extracted`)));
+  return other;
+}
+
+function markOf(problem: string): Buffer {
+  const bytes = Buffer.from(problem.slice(0, problemBytesMax));
+  return bytes.subarray(0, characterStart(bytes, 0, Math.min(bytes.length, problemBytesMax)));
+}
+
+/** `end`, or the start of the character of UTF-8 that it would split. */
+function characterStart(bytes: Buffer, start: number, end: number): number {
+  for (let at = end - 1; at >= Math.max(start, end - 3); at -= 1) {
+    const byte = bytes[at] as number;
+    // The leading ones of a character's first byte count its bytes.
+    if ((byte & 0xc0) !== 0x80) return Math.clz32(~(byte << 24)) > end - at ? at : end;
+  }
+  return end;
+}

@@ -1,0 +1,170 @@
+/** The local and the central pipelines as one list, of which only what changes is disturbed. */
+import { LogboomError } from '../../lib/base/errors.js';
+import type { Logger } from '../../lib/base/ports/logger.js';
+import { Semaphore } from '../../lib/async/semaphore.js';
+import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
+import { canonicalJson } from '../../server/pipelines/schema.js';
+import { escapeGlob } from '../../server/pipelines/values.js';
+import type { Collectors } from './collectors.js';
+import type { PreparedPipeline } from './common/parts.js';
+import type { AgentSettings } from './config/settings.js';
+import { loadProcessor } from './processing/load-processor.js';
+import { centralPolicy, localPolicy } from './read-policy.js';
+import type { ReadPolicy } from './read-policy.js';
+import type { PipelineStatus } from './status/status.js';
+
+type Origin = PipelineStatus['origin'];
+
+interface Entry {
+  readonly origin: Origin;
+  /** As it was given. */
+  readonly pipeline: PipelineSpec;
+  readonly key: string;
+  readonly outcome: PreparedPipeline | Error;
+}
+
+export class RunningPipelines {
+  readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
+  readonly #logger: Logger;
+  #settings: AgentSettings | undefined;
+  #central: readonly PipelineSpec[] = [];
+  #entries: readonly Entry[] = [];
+  /** Why the collectors cannot run a pipeline, by its name. */
+  #failures: ReadonlyMap<string, Error> = new Map();
+  #told: ReadonlySet<string> = new Set();
+  readonly #mutex = new Semaphore(1);
+
+  constructor(collectors: Pick<Collectors, 'apply' | 'matches'>, logger: Logger) {
+    this.#collectors = collectors;
+    this.#logger = logger;
+  }
+
+  /** @throws LogboomError CONFIGURATION_INVALID when a parser does not load; nothing has changed then */
+  setLocal(settings: AgentSettings): Promise<void> {
+    return this.#mutex.run(() => this.#run(settings, this.#central));
+  }
+
+  /** Starts it, or replaces the one of its name. If it throws, what ran before still runs. */
+  runCentral(pipeline: PipelineSpec): Promise<void> {
+    return this.#mutex.run(async () => {
+      const settings = this.#settings;
+      if (!settings) throw new Error('the agent is stopping');
+      const before = this.#central;
+      const { outcome } = await this.#prepareCentral(pipeline, settings, await this.#centralPolicy(settings));
+      if (outcome instanceof Error) throw outcome;
+      // In the order of their names, so that a file that two of them match has the same one in every run.
+      const next = [...before.filter(({ name }) => name !== pipeline.name), pipeline];
+      await this.#run(
+        settings,
+        next.sort((left, right) => (left.name < right.name ? -1 : 1)),
+      );
+      const failure = this.#failures.get(pipeline.name);
+      if (!failure) return;
+      await this.#run(settings, before);
+      throw failure;
+    });
+  }
+
+  stopCentral(name: string): Promise<void> {
+    return this.#mutex.run(async () => {
+      if (this.#settings)
+        await this.#run(
+          this.#settings,
+          this.#central.filter((pipeline) => pipeline.name !== name),
+        );
+    });
+  }
+
+  /** A port may have become free. */
+  retry(): Promise<void> {
+    return this.#mutex.run(async () => {
+      if (this.#settings && this.#failures.size > 0) await this.#run(this.#settings, this.#central);
+    });
+  }
+
+  status(): PipelineStatus[] {
+    return this.#entries.map((entry) => {
+      const { name, topic, source } = entry.pipeline;
+      return { name, topic, type: source.type, origin: entry.origin, problem: this.#failureOf(entry)?.message };
+    });
+  }
+
+  /** Waits for a change that is in progress, and makes none after it. */
+  close(): Promise<void> {
+    return this.#mutex.run(() => Promise.resolve((this.#settings = undefined)));
+  }
+
+  #failureOf({ pipeline, outcome }: Entry): Error | undefined {
+    return outcome instanceof Error ? outcome : this.#failures.get(pipeline.name);
+  }
+
+  async #run(settings: AgentSettings, central: readonly PipelineSpec[]): Promise<void> {
+    const entries: Entry[] = [];
+    const local = await localPolicy(settings);
+    for (const pipeline of settings.pipelines) {
+      const entry = await this.#prepare('local', pipeline, settings, local);
+      if (entry.outcome instanceof Error)
+        throw new LogboomError('CONFIGURATION_INVALID', `pipeline ${pipeline.name}: ${entry.outcome.message}`);
+      entries.push(entry);
+    }
+    const limited = await this.#centralPolicy(settings);
+    for (const pipeline of central) entries.push(await this.#prepareCentral(pipeline, settings, limited));
+
+    const prepared = entries.flatMap(({ outcome }) => (outcome instanceof Error ? [] : [outcome]));
+    this.#failures = await this.#collectors.apply(prepared);
+    this.#entries = entries;
+    this.#settings = settings;
+    this.#central = central;
+    this.#tell();
+  }
+
+  async #centralPolicy(settings: AgentSettings): Promise<ReadPolicy> {
+    return centralPolicy(await localPolicy(settings), settings.allowedPaths);
+  }
+
+  async #prepareCentral(pipeline: PipelineSpec, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+    if (!settings.pipelines.some(({ name }) => name === pipeline.name))
+      return this.#prepare('central', pipeline, settings, policy);
+    const outcome = new Error("a pipeline in the agent's own configuration has the same name; rename one of them");
+    return { origin: 'central', pipeline, key: '', outcome };
+  }
+
+  async #prepare(origin: Origin, pipeline: PipelineSpec, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+    let { source } = pipeline;
+    // The policy refuses these files too, by any name, but each of them would be listed as a problem.
+    if (source.type === 'files') source = { ...source, exclude: [...source.exclude, escapeGlob(settings.stateDir)] };
+    const completed = { ...pipeline, source, labels: { ...settings.labels, ...pipeline.labels } };
+    const key = `${policy.key} ${canonicalJson(completed)}`;
+    const known = this.#entries.find((entry) => entry.key === key && !(entry.outcome instanceof Error));
+    if (known) return known;
+    try {
+      await policy.check(pipeline);
+      const outcome = { ...completed, processor: await loadProcessor(pipeline), mayRead: policy.mayRead };
+      return { origin, pipeline, key, outcome };
+    } catch (error) {
+      return { origin, pipeline, key, outcome: error instanceof Error ? error : new Error(String(error)) };
+    }
+  }
+
+  /** Logs what is new. Central pipelines are logged with their versions, by those who know them. */
+  #tell(): void {
+    const told = new Set<string>();
+    for (const entry of this.#entries.filter(({ origin }) => origin === 'local')) {
+      const { name: pipeline, topic, source } = entry.pipeline;
+      const problem = this.#failureOf(entry)?.message;
+      const news = `${entry.key} ${problem}`;
+      told.add(news);
+      if (this.#told.has(news)) continue;
+      const fields = { pipeline, source: source.type, topic };
+      if (problem !== undefined) {
+        this.#logger.error('pipeline cannot run', { ...fields, problem });
+        continue;
+      }
+      this.#logger.info('pipeline runs', fields);
+      for (const [glob, files] of this.#collectors.matches(entry.pipeline))
+        if (files > 0) this.#logger.info('following files', { pipeline, glob, files });
+        else this.#logger.warn('the glob matches no file yet; it is watched', { pipeline, glob });
+    }
+    this.#told = told;
+  }
+}

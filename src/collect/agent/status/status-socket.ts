@@ -1,0 +1,138 @@
+/**
+ * A running agent listens on a Unix socket in its state directory. The socket answers `logboom agent status`, and it is the
+ * directory's lock: only a live process can listen, so nothing that a kill or a reboot leaves behind can be mistaken for an
+ * agent. Unlike a process id, this also holds between containers that share the directory.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { open, readdir, rm } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import type { Server, Socket } from 'node:net';
+import path from 'node:path';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { StatusReport } from './status.js';
+
+const socketName = /^agent-[\da-f]+\.sock$/;
+const lockAttempts = 4;
+const connectionsMax = 16;
+const answerTimeoutMs = 10_000;
+
+/** A socket's path has about 100 bytes. Through an open directory it is short, however deep the directory lies. */
+function shortPath(directory: string, handle: FileHandle): string {
+  const throughProc = `/proc/self/fd/${handle.fd}`;
+  return existsSync(throughProc) ? throughProc : directory;
+}
+
+/** Undefined when nobody listens. */
+async function reach(file: string): Promise<Socket | undefined> {
+  const socket = connect(file);
+  try {
+    await once(socket, 'connect');
+    return socket;
+  } catch (error) {
+    if (['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
+  }
+}
+
+export class StatusSocket {
+  readonly #file: string;
+  readonly #handle: FileHandle;
+  readonly #server: Server;
+
+  private constructor(file: string, handle: FileHandle, report: () => Promise<StatusReport>) {
+    this.#file = file;
+    this.#handle = handle;
+    this.#server = createServer((socket) => {
+      socket.on('error', () => {}).setTimeout(answerTimeoutMs, () => socket.destroy());
+      socket.once('data', () => {
+        report().then(
+          (status) => socket.end(JSON.stringify(status)),
+          () => socket.destroy(),
+        );
+      });
+    });
+    this.#server.maxConnections = connectionsMax;
+  }
+
+  /**
+   * Listens first and looks for others then, so of two agents at least one sees the other. If both do, both step back and
+   * try again.
+   *
+   * @throws LogboomError STATE_DIRECTORY_LOCKED
+   */
+  static async lock(directory: string, report: () => Promise<StatusReport>): Promise<StatusSocket> {
+    for (let attempt = 0; attempt < lockAttempts; attempt++) {
+      if (attempt > 0) await sleep(Math.random() * 200);
+      const file = path.join(directory, `agent-${randomBytes(6).toString('hex')}.sock`);
+      const socket = new StatusSocket(file, await open(directory), report);
+      let isAlone = false;
+      try {
+        isAlone = await socket.#listen();
+      } finally {
+        if (!isAlone) await socket.close();
+      }
+      if (isAlone) return socket;
+    }
+    throw new LogboomError('STATE_DIRECTORY_LOCKED', `another agent is running with the state directory ${directory}`, {
+      facts: { directory },
+    });
+  }
+
+  /** False after the directory was deleted or emptied. */
+  get isInPlace(): boolean {
+    return existsSync(this.#file);
+  }
+
+  async close(): Promise<void> {
+    // This deletes the socket's file, through the directory's descriptor.
+    this.#server.close();
+    await this.#handle.close();
+  }
+
+  async #listen(): Promise<boolean> {
+    const own = path.basename(this.#file);
+    const directory = shortPath(path.dirname(this.#file), this.#handle);
+    await once(this.#server.listen(path.join(directory, own)), 'listening');
+    // A connection that cannot be accepted, for lack of descriptors, must not end the agent.
+    this.#server.on('error', () => {});
+    for (const name of await readdir(directory)) {
+      if (name === own || !socketName.test(name)) continue;
+      const other = await reach(path.join(directory, name));
+      other?.destroy();
+      if (other) return false;
+      await rm(path.join(directory, name), { force: true });
+    }
+    return this.isInPlace;
+  }
+}
+
+/** Undefined when no agent is running with this state directory. */
+export async function askStatus(directory: string): Promise<StatusReport | undefined> {
+  let handle: FileHandle;
+  try {
+    handle = await open(directory);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+  try {
+    for (const name of (await readdir(directory)).filter((each) => socketName.test(each))) {
+      const socket = await reach(path.join(shortPath(directory, handle), name));
+      if (!socket) continue;
+      socket.setTimeout(answerTimeoutMs, () => socket.destroy()).write('status\n');
+      try {
+        return JSON.parse(await text(socket)) as StatusReport;
+      } catch (cause) {
+        throw new Error('the agent does not answer: it may be starting, stopping or suspended', { cause });
+      }
+    }
+    return undefined;
+  } finally {
+    await handle.close();
+  }
+}

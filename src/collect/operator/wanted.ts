@@ -1,0 +1,113 @@
+/**
+ * What a LogPipeline asks of Logboom. Namespaces are kept apart here: every name and the selector are made from the resource's
+ * namespace, which has no dot, underscore or wildcard, and only the fields named here are passed on.
+ */
+import { createHash } from 'node:crypto';
+import type { PipelineDefinition, PipelineInfo } from '../../client/index.js';
+import { Field } from '../../server/pipelines/field.js';
+import { keyOf, specBytesMax } from './resources.js';
+import type { Resource } from './resources.js';
+
+/** What is undefined is left as the topic has it. */
+export interface TopicSettings {
+  readonly shards?: number | undefined;
+  readonly retentionAgeMs?: number | undefined;
+  readonly retentionBytes?: number | undefined;
+}
+
+export interface Wanted {
+  readonly topic: string;
+  readonly settings: TopicSettings;
+  readonly consumerGroup?: string | undefined;
+  readonly definition: PipelineDefinition;
+}
+
+export const topicPrefix = 'k8s.';
+/** A label of the records, `NAMESPACE/NAME`. It also marks the pipelines that the operator may delete. */
+const ownerLabel = 'log_pipeline';
+const reservedLabels = [ownerLabel, 'host', 'namespace', 'pod', 'image'];
+const shardsMax = 16;
+const pipelineNameLengthMax = 100;
+/** Leaves room in a pipeline's name for what tells resources apart. */
+export const groupLengthMax = 63;
+
+const onlyContainers = 'a LogPipeline collects only the containers of its namespace';
+const ownNamespace = { namespaces: onlyContainers };
+const specKeys = [
+  'topic',
+  'shards',
+  'retention',
+  'consumerGroup',
+  'containers',
+  'labels',
+  'multiline',
+  'parser',
+  'time',
+] as const;
+
+/** Whole names are shorter than cut ones, so that no resource can be named to take another's. */
+export function pipelineName(group: string, key: string): string {
+  const name = `${group}.${key.replace('/', '_')}`;
+  if (name.length < pipelineNameLengthMax) return name;
+  const digest = createHash('sha256').update(name).digest('hex').slice(0, 24);
+  return `${name.slice(0, pipelineNameLengthMax - digest.length - 1)}-${digest}`;
+}
+
+/** A container belongs to the first pipeline by name that selects it, and `_` comes after the `.` of all resources. */
+export function restPipeline(group: string, topic: string): Wanted {
+  return { topic, settings: {}, definition: { name: restName(group), groups: [group], topic, containers: 'all' } };
+}
+
+const restName = (group: string): string => `${group}_rest`;
+
+/** Whether the operator of this group made it. A renamed copy is its maker's. */
+export function isOwn(group: string, { name, definition }: PipelineInfo): boolean {
+  const key = (definition?.['labels'] as Readonly<Record<string, unknown>> | null | undefined)?.[ownerLabel];
+  return name === restName(group) || (typeof key === 'string' && name === pipelineName(group, key));
+}
+
+/** The server checks selectors, paths and parsing, when the pipeline is applied. @throws FieldError */
+export function wantedBy(resource: Resource, group: string): Wanted {
+  const { namespace, name } = resource.metadata;
+  const root = new Field(resource.spec, ['spec']);
+  if (resource.spec === null) root.refuse(`has more than ${specBytesMax} bytes as JSON; split it`);
+  const spec = root.fields(specKeys, { files: onlyContainers, syslog: onlyContainers, lumberjack: onlyContainers });
+  const inNamespace = (field: Field): string => {
+    if (!/^[a-z0-9][a-z0-9._-]{0,149}$/.test(field.text()))
+      field.refuseValue('is not a name: use up to 150 of a-z, 0-9 and . _ -, with a letter or digit first');
+    return `${topicPrefix}${namespace}.${field.text()}`;
+  };
+  const topic = inNamespace(spec.topic ?? new Field(name, ['metadata', 'name']));
+  const { age, bytes } = spec.retention?.fields(['age', 'bytes']) ?? {};
+  const { include, exclude, ...files } =
+    spec.containers?.fields(['include', 'exclude', 'paths', 'excludePaths', 'encoding']) ?? {};
+  const selector = (field: Field | undefined): object =>
+    valuesOf(field?.fields(['labels', 'names', 'env'], ownNamespace) ?? {});
+  const labels = Object.fromEntries(spec.labels?.entries() ?? []);
+  for (const key of reservedLabels) labels[key]?.refuse('is set for you; choose another name');
+  return {
+    topic,
+    settings: {
+      shards: spec.shards?.count(1, shardsMax),
+      retentionAgeMs: age?.durationMs(0, Number.MAX_SAFE_INTEGER),
+      retentionBytes: bytes?.bytes(0, Number.MAX_SAFE_INTEGER),
+    },
+    consumerGroup: spec.consumerGroup && inNamespace(spec.consumerGroup),
+    definition: {
+      name: pipelineName(group, keyOf(resource)),
+      groups: [group],
+      topic,
+      containers: {
+        include: { ...selector(include), namespaces: [namespace] },
+        ...(exclude && { exclude: selector(exclude) }),
+        ...valuesOf(files),
+      },
+      labels: { ...valuesOf(labels), [ownerLabel]: keyOf(resource) },
+      ...valuesOf({ multiline: spec.multiline, parser: spec.parser, time: spec.time }),
+    },
+  };
+}
+
+function valuesOf(fields: Readonly<Record<string, Field | undefined>>): object {
+  return Object.fromEntries(Object.entries(fields).flatMap(([key, field]) => (field ? [[key, field.value]] : [])));
+}

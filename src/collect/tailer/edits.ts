@@ -1,0 +1,113 @@
+/** Finds the lines that were read of a file in an edited version of it, where offsets and fingerprints no longer fit. */
+import { ContentError } from '../../lib/content/content-error.js';
+import { edgeBytes, hashOf } from './fingerprint.js';
+import type { Fingerprint } from './fingerprint.js';
+import type { LogFile } from './log-file.js';
+
+/** The last lines before a position. */
+export interface Trail {
+  /** Four bytes for each line, oldest first, in base64. */
+  readonly hashes: string;
+  /** Between the last LF byte and the position: the rest of a UTF-16 line feed, or a line that was taken without one. */
+  readonly restBytes: number;
+  /** The file had no other lines. */
+  readonly isWholeFile: boolean;
+}
+
+/**
+ * - `whole`: all lines of the trail, which is too long to be there by chance, end at `offset`.
+ * - `kept`: the file has nothing before `offset` but lines of the trail, in their order and up to its last one.
+ * - `similar`: it has many of the lines, but does not show where the new ones begin.
+ */
+export type TrailMatch =
+  | { readonly kind: 'whole' | 'kept'; readonly offset: number; readonly lines: number }
+  | { readonly kind: 'similar' | 'none' };
+
+/** More than a stack trace, which a log may repeat to the letter. */
+const trailLinesMax = 512;
+const trailBytesMax = 128 * 1024;
+const distinctLinesMin = 4;
+const lineFeed = 10;
+const emptyHash = 0x811c9dc5 | 0;
+
+/** Undefined when the file does not have that position any more, or no line before it. */
+export async function trailAt(file: LogFile, { offset, tail }: Fingerprint): Promise<Trail | undefined> {
+  if (file.isCompressed) return undefined;
+  const bytes = await file.bytesBefore(offset, trailBytesMax);
+  if (hashOf(bytes.subarray(-edgeBytes)) !== tail) return undefined;
+  const linesEnd = bytes.lastIndexOf(lineFeed) + 1;
+  const hashes = Buffer.alloc(4 * trailLinesMax);
+  let at = hashes.length;
+  let end = linesEnd;
+  while (end > 0 && at > 0) {
+    const start = bytes.subarray(0, end - 1).lastIndexOf(lineFeed) + 1;
+    if (start === 0 && bytes.length < offset) break;
+    at -= 4;
+    hashes.writeInt32LE(hashed(emptyHash, bytes, start, end), at);
+    end = start;
+  }
+  if (at === hashes.length) return undefined;
+  return { hashes: hashes.toString('base64', at), restBytes: bytes.length - linesEnd, isWholeFile: end === 0 };
+}
+
+/** Reads the file until it has found the whole trail. */
+export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch> {
+  const encoded = Buffer.from(trail.hashes, 'base64');
+  const wanted = Array.from({ length: encoded.length / 4 }, (_, index) => encoded.readInt32LE(4 * index));
+  const unseen = new Set(wanted);
+  const distinct = unseen.size;
+  const isProof = !trail.isWholeFile && areDistinctive(wanted);
+  // The newest lines, as a ring.
+  const recent: number[] = [];
+  let match: TrailMatch = { kind: 'none' };
+  let lines = 0;
+  for await (const ends of lineEnds(file))
+    for (const { hash, end } of ends) {
+      recent[lines % wanted.length] = hash;
+      lines += 1;
+      unseen.delete(hash);
+      if (hash !== wanted.at(-1)) continue;
+      const offset = end + trail.restBytes;
+      if (isProof && wanted.every((line, index) => line === recent[(lines + index) % wanted.length]))
+        return { kind: 'whole', offset, lines };
+      if (lines <= wanted.length && isSubsequence(recent, wanted))
+        match = areDistinctive(recent) ? { kind: 'kept', offset, lines } : { kind: 'similar' };
+    }
+  return match.kind === 'none' && 2 * unseen.size < distinct ? { kind: 'similar' } : match;
+}
+
+async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: number }[]> {
+  let hash = emptyHash;
+  let offset = 0;
+  try {
+    for await (const chunk of file.chunks(0)) {
+      const ends = [];
+      let start = 0;
+      for (let end; (end = chunk.indexOf(lineFeed, start) + 1) > 0; start = end, hash = emptyHash)
+        ends.push({ hash: hashed(hash, chunk, start, end), end: offset + end });
+      hash = hashed(hash, chunk, start, chunk.length);
+      offset += chunk.length;
+      yield ends;
+    }
+  } catch (error) {
+    // The reader reports the damage when it gets there.
+    if (!(error instanceof ContentError)) throw error;
+  }
+}
+
+/** FNV-1a. A match takes several lines in a row, so 32 bits are enough. */
+function hashed(before: number, bytes: Buffer, start: number, end: number): number {
+  let hash = before;
+  for (let at = start; at < end; at += 1) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
+  return hash;
+}
+
+/** A few lines, or the same ones again and again, may as well be new. */
+function areDistinctive(lines: readonly number[]): boolean {
+  return new Set(lines).size >= Math.max(distinctLinesMin, lines.length / 4);
+}
+
+function isSubsequence(part: readonly number[], whole: readonly number[]): boolean {
+  let from = 0;
+  return part.every((line) => (from = whole.indexOf(line, from) + 1) > 0);
+}

@@ -1,0 +1,263 @@
+import { fstatSync, readSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { compressionOf, decompressed, headBytes, isSupported } from '../../lib/content/compression.js';
+import { ContentError } from '../../lib/content/content-error.js';
+import { isUtf16le } from '../../lib/content/encoding.js';
+import { edgeBytes, extended, fingerprintOf, fits, hashOf, noEdges } from './fingerprint.js';
+import type { Edges, Fingerprint } from './fingerprint.js';
+import { contentEnd, lengthWithoutNuls } from './padding.js';
+import { factsOf } from './paths.js';
+import type { FileFacts } from './paths.js';
+
+const chunkBytes = 512 * 1024;
+const directBytesMax = 128 * 1024;
+
+export interface LogFileOptions {
+  readonly mayDecompress: boolean;
+  /** It is on a disk of this machine, so a call cannot hang. Small ones then skip the thread pool, which costs ten times the call. */
+  readonly isLocal?: boolean;
+  /** NULs at the end of the file are no content. In UTF-16 one may be, so the encoding matters. */
+  readonly padding?: { readonly encoding: string | undefined };
+}
+
+/** The beginning and the end of a file, as `grow` has read them. */
+interface Growth {
+  readonly head: Buffer;
+  readonly offset: number;
+  readonly bytes: Buffer;
+}
+
+/** An open file, seen as its content: offsets count decompressed bytes. It stays readable when it is renamed or deleted. */
+export class LogFile {
+  /** As of the last `refresh`. Nothing beyond that size is read. */
+  facts!: FileFacts;
+  isCompressed = false;
+  /** It is compressed in a format that cannot be read. */
+  isOpaque = false;
+  /** The end of the content at the last `refresh`. Of an archive only its beginning, which is cheap to get. */
+  seen: Fingerprint = fingerprintOf(noEdges);
+  readonly #handle: FileHandle;
+  readonly #options: LogFileOptions;
+  /** With its padding. */
+  #fileBytes = 0;
+  #growth: Growth | undefined;
+  /** By the offset that was asked for, because each costs a pass over the archive. */
+  readonly #archiveEdges = new Map<number, Edges>();
+  #rememberedOffset = -1;
+  #changeSeenAtMs = 0;
+
+  /** Takes the handle over, also when it fails. */
+  static async of(handle: FileHandle, options: LogFileOptions): Promise<LogFile> {
+    const file = new LogFile(handle, options);
+    try {
+      await file.refresh();
+      return file;
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  private constructor(handle: FileHandle, options: LogFileOptions) {
+    this.#handle = handle;
+    this.#options = options;
+  }
+
+  async refresh(): Promise<void> {
+    const before = this.facts as FileFacts | undefined;
+    const formerEnd = this.isPadded ? before?.bytes : undefined;
+    this.#growth = undefined;
+    this.#setFacts(await this.#stat());
+    if (before?.stamp === this.facts.stamp && this.isCompressed) return;
+    this.#archiveEdges.clear();
+    const head = await this.#read(0, headBytes);
+    const compression = this.#options.mayDecompress ? compressionOf(head) : undefined;
+    this.isCompressed = compression !== undefined;
+    this.isOpaque = compression !== undefined && !isSupported(compression);
+    if (this.#options.padding && !this.isCompressed) {
+      const end = await contentEnd((offset, length) => this.#read(offset, length), this.#fileBytes, formerEnd);
+      this.facts = { ...this.facts, bytes: Math.min(this.#fileBytes, this.#atCharacter(end, head)) };
+    }
+    const edges = await (this.isCompressed ? this.#edgesOfArchive(edgeBytes) : this.edgesAt(this.facts.bytes));
+    // It was truncated just now, or claims a size that it does not have, as files of /sys do.
+    if (!edges) this.facts = { ...this.facts, bytes: 0 };
+    this.seen = fingerprintOf(edges ?? noEdges);
+  }
+
+  /**
+   * A cheap `refresh` for a file to which a little was appended. False, and nothing is changed, when anything else has happened.
+   * Until `dropGrowth` the new bytes are read from memory.
+   */
+  async grow(): Promise<boolean> {
+    const { seen } = this;
+    if (this.isCompressed || this.isPadded || seen.offset < headBytes) return false;
+    this.#growth = undefined;
+    const facts = await this.#stat();
+    if (facts.isDeleted || facts.bytes < seen.offset || facts.bytes > seen.offset + chunkBytes) return false;
+    const offset = Math.max(0, seen.offset - edgeBytes);
+    const bytes = await this.#read(offset, facts.bytes - offset);
+    const head = offset === 0 ? bytes.subarray(0, edgeBytes) : await this.#read(0, edgeBytes);
+    if (this.#atCharacter(offset + lengthWithoutNuls(bytes), head) !== facts.bytes) return false;
+    const tail = bytes.subarray(0, seen.offset - offset);
+    if (!fits({ offset: seen.offset, head: head.subarray(0, seen.offset), tail }, seen)) return false;
+    this.#setFacts(facts);
+    const headHash = seen.offset >= edgeBytes ? seen.head : hashOf(head);
+    this.seen = { offset: facts.bytes, head: headHash, tail: hashOf(bytes.subarray(-edgeBytes)) };
+    this.#growth = { head, offset, bytes };
+    return true;
+  }
+
+  dropGrowth(): void {
+    this.#growth = undefined;
+  }
+
+  get isPadded(): boolean {
+    return this.#options.padding !== undefined && this.#fileBytes > 0 && this.facts.bytes < this.#fileBytes;
+  }
+
+  /** Whether it was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
+  async hasChanged(): Promise<boolean> {
+    if ((await this.#stat()).stamp !== this.facts.stamp) return true;
+    return this.isPadded && lengthWithoutNuls(await this.#read(this.facts.bytes, 2)) > 0;
+  }
+
+  /** For how long it has been neither written nor renamed. Our own clock counts too, as a file server's may be ahead. */
+  get quietMs(): number {
+    return Math.max(Date.now() - Number(this.facts.changedNs / 1_000_000n), performance.now() - this.#changeSeenAtMs);
+  }
+
+  /** Whether this is the content that the fingerprint was taken of, or a continuation of it. */
+  async has(fingerprint: Fingerprint): Promise<boolean> {
+    if (this.#growth && fingerprint === this.seen) return true;
+    if (this.isCompressed && fingerprint.offset > edgeBytes) {
+      if (hashOf(await this.head()) !== fingerprint.head) return false;
+    }
+    return fits(await this.edgesAt(fingerprint.offset), fingerprint);
+  }
+
+  /** The same as `has`, without hashing. */
+  async hasEdges({ offset, head, tail }: Edges): Promise<boolean> {
+    const edges = await this.edgesAt(offset);
+    return edges !== undefined && edges.head.equals(head) && edges.tail.equals(tail);
+  }
+
+  async head(): Promise<Buffer> {
+    return this.isCompressed ? (await this.#edgesOfArchive(edgeBytes)).head : this.#read(0, edgeBytes);
+  }
+
+  /** Undefined when the content is shorter. */
+  async edgesAt(offset: number): Promise<Edges | undefined> {
+    if (this.isCompressed) {
+      const edges = await this.#edgesOfArchive(offset);
+      return edges.offset === offset ? edges : undefined;
+    }
+    const length = Math.min(offset, edgeBytes);
+    const head = await this.#read(0, length);
+    const tail = offset === length ? head : await this.#read(offset - length, length);
+    return head.length === length && tail.length === length ? { offset, head, tail } : undefined;
+  }
+
+  /** The file must not be compressed. */
+  bytesBefore(offset: number, lengthMax: number): Promise<Buffer> {
+    const length = Math.min(offset, lengthMax);
+    return this.#read(offset - length, length);
+  }
+
+  /** Spares an archive another pass to where its reader stands. */
+  remember(edges: Edges): void {
+    if (!this.isCompressed || this.#archiveEdges.has(edges.offset)) return;
+    this.#archiveEdges.delete(this.#rememberedOffset);
+    this.#rememberedOffset = edges.offset;
+    this.#archiveEdges.set(edges.offset, edges);
+  }
+
+  /** The end of the content at the last `refresh`. */
+  async end(): Promise<Fingerprint> {
+    return this.isCompressed ? fingerprintOf(await this.#edgesOfArchive(Infinity)) : this.seen;
+  }
+
+  /** Whether nothing lies behind what was read, not even bytes that were written since `refresh`. */
+  async endsAt(offset: number): Promise<boolean> {
+    if (this.isPadded) return this.facts.bytes === offset && !(await this.hasChanged());
+    return this.isCompressed || (await this.#handle.stat()).size === offset;
+  }
+
+  /**
+   * A chunk is valid until the next is asked for.
+   *
+   * @throws ContentError
+   */
+  async *chunks(from: number): AsyncGenerator<Buffer, void> {
+    if (!this.isCompressed) return yield* this.#rawChunks(from, true);
+    let offset = 0;
+    for await (const chunk of decompressed(this.#rawChunks(0, false))) {
+      if (offset + chunk.length > from) yield chunk.subarray(Math.max(0, from - offset));
+      offset += chunk.length;
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+
+  async #stat(): Promise<FileFacts> {
+    const handle = this.#handle;
+    return factsOf(
+      this.#options.isLocal ? fstatSync(handle.fd, { bigint: true }) : await handle.stat({ bigint: true }),
+    );
+  }
+
+  #setFacts(facts: FileFacts): void {
+    if ((this.facts as FileFacts | undefined)?.changedNs !== facts.changedNs) this.#changeSeenAtMs = performance.now();
+    this.facts = facts;
+    this.#fileBytes = facts.bytes;
+  }
+
+  /** The end of the character whose last byte that is not NUL lies before `end`. */
+  #atCharacter(end: number, head: Buffer): number {
+    return end % 2 === 1 && isUtf16le(head, this.#options.padding?.encoding) ? end + 1 : end;
+  }
+
+  /** @param reusesMemory spares a page fault for every 4 KiB, and the collections that free the chunks */
+  async *#rawChunks(from: number, reusesMemory: boolean): AsyncGenerator<Buffer, void> {
+    let memory: Buffer | undefined;
+    for (let offset = from; offset < this.facts.bytes;) {
+      const length = Math.min(chunkBytes, this.facts.bytes - offset);
+      if (reusesMemory && length === chunkBytes) memory ??= Buffer.allocUnsafe(length);
+      const chunk = await this.#read(offset, length, memory);
+      if (chunk.length === 0) return;
+      offset += chunk.length;
+      yield chunk;
+    }
+  }
+
+  /** At `offset`, or where the readable content ends before it. */
+  async #edgesOfArchive(offset: number): Promise<Edges> {
+    let edges = this.#archiveEdges.get(offset);
+    if (edges) return edges;
+    edges = noEdges;
+    try {
+      for await (const chunk of this.chunks(0)) {
+        edges = extended(edges, chunk.subarray(0, Math.min(chunk.length, offset - edges.offset)));
+        if (edges.offset === offset) break;
+      }
+    } catch (error) {
+      // The reader reports the damage when it gets there.
+      if (!(error instanceof ContentError)) throw error;
+    }
+    this.#archiveEdges.set(offset, edges);
+    return edges;
+  }
+
+  async #read(offset: number, length: number, memory?: Buffer): Promise<Buffer> {
+    const growth = this.#growth;
+    if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
+      return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
+    if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
+    const buffer = memory ?? Buffer.allocUnsafe(length);
+    if (this.#options.isLocal && length <= directBytesMax)
+      return buffer.subarray(0, readSync(this.#handle.fd, buffer, 0, length, offset));
+    const { bytesRead } = await this.#handle.read(buffer, 0, length, offset);
+    return buffer.subarray(0, bytesRead);
+  }
+}

@@ -1,0 +1,142 @@
+import { LineReader } from '../../lib/content/line-reader.js';
+import type { LineReaderOptions } from '../../lib/content/line-reader.js';
+import { trailAt } from './edits.js';
+import { extended, fingerprintOf, fits, noEdges } from './fingerprint.js';
+import type { Edges } from './fingerprint.js';
+import type { GenerationRecord } from './generation.js';
+import type { LogFile } from './log-file.js';
+
+export interface LineConsumer {
+  readonly isFull: boolean;
+  /** When this throws, the position stays before the line. */
+  take(line: LineReader, record: GenerationRecord): void;
+  /** Told of each chunk, before its lines. */
+  onChunk?(bytes: number): void;
+}
+
+export interface ReaderOptions extends LineReaderOptions {
+  /** The caller renews the trail of a live file, which costs too much to do at every read of many files. */
+  readonly leavesTrail?: boolean;
+}
+
+/** `stale`: the file has changed under the reader, which is of no more use. */
+export type ReadOutcome = 'end' | 'full' | 'stale';
+
+/** Reads the lines of one generation from one file, and moves the generation's position behind each line that is taken. */
+export class GenerationReader {
+  readonly file: LogFile;
+  readonly #record: GenerationRecord;
+  readonly #options: ReaderOptions;
+  #lines: LineReader | undefined;
+  #chunks: AsyncGenerator<Buffer, void> | undefined;
+  #chunk: Buffer = Buffer.alloc(0);
+  /** Before and behind the current chunk. */
+  #before: Edges;
+  #behind: Edges;
+  #takenOffset: number;
+  /** The content is read from its start, and has had nothing but NULs so far. */
+  #isAllNul: boolean;
+
+  /** Undefined when the file has changed since it was looked at. */
+  static async open(
+    file: LogFile,
+    record: GenerationRecord,
+    options: ReaderOptions,
+  ): Promise<GenerationReader | undefined> {
+    const edges = await file.edgesAt(record.position.offset);
+    return fits(edges, record.position) ? new GenerationReader(file, record, options, edges) : undefined;
+  }
+
+  private constructor(file: LogFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {
+    this.file = file;
+    this.#record = record;
+    this.#options = options;
+    this.#before = this.#behind = edges;
+    this.#takenOffset = edges.offset;
+    this.#isAllNul = edges.offset === 0 && !options.binary;
+    if (edges.offset > 0 || !record.mayHaveHole || options.binary) this.#lines = new LineReader(options, edges);
+  }
+
+  /** Bytes that wait for their line feed. */
+  get incompleteBytes(): number {
+    return this.#lines?.incompleteBytes ?? 0;
+  }
+
+  /**
+   * @param endsLine whether bytes without a line feed at the end are a line
+   * @throws ContentError, and what the consumer throws
+   */
+  async read(consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
+    if (this.#behind.offset > this.#takenOffset && !(await this.#isUnchanged())) return 'stale';
+    const record = this.#record;
+    const start = record.position;
+    try {
+      for (;;) {
+        while (!consumer.isFull && this.#lines?.next()) this.#take(consumer, this.#lines);
+        if (consumer.isFull) return 'full';
+        this.#savePosition();
+        this.#chunks ??= this.file.chunks(this.#behind.offset);
+        const { value: chunk } = await this.#chunks.next();
+        // Checked after reading: bytes of a file that was truncated and has grown again must not continue the old lines.
+        if (!(await this.#isUnchanged())) return 'stale';
+        if (!chunk) break;
+        this.#push(chunk);
+        consumer.onChunk?.(chunk.length);
+      }
+      this.#chunks = undefined;
+      // A reader may wait long for the end of a line, and must not keep a whole chunk meanwhile.
+      [this.#before, this.#chunk] = [this.#behind, noEdges.tail];
+      this.#lines?.release();
+      if (endsLine && this.incompleteBytes > 0 && (await this.file.endsAt(this.#behind.offset)))
+        if (this.#lines?.finish()) {
+          this.#take(consumer, this.#lines);
+          record.lacksLineFeed = true;
+        }
+      return 'end';
+    } finally {
+      this.#savePosition();
+      if (record.position !== start && record.state === 'live' && !this.#options.leavesTrail)
+        record.trail = await trailAt(this.file, record.position);
+    }
+  }
+
+  #push(chunk: Buffer): void {
+    this.#before = this.#behind;
+    this.#behind = extended(this.#behind, chunk);
+    this.#chunk = chunk;
+    const holeBytes = this.#isAllNul ? chunk.findIndex((byte) => byte !== 0) : 0;
+    // More NULs than a line can hold are a hole also where the truncation was before the first run.
+    const nulsEnd = holeBytes < 0 ? this.#behind.offset : this.#before.offset + holeBytes;
+    if (this.#isAllNul && nulsEnd > this.#options.lineBytesMax) this.#lines = undefined;
+    this.#isAllNul = holeBytes < 0;
+    if (this.#lines) return this.#lines.push(chunk);
+    if (this.#isAllNul) return;
+    // UTF-16 may begin with a NUL.
+    const start = this.#before.offset + holeBytes < 4 ? 0 : holeBytes;
+    this.#lines = new LineReader(this.#options, { offset: this.#before.offset + start, head: this.#behind.head });
+    this.#lines.push(chunk.subarray(start));
+  }
+
+  #take(consumer: LineConsumer, line: LineReader): void {
+    const record = this.#record;
+    if (!record.lacksLineFeed || line.end > line.start) {
+      consumer.take(line, record);
+      record.lines += 1;
+    }
+    record.lacksLineFeed = false;
+    this.#takenOffset = line.offset;
+  }
+
+  #savePosition(): void {
+    if (this.#takenOffset === this.#record.position.offset) return;
+    const taken = this.#chunk.subarray(0, this.#takenOffset - this.#before.offset);
+    const edges = extended(this.#before, taken);
+    this.#record.position = fingerprintOf(edges);
+    this.file.remember(edges);
+  }
+
+  async #isUnchanged(): Promise<boolean> {
+    const { file } = this;
+    return file.isCompressed || ((await file.has(file.seen)) && file.hasEdges(this.#behind));
+  }
+}

@@ -1,0 +1,92 @@
+import { ContentError } from '../../lib/content/content-error.js';
+import type { Loss } from './events.js';
+import type { Generation } from './generation.js';
+import type { LogFile } from './log-file.js';
+import { GenerationReader } from './reader.js';
+import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
+import type { Tracker } from './tracker.js';
+
+export interface ReadingOptions extends ReaderOptions {
+  /** How long a rotated file must be left alone before its end ends a line. */
+  readonly halfLineMs: number;
+  /** Whether the end of a file ends a line, although no newer file has replaced it. */
+  readonly isComplete: (generation: Generation, file: LogFile) => boolean;
+  /** Told the bytes of content that a read has passed. */
+  readonly onPassed?: (bytes: number) => void;
+  /** The rest of the file is passed over, unless this throws. */
+  readonly onDamage: (loss: Loss, generation: Generation, error: ContentError) => void;
+}
+
+/** The order in which generations are read, and when the end of a file is the end of a line. */
+export class Reading {
+  readonly #options: ReadingOptions;
+  readonly #readers = new WeakMap<Generation, GenerationReader>();
+  readonly #waitingSinceMs = new WeakMap<Generation, number>();
+
+  constructor(options: ReadingOptions) {
+    this.#options = options;
+  }
+
+  /** Bytes at the end of the generation that wait for their line feed. */
+  incompleteBytes(generation: Generation): number {
+    return this.#readers.get(generation)?.incompleteBytes ?? 0;
+  }
+
+  /** Frees the memory of its reader. The next read begins at its position. */
+  forget(generation: Generation): void {
+    this.#readers.delete(generation);
+  }
+
+  /** `waiting`: newer files wait for the last line of a rotated one. */
+  async readAll(tracker: Tracker, consumer: LineConsumer): Promise<ReadOutcome | 'waiting'> {
+    const { isComplete, halfLineMs } = this.#options;
+    // Their newer files wait too, which keeps the order of the lines.
+    const waitingSources = new Set<string>();
+    for (const generation of tracker.readable()) {
+      const { record, file } = generation;
+      if (!file || waitingSources.has(record.source)) continue;
+      const isSuperseded = tracker.isSuperseded(generation);
+      // The writer of a file that was rotated a moment ago may still finish its line.
+      const endsLine =
+        file.isCompressed || isComplete(generation, file) || (isSuperseded && file.quietMs >= halfLineMs);
+      const outcome = await this.read(generation, consumer, endsLine);
+      if (outcome !== 'end') return outcome;
+      if (!isSuperseded || this.incompleteBytes(generation) === 0) continue;
+      // Not for longer, because a writer that goes on with the old file may never stop at the end of a line.
+      const sinceMs = this.#waitingSinceMs.get(generation) ?? performance.now();
+      this.#waitingSinceMs.set(generation, sinceMs);
+      if (performance.now() - sinceMs < 2 * halfLineMs) waitingSources.add(record.source);
+    }
+    return waitingSources.size > 0 ? 'waiting' : 'end';
+  }
+
+  async read(generation: Generation, consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
+    const { record, file, entry } = generation;
+    if (!file) return 'end';
+    const startOffset = record.position.offset;
+    if (entry?.isLive && !file.isCompressed && startOffset === file.facts.bytes) return 'end';
+    let reader = this.#readers.get(generation);
+    this.#readers.delete(generation);
+    try {
+      if (reader?.file !== file) reader = await GenerationReader.open(file, record, this.#options);
+      if (!reader) return 'stale';
+      const outcome = await reader.read(consumer, endsLine);
+      const isAtEnd = outcome === 'end' && reader.incompleteBytes === 0;
+      record.finishedStamp = isAtEnd && (file.isCompressed || !entry?.isLive) ? file.facts.stamp : undefined;
+      const isUsedUp = isAtEnd && (record.finishedStamp !== undefined || record.position.offset === file.facts.bytes);
+      if (outcome !== 'stale' && !isUsedUp) this.#readers.set(generation, reader);
+      return outcome;
+    } catch (error) {
+      if (!(error instanceof ContentError)) throw error;
+      const { offset } = record.position;
+      // How much a damaged archive held is unknown; its size is the best there is.
+      const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
+      const loss: Loss = { type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message };
+      this.#options.onDamage(loss, generation, error);
+      record.finishedStamp = file.facts.stamp;
+      return 'end';
+    } finally {
+      this.#options.onPassed?.(record.position.offset - startOffset);
+    }
+  }
+}

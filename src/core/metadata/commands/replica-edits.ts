@@ -1,0 +1,81 @@
+/** Helpers for the commands that change a partition's replicas. */
+import { asReplicaId } from '../../../lib/base/ids.js';
+import { metadataLimits } from '../common/limits.js';
+import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../common/types.js';
+import { refused } from './apply-context.js';
+
+/** Whether the replica is part of the target placement. */
+export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
+
+/** As far as the table knows, the group counts its vote. */
+const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
+
+/** Whether the group would lose its quorum without the replicas that match `isGone`. */
+export function losesQuorum(partition: PartitionView, isGone: (replica: ReplicaView) => boolean): boolean {
+  const voters = partition.replicas.filter(isCounted);
+  const left = voters.filter((replica) => replica.state !== 'lost' && !isGone(replica));
+  return left.length < Math.floor(voters.length / 2) + 1;
+}
+
+/** Whether the node has a voter in the group, and the other voters would not form a quorum without it. */
+export function isMissedWithout(partition: PartitionView, nodeId: number): boolean {
+  const isGone = (replica: ReplicaView): boolean => replica.nodeId === nodeId;
+  return partition.replicas.some((one) => isGone(one) && isCounted(one)) && losesQuorum(partition, isGone);
+}
+
+/** Returns a rejection if losing the replicas that match `isGone` would cost the partition its quorum. */
+export function quorumRefusal(
+  partition: PartitionView,
+  isGone: (replica: ReplicaView) => boolean,
+): RefusedResult | undefined {
+  const losesVoter = partition.replicas.some((replica) => isGone(replica) && isCounted(replica));
+  if (!losesVoter || !losesQuorum(partition, isGone)) return undefined;
+  return refused(
+    'QUORUM_WOULD_BE_LOST',
+    `Partition ${partition.id} has no majority without this replica: bring its data directory back, or restore the partition.`,
+    { partition: partition.id },
+  );
+}
+
+/** Returns a rejection if `added` more replicas would exceed the limit. Leaving and lost replicas count too. */
+export function countRefusal(partition: PartitionView, added: number): RefusedResult | undefined {
+  const count = partition.replicas.length + added;
+  if (count <= metadataLimits.replicasPerPartitionMax) return undefined;
+  return refused(
+    'PLACEMENT_IN_PROGRESS',
+    `Partition ${partition.id} would have ${count} replicas, including those being removed: wait until they are gone.`,
+    { partition: partition.id, replicas_max: metadataLimits.replicasPerPartitionMax },
+  );
+}
+
+/** Marks a replica as lost. If it was still desired, adds a replacement with a new id on the same node. */
+export function makeAnew(partition: PartitionView, replica: ReplicaView): PartitionView {
+  if (!isDesired(replica)) return withState(partition, replica, 'lost');
+  const fresh: ReplicaView = { ...replica, replicaId: asReplicaId(partition.nextReplicaId), state: 'joining' };
+  return {
+    ...partition,
+    replicas: [...partition.replicas.map((one) => (one === replica ? fresh : one)), { ...replica, state: 'lost' }],
+    nextReplicaId: partition.nextReplicaId + 1,
+  };
+}
+
+export function withState(partition: PartitionView, replica: ReplicaView, state: ReplicaState): PartitionView {
+  return {
+    ...partition,
+    replicas: partition.replicas.map((one) => (one === replica ? { ...one, state } : one)),
+  };
+}
+
+/** Finds a replica by id. `gone`: the id was allocated, but the replica was removed. `never`: it was not allocated. */
+export function findReplica(partition: PartitionView, replicaId: number): ReplicaView | 'gone' | 'never' {
+  const found = partition.replicas.find((replica) => replica.replicaId === replicaId);
+  if (found !== undefined) return found;
+  return replicaId > 0 && replicaId < partition.nextReplicaId ? 'gone' : 'never';
+}
+
+export function replicaNotFound(partition: PartitionView, replicaId: number): RefusedResult {
+  return refused('REPLICA_NOT_FOUND', `Partition ${partition.id} never had a replica ${replicaId}.`, {
+    partition: partition.id,
+    replica: replicaId,
+  });
+}

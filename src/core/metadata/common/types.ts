@@ -1,0 +1,134 @@
+/** The types of the cluster state and of apply's results. All values are immutable. */
+import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+
+/**
+ * `draining`: the node gets no new replicas, and its replicas move away. `removed`: the entry is kept so that the
+ * node's data directory cannot rejoin.
+ */
+export type NodeState = 'active' | 'draining' | 'removed';
+
+/** A node's description of itself, which it registers when it joins and again at every start. */
+export interface NodeDescription {
+  readonly id: NodeId;
+  readonly name: string;
+  /** Failure domain; nodes without a label share the empty one. */
+  readonly zone: string;
+  /** Identifies the data directory: new for every fresh one, and stored in node.json. */
+  readonly incarnation: string;
+  /** The addresses that clients connect to, as `host:port`. */
+  readonly advertisedAddresses: readonly string[];
+  /** The address that other nodes connect to, as `host:port`. */
+  readonly linkAddress: string;
+  readonly softwareVersion: string;
+  /** The highest feature level that its build supports. */
+  readonly featureLevel: number;
+  /** The snapshot repository to which the node has verified its access; empty: none. */
+  readonly repositoryId: string;
+}
+
+export interface NodeView extends NodeDescription {
+  readonly state: NodeState;
+  /** LSN, in partition 0, and entry time of the command that brought the node into its state. */
+  readonly stateLsn: number;
+  readonly stateSinceMs: number;
+  /** Earlier incarnations of this node id, oldest first. They can never join again. */
+  readonly retiredIncarnations: readonly string[];
+  /** Table version of the last change. */
+  readonly version: number;
+}
+
+/** A replica's desired role. A `learner` receives every entry and has no vote. */
+export type ReplicaRole = 'voter' | 'learner';
+
+/**
+ * ```
+ *   joining ──▶ settled ──▶ leaving ──▶ gone
+ *      │           │           ▲  │
+ *      └───────────┴───────────┘  ▼
+ *              └────────────────▶ lost ──▶ gone
+ * ```
+ *
+ * - `joining`: its node creates it empty, and the group has yet to add it.
+ * - `settled`: the group's Raft configuration has it in its desired role.
+ * - `leaving`: the group must remove it, and it takes part until then. It returns to `joining` if its replacement is
+ *   abandoned.
+ * - `lost`: the group must remove it, and its data is gone or untrustworthy. Its node deletes any remaining data, and
+ *   never starts it again.
+ */
+export type ReplicaState = 'joining' | 'settled' | 'leaving' | 'lost';
+
+export interface ReplicaView {
+  /** Never used twice in its partition. */
+  readonly replicaId: ReplicaId;
+  readonly nodeId: NodeId;
+  readonly role: ReplicaRole;
+  readonly state: ReplicaState;
+}
+
+export interface PartitionView {
+  readonly id: PartitionId;
+  /** Desired replicas first, in order of preference as leader; then leaving and lost ones. */
+  readonly replicas: readonly ReplicaView[];
+  /**
+   * The voters of the group's configuration before its first entry. A replica that replays the log from the first entry
+   * starts with these, regardless of the current members. The log contains all later changes.
+   */
+  readonly initialVoters: readonly ReplicaId[];
+  /** All replica ids below it have been allocated. */
+  readonly nextReplicaId: number;
+  /** Identity of the last request that changed the placement; 0: none. */
+  readonly lastRequestId: number;
+  /** Table version of the last change. */
+  readonly version: number;
+}
+
+export interface SettingView {
+  readonly name: string;
+  readonly value: string;
+  /** Table version of the last change. */
+  readonly version: number;
+}
+
+export interface ClusterRecord {
+  /** 14 hexadecimal digits. */
+  readonly clusterId: string;
+  /** Commands and formats in use: no higher than what every node supports. */
+  readonly featureLevel: number;
+  /** The snapshot repository; empty: none. */
+  readonly repositoryId: string;
+  /** Entry time of the last change; never decreases. */
+  readonly entryTimeMs: number;
+  /** Increases with every change to the metadata. Clients and nodes use it to validate their caches. */
+  readonly tableVersion: number;
+}
+
+/** The cluster as of one table version. Maps are in ascending order of ids or names. */
+export interface ClusterState extends ClusterRecord {
+  readonly nodes: ReadonlyMap<NodeId, NodeView>;
+  readonly partitions: ReadonlyMap<PartitionId, PartitionView>;
+  /** Only those that were set; `clusterSettings` adds the defaults. */
+  readonly settings: ReadonlyMap<string, SettingView>;
+  /** Partition of each hash slot. */
+  readonly slots: Uint16Array;
+}
+
+/** The result of applying a command. A rejected command has changed nothing. */
+export type MetadataResult = AppliedResult | RefusedResult;
+
+export interface AppliedResult {
+  readonly type: 'applied';
+  /** False if the state already matched the command, as on a retry. */
+  readonly changed: boolean;
+  readonly tableVersion: number;
+  /** The current state of the node or partition that the command names, if any. */
+  readonly node: NodeView | undefined;
+  readonly partition: PartitionView | undefined;
+}
+
+export interface RefusedResult {
+  readonly type: 'refused';
+  readonly reason: Reason;
+  readonly message: string;
+  readonly facts: ErrorFacts;
+}

@@ -1,0 +1,103 @@
+/** The state machine of partition 0: nodes, partitions and settings of the whole cluster. */
+import { assert, InvariantViolation } from '../../lib/base/assert.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import type { Lsn } from '../../lib/base/ids.js';
+import { indexOnlyView } from '../../lib/base/state-machine.js';
+import type { LogicalView, StateMachine, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
+import { ClusterTable, Draft } from './common/cluster-table.js';
+import { applyCommand, decodeCommand } from './commands/codec.js';
+import { supportedFeatureLevel } from './feature-level.js';
+import { loadContents } from './load.js';
+import type { AppliedResult, ClusterState, MetadataResult } from './common/types.js';
+
+/** The only topic of `publish`: something in the table has changed. */
+export const tableTopic = 0;
+
+export interface MetadataMachineOptions {
+  /** The highest feature level that this build supports; for tests of upgrades. */
+  readonly supportedFeatureLevel?: number;
+}
+
+/**
+ * Keeps everything in memory: a few hundred bytes per node and per partition.
+ *
+ * Invariant: apply depends only on the entry and on the table that earlier entries produced, and it iterates over nodes
+ * and partitions in id order. So the same entries give the same writes and results, regardless of how they are grouped
+ * and of restarts.
+ */
+export class MetadataMachine implements StateMachine<MetadataResult> {
+  readonly #table = new ClusterTable();
+  readonly #supportedFeatureLevel: number;
+  #appliedLsn = 0;
+
+  constructor(options: MetadataMachineOptions = {}) {
+    this.#supportedFeatureLevel = options.supportedFeatureLevel ?? supportedFeatureLevel;
+  }
+
+  /** @throws LogboomError DATA_CORRUPT; FEATURE_LEVEL_UNSUPPORTED if the state needs a newer build */
+  async load(reader: StateReader): Promise<void> {
+    const contents = await loadContents(reader);
+    const level = contents.cluster?.featureLevel ?? 0;
+    if (level > this.#supportedFeatureLevel) {
+      throw new LogboomError(
+        'FEATURE_LEVEL_UNSUPPORTED',
+        `The cluster runs at feature level ${level}; this build supports ${this.#supportedFeatureLevel}. Start a newer one.`,
+        { facts: { feature_level: level, supported: this.#supportedFeatureLevel } },
+      );
+    }
+    this.#table.replace(contents);
+    this.#appliedLsn = reader.appliedLsn;
+  }
+
+  apply(lsn: Lsn, entry: Uint8Array, transaction: StateTransaction): MetadataResult {
+    assert(lsn > this.#appliedLsn, () => `entry ${lsn} is applied after ${this.#appliedLsn}`);
+    const { command, timeMs: stampedMs } = decodeCommand(entry);
+    const draft = new Draft(this.#table.contents);
+    const timeMs = Math.max(draft.cluster?.entryTimeMs ?? 0, stampedMs);
+    const verdict = applyCommand(command, { lsn, timeMs, draft });
+    if (verdict.type === 'accepted' && draft.hasChanged) {
+      this.#requireSupported(draft.cluster?.featureLevel ?? 0);
+      this.#table.commit(draft, timeMs, transaction);
+    }
+    this.#appliedLsn = lsn;
+    if (verdict.type === 'refused') return verdict;
+    return {
+      type: 'applied',
+      changed: draft.hasChanged,
+      tableVersion: this.#table.contents.cluster?.tableVersion ?? 0,
+      node: verdict.nodeId === undefined ? undefined : draft.node(verdict.nodeId),
+      partition: verdict.partitionId === undefined ? undefined : draft.partition(verdict.partitionId),
+    };
+  }
+
+  publish(): Iterable<number> {
+    return this.#table.publish() ? [tableTopic] : [];
+  }
+
+  logicalView(): Promise<LogicalView> {
+    return Promise.resolve(indexOnlyView);
+  }
+
+  /** As of the last `publish`; undefined before the cluster is initialized. Immutable: a change gives a new object. */
+  get state(): ClusterState | undefined {
+    return this.#table.published;
+  }
+
+  /** This build would misread entries above its level. The check fails only if its node registered too high a level. */
+  #requireSupported(level: number): void {
+    if (level <= this.#supportedFeatureLevel) return;
+    throw new InvariantViolation(
+      `the cluster goes to feature level ${level}, this build supports ${this.#supportedFeatureLevel}`,
+    );
+  }
+}
+
+/**
+ * The result of a proposal.
+ *
+ * @throws LogboomError with the reason of a refusal
+ */
+export function expectApplied(result: MetadataResult): AppliedResult {
+  if (result.type === 'refused') throw new LogboomError(result.reason, result.message, { facts: result.facts });
+  return result;
+}

@@ -1,0 +1,170 @@
+/**
+ * Places the replicas of the metadata group. Pure.
+ *
+ * Every node needs the table, so every node has a replica. Only a few are voters: five survive the loss of two, and
+ * more would only slow down each change. The others are learners. One is promoted when a voter's node dies or drains.
+ */
+import type { NodeId } from '../../../lib/base/ids.js';
+import { isMissedWithout } from '../commands/replica-edits.js';
+import { metadataLimits, metadataPartitionId } from '../common/limits.js';
+import { clusterSettings } from '../common/settings.js';
+import type { ClusterSettings } from '../common/settings.js';
+import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
+import { isAlive, isDead, isEligible } from './liveness.js';
+import type { Liveness } from './liveness.js';
+import type { Move, MoveReason } from './move.js';
+import { zonePenalty } from './zones.js';
+
+/**
+ * The desired number of metadata voters. It is odd, because an even number survives no more failures than the odd
+ * number below it, and two voters stop when either fails.
+ */
+export function metadataVoters(nodes: number): number {
+  if (nodes >= 5) return 5;
+  return nodes >= 3 ? 3 : 1;
+}
+
+const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
+const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
+
+/** The next change to the metadata group's placement; undefined if none is needed or possible now. */
+export function nextMetadataMove(state: ClusterState, liveness: Liveness): Move | undefined {
+  const partition = state.partitions.get(metadataPartitionId as PartitionView['id']);
+  return partition && new MetadataPlanner(state, partition, liveness).next();
+}
+
+class MetadataPlanner {
+  readonly #state: ClusterState;
+  readonly #partition: PartitionView;
+  readonly #liveness: Liveness;
+  readonly #settings: ClusterSettings;
+
+  constructor(state: ClusterState, partition: PartitionView, liveness: Liveness) {
+    this.#state = state;
+    this.#partition = partition;
+    this.#liveness = liveness;
+    this.#settings = clusterSettings(state.settings);
+  }
+
+  next(): Move | undefined {
+    return this.#newNode() ?? this.#moreVoters() ?? this.#makeRoom() ?? this.#lastButOne();
+  }
+
+  /** Adds a learner on a node that has no metadata replica. */
+  #newNode(): Move | undefined {
+    const { replicas } = this.#partition;
+    if (replicas.length >= metadataLimits.replicasPerPartitionMax) return undefined;
+    const held = new Set(replicas.map(({ nodeId }) => nodeId));
+    const newcomer = [...this.#state.nodes.values()].find(
+      (node) => node.state === 'active' && !held.has(node.id) && isAlive(node.id, this.#liveness, this.#settings),
+    );
+    return newcomer && this.#move('metadata-replica', { added: newcomer });
+  }
+
+  #moreVoters(): Move | undefined {
+    const { replicas } = this.#partition;
+    const voters = replicas.filter(isVoter);
+    const [promoted, another] = this.#readyLearners();
+    if (promoted === undefined || !this.#hasMajority(voters)) return undefined;
+    if (voters.some(({ state }) => state !== 'settled')) {
+      // Redirect even while the voter being replaced is still leaving, because that voter waits for a replacement.
+      const stuck = voters.find((replica) => replica.state === 'joining' && this.#isDead(replica));
+      return stuck && this.#move('redirect', { removed: stuck, promoted });
+    }
+    const dead = voters.find((replica) => this.#isDead(replica));
+    if (dead !== undefined) return this.#move('dead-node', { removed: dead, promoted });
+    const active = [...this.#state.nodes.values()].filter((node) => node.state === 'active').length;
+    const staying = voters.filter(({ nodeId }) => this.#state.nodes.get(nodeId)?.state === 'active').length;
+    // A draining voter that the quorum depends on, as in a group of two, needs a replacement before it can leave.
+    const isMissed = voters.some(({ nodeId }) => this.#isDraining(nodeId) && isMissedWithout(this.#partition, nodeId));
+    // A group of two voters stops when either fails, so a second is promoted only if a third can follow at once.
+    const isGrowing = staying < metadataVoters(active) && (voters.length > 1 || another !== undefined);
+    return isGrowing || isMissed ? this.#move('metadata-voter', { promoted }) : undefined;
+  }
+
+  /**
+   * At the replica limit, removes a learner on a dead node. Otherwise that node could not be replaced with a new disk,
+   * which needs one more replica. Dead voters are replaced anyway.
+   */
+  #makeRoom(): Move | undefined {
+    const { replicas } = this.#partition;
+    if (replicas.length < metadataLimits.replicasPerPartitionMax) return undefined;
+    // Includes a learner that is still joining: its node may have lost its disk a second time.
+    const dead = replicas.find((one) => !isVoter(one) && isDesired(one) && this.#isDead(one));
+    return dead && this.#move('dead-node', { removed: dead });
+  }
+
+  /**
+   * Removes one of two voters while its draining, otherwise empty node is still a member. After the node's removal, its
+   * process may exit before the group has dropped the voter, which would leave the other voter without a quorum.
+   */
+  #lastButOne(): Move | undefined {
+    const { replicas } = this.#partition;
+    const voters = replicas.filter(isVoter);
+    const isMovable = voters.every(({ state }) => state === 'settled') && this.#hasMajority(voters);
+    if (!isMovable || voters.length <= this.#settings.replicationFactor) return undefined;
+    const leaving = voters.find(({ nodeId }) => {
+      return this.#isDraining(nodeId) && isMissedWithout(this.#partition, nodeId) && !this.#holdsMore(nodeId);
+    });
+    return leaving && this.#move('draining-node', { removed: leaving });
+  }
+
+  #isDraining(nodeId: NodeId): boolean {
+    return this.#state.nodes.get(nodeId)?.state === 'draining';
+  }
+
+  #holdsMore(nodeId: NodeId): boolean {
+    return [...this.#state.partitions.values()].some(
+      (partition) => partition !== this.#partition && partition.replicas.some((replica) => replica.nodeId === nodeId),
+    );
+  }
+
+  /** Settled learners on live, active nodes. The one that gives the best zone spread comes first. */
+  #readyLearners(): readonly ReplicaView[] {
+    const { replicas } = this.#partition;
+    const votersOn = replicas
+      .filter((replica) => isVoter(replica) && isDesired(replica))
+      .flatMap((one) => this.#nodeOf(one));
+    const cost = (replica: ReplicaView): number => zonePenalty([...votersOn, ...this.#nodeOf(replica)]);
+    return replicas
+      .filter((replica) => {
+        const node = this.#state.nodes.get(replica.nodeId);
+        const isReady = !isVoter(replica) && replica.state === 'settled' && node !== undefined;
+        return isReady && isEligible(node, this.#liveness, this.#settings);
+      })
+      .toSorted((one, other) => cost(one) - cost(other) || one.nodeId - other.nodeId);
+  }
+
+  #nodeOf({ nodeId }: ReplicaView): NodeView[] {
+    const node = this.#state.nodes.get(nodeId);
+    return node === undefined ? [] : [node];
+  }
+
+  #isDead({ nodeId }: ReplicaView): boolean {
+    return isDead(nodeId, this.#liveness, this.#settings);
+  }
+
+  #hasMajority(voters: readonly ReplicaView[]): boolean {
+    const counted = voters.filter(({ state }) => state !== 'joining');
+    const alive = counted.filter(
+      ({ nodeId, state }) => state !== 'lost' && isAlive(nodeId, this.#liveness, this.#settings),
+    );
+    return alive.length >= Math.floor(counted.length / 2) + 1;
+  }
+
+  #move(
+    reason: MoveReason,
+    change: { readonly added?: NodeView; readonly removed?: ReplicaView; readonly promoted?: ReplicaView },
+  ): Move {
+    const { id: partitionId, version: expectedVersion, replicas } = this.#partition;
+    const desired = replicas
+      .filter((replica) => isDesired(replica) && replica !== change.removed)
+      .map((replica) => ({
+        nodeId: replica.nodeId,
+        role: replica === change.promoted ? ('voter' as const) : replica.role,
+      }));
+    const to: NodeId | undefined = change.added?.id ?? change.promoted?.nodeId;
+    if (change.added !== undefined) desired.push({ nodeId: change.added.id, role: 'learner' });
+    return { reason, partitionId, expectedVersion, desired, from: change.removed?.replicaId, to };
+  }
+}

@@ -1,0 +1,77 @@
+import type { Environment } from '../../lib/base/ports/environment.js';
+import { FileObjectStore } from './file.js';
+import type { FileLocation, ObjectStoreLocation, S3Location } from './location.js';
+import { probePutIfAbsent } from './probe.js';
+import type { S3Options } from './s3.js';
+import { isObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
+import { UnprobedObjectStore } from './unprobed.js';
+
+export type ObjectStoreSurroundings = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
+
+export interface OpeningOptions extends ObjectOptions {
+  /** Only to be read: it is not tried, nothing is made in it, and it need not be writable. */
+  readonly withoutProbe?: boolean;
+  /** The beginning of the names that the probe uses. */
+  readonly probePrefix?: string;
+  readonly s3?: Pick<S3Options, 'limits' | 'client'>;
+}
+
+/**
+ * Opens a store and tries that it has put-if-absent; one that has no room for that is tried before the first put.
+ *
+ * @throws ObjectStoreError INVALID for a store that lacks it; DENIED or UNAVAILABLE
+ */
+export async function openObjectStore(
+  location: ObjectStoreLocation,
+  surroundings: ObjectStoreSurroundings,
+  options: OpeningOptions = {},
+): Promise<ObjectStore> {
+  const { store, probe } =
+    location.kind === 's3'
+      ? await makeS3(location, surroundings, options)
+      : await openDirectory(location, surroundings, options);
+  if (options.withoutProbe === true) return store;
+  try {
+    await probe(options.signal === undefined ? {} : { signal: options.signal });
+    return store;
+  } catch (error) {
+    if (isObjectStoreError(error, 'FULL')) return new UnprobedObjectStore(store, () => probe({}));
+    await store.close();
+    throw error;
+  }
+}
+
+interface ProbedStore {
+  readonly store: ObjectStore;
+  readonly probe: (options: ObjectOptions) => Promise<void>;
+}
+
+async function openDirectory(
+  { directory }: FileLocation,
+  surroundings: ObjectStoreSurroundings,
+  options: OpeningOptions,
+): Promise<ProbedStore> {
+  const onlyRead = options.withoutProbe === true;
+  const store = await FileObjectStore.open({ directory, ...surroundings, onlyRead }, options);
+  return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request, options.probePrefix) };
+}
+
+/** For a caller that knows that it will open a store of S3, and cannot wait for the SDK then. */
+export async function loadS3(): Promise<void> {
+  await import('./s3.js');
+}
+
+/** The SDK is loaded here: a node that uses none does without its 20 MiB. */
+async function makeS3(
+  location: S3Location,
+  surroundings: ObjectStoreSurroundings,
+  { s3, probePrefix }: OpeningOptions,
+): Promise<ProbedStore> {
+  const { S3ObjectStore } = await import('./s3.js');
+  const store = new S3ObjectStore({ location, ...surroundings, ...s3 });
+  const probe = async (request: ObjectOptions): Promise<void> => {
+    await probePutIfAbsent(store, surroundings.random, request, probePrefix);
+    await probePutIfAbsent(store.inParts(), surroundings.random, request, probePrefix);
+  };
+  return { store, probe };
+}

@@ -1,0 +1,75 @@
+import { abortable } from '../../lib/async/abort.js';
+import {
+  isObjectStoreError,
+  type GetOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+} from './types.js';
+
+/**
+ * A store that was full when it was opened, so that nobody could try its put-if-absent. It can be read, and cleared, which is
+ * what makes room; what is new waits until the probe has passed.
+ */
+export class UnprobedObjectStore implements ObjectStore {
+  readonly description: string;
+  readonly pageObjects?: number;
+  readonly #store: ObjectStore;
+  readonly #probe: () => Promise<void>;
+  /** Under way, or passed. */
+  #probed: Promise<void> | undefined;
+
+  constructor(store: ObjectStore, probe: () => Promise<void>) {
+    this.description = store.description;
+    if (store.pageObjects !== undefined) this.pageObjects = store.pageObjects;
+    this.#store = store;
+    this.#probe = probe;
+  }
+
+  async putIfAbsent(
+    name: string,
+    parts: readonly Uint8Array[],
+    options: ObjectOptions = {},
+  ): Promise<'created' | 'exists'> {
+    try {
+      await abortable(options.signal, () => this.#passProbe());
+    } catch (error) {
+      // What is there takes no room, and is as good as before.
+      if (!isObjectStoreError(error, 'FULL') || !(await this.#isThere(name, options))) throw error;
+    }
+    return this.#store.putIfAbsent(name, parts, options);
+  }
+
+  get(name: string, options: GetOptions): Promise<Uint8Array> {
+    return this.#store.get(name, options);
+  }
+
+  list(
+    prefix: string,
+    options: ObjectOptions & { readonly after?: string; readonly limit: number },
+  ): Promise<ObjectEntry[]> {
+    return this.#store.list(prefix, options);
+  }
+
+  delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
+    return this.#store.delete(names, options);
+  }
+
+  close(): Promise<void> {
+    return this.#store.close();
+  }
+
+  /** One for all that wait for it. */
+  #passProbe(): Promise<void> {
+    this.#probed ??= this.#probe().catch((error: unknown) => {
+      this.#probed = undefined;
+      throw error;
+    });
+    return this.#probed;
+  }
+
+  async #isThere(name: string, options: ObjectOptions): Promise<boolean> {
+    const [first] = await this.#store.list(name, { ...options, limit: 1 });
+    return first?.name === name;
+  }
+}

@@ -1,0 +1,230 @@
+/**
+ * Takes the snapshots of one partition, on its leader, and has them confirmed. A snapshot counts as archived only after
+ * all of these steps:
+ *
+ * 1. Its chunks are stored, and then its manifest.
+ * 2. The manifest is read back, and its chunks are found in the repository.
+ * 3. A quorum of replicas reports the leader's state hash at the snapshot's LSN.
+ * 4. A confirmation is stored beside the manifest. No replica installs a snapshot without one.
+ * 5. The group commits the new archived LSN.
+ *
+ * Only then may the trim point advance (trim-proposer.ts). A failure at any step leaves a manifest that no trim relies
+ * on.
+ */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
+import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import type { ConfState } from '../../raft/types.js';
+import type { SnapshotFacts } from '../../snapshot/index.js';
+import type { StateSnapshot } from '../../state-store/common/types.js';
+import type { ArchiveState } from '../common/archive-state.js';
+import type { ArchivingMetrics } from '../common/archiving-metrics.js';
+import { isFencing } from '../common/state-errors.js';
+import { trimHolds, type TrimHold } from '../common/trim-holds.js';
+import type { SnapshotUnderWay } from '../common/types.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { GarbageCollection } from './garbage-collection.js';
+import type { SnapshotSchedule } from './snapshot-schedule.js';
+import type { SnapshotThrottle } from './snapshot-throttle.js';
+
+/** A view of the state at exactly one LSN. The receiver must close `state`. */
+export interface PinnedCheckpoint {
+  readonly state: StateSnapshot;
+  readonly lsn: Lsn;
+  readonly term: Term;
+  readonly confState: ConfState;
+}
+
+export interface ArchiverParts extends ArchivingContext {
+  readonly schedule: SnapshotSchedule;
+  readonly collection: Pick<GarbageCollection, 'ended'>;
+  readonly throttle: SnapshotThrottle;
+  readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
+  readonly metrics: ArchivingMetrics;
+  /** @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
+  readonly checkpoint: () => Promise<PinnedCheckpoint>;
+  readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+}
+
+export class Archiver {
+  readonly #parts: ArchiverParts;
+  #job: { readonly done: Promise<ArchiveState>; readonly abort: AbortController } | undefined;
+  #underWay: SnapshotUnderWay | undefined;
+  #failure: { readonly message: string; readonly count: number; readonly retryAtMs: number } | undefined;
+
+  constructor(parts: ArchiverParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether a snapshot is in progress or waits for its turn. */
+  get isBusy(): boolean {
+    return this.#job !== undefined;
+  }
+
+  get underWay(): SnapshotUnderWay | undefined {
+    return this.#underWay;
+  }
+
+  /** Error message of the last snapshot; empty if it did not fail. */
+  get lastFailure(): string {
+    return this.#failure?.message ?? '';
+  }
+
+  /** The reasons why no snapshot can be archived now. */
+  get holds(): readonly TrimHold[] {
+    const problem = this.#parts.repository?.problem ?? '';
+    const holds = problem === '' ? [] : [trimHolds.repositoryProblem(problem)];
+    if (this.#failure !== undefined) holds.push(trimHolds.snapshotFailed(this.#failure.message));
+    else if (this.#underWay !== undefined && this.#parts.committed.state.archivedLsn === 0)
+      holds.push(trimHolds.snapshotUnderWay);
+    return holds;
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const { replica, repository, options, schedule } = this.#parts;
+    if (!replica.isLeader || repository === undefined) return this.#job?.abort.abort(notLeading());
+    if (this.#job !== undefined || !options.automatic || this.#waitsToRetry) return;
+    if (schedule.isDue) void this.snapshot().catch(() => {});
+  }
+
+  onLeadership(): void {
+    this.#parts.schedule.clearRequest();
+    if (!this.#parts.replica.isLeader) this.#job?.abort.abort(notLeading());
+  }
+
+  /** Settles when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#job?.done;
+  }
+
+  /**
+   * Takes a snapshot and has it confirmed, or joins the one in progress.
+   *
+   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, REPOSITORY_UNAVAILABLE, STATE_DIVERGED, SNAPSHOT_NOT_CONFIRMED,
+   * ...
+   */
+  async snapshot(): Promise<ArchiveState> {
+    while (this.#job !== undefined) {
+      if (!this.#job.abort.signal.aborted) return this.#job.done;
+      // This job was aborted when an earlier leadership ended. Wait for it to finish, then start a new one.
+      await this.#job.done.catch(() => {});
+    }
+    return this.#begin();
+  }
+
+  #begin(): Promise<ArchiveState> {
+    const abort = new AbortController();
+    const signal = AbortSignal.any([abort.signal, this.#parts.signal]);
+    const done = this.#run(signal).finally(() => {
+      this.#job = undefined;
+      this.#underWay = undefined;
+    });
+    this.#job = { done, abort };
+    return done;
+  }
+
+  get #waitsToRetry(): boolean {
+    return this.#failure !== undefined && this.#parts.environment.clock.monotonicMs() < this.#failure.retryAtMs;
+  }
+
+  async #run(signal: AbortSignal): Promise<ArchiveState> {
+    const { environment, replica, metrics, throttle, schedule } = this.#parts;
+    const ended = throttle.begin(() => schedule.unarchivedBytes);
+    const startedMs = environment.clock.monotonicMs();
+    this.#underWay = { lsn: undefined, progress: undefined };
+    schedule.clearRequest();
+    try {
+      const archived = await this.#archiveState(signal);
+      this.#failure = undefined;
+      metrics.snapshotDone((environment.clock.monotonicMs() - startedMs) / 1000);
+      return archived;
+    } catch (error) {
+      if (signal.aborted || isLogboomError(error, 'NOT_LEADER') || isLogboomError(error, 'LEADERSHIP_LOST'))
+        throw error;
+      this.#failed(error);
+      if (isFencing(error)) replica.fail(error);
+      throw error;
+    } finally {
+      ended();
+    }
+  }
+
+  #failed(error: unknown): void {
+    const { environment, options, metrics, jitter } = this.#parts;
+    const count = (this.#failure?.count ?? 0) + 1;
+    const delayMs = backoffMs({ minMs: options.retryMsMin, maxMs: options.retryMsMax }, count);
+    const message = error instanceof Error ? error.message : String(error);
+    this.#failure = { message, count, retryAtMs: environment.clock.monotonicMs() + delayMs * jitter };
+    metrics.snapshotFailed();
+    environment.logger.warn('snapshot failed; the Raft log is not trimmed', {
+      error: message,
+      attempts: count,
+      retryInMs: delayMs,
+    });
+  }
+
+  async #archiveState(signal: AbortSignal): Promise<ArchiveState> {
+    const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
+    if (repository === undefined) throw noRepository(this.#parts.partitionId);
+    const archive = repository.archive(this.#parts.partitionId);
+    // A partition's snapshot does not overlap its garbage collection. Wait before taking a slot, so that no other
+    // partition waits too.
+    await this.#parts.collection.ended();
+    const release = await repository.takeSlot(signal);
+    try {
+      const checkpoint = await this.#parts.checkpoint();
+      const { state, lsn, term, confState } = checkpoint;
+      this.#underWay = { lsn, progress: undefined };
+      let name: string;
+      try {
+        const written = await archive.write({
+          state,
+          view: await this.#parts.logicalView(state),
+          facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
+          signal,
+          bytesPerSecondMax: options.bytesPerSecondMax,
+          share: () => throttle.share,
+          // Reuse only the archived snapshot: an unconfirmed one may come from a diverged replica.
+          mayReuse: (name) => name === committed.state.manifest,
+          onProgress: (progress) => (this.#underWay = { lsn, progress }),
+        });
+        name = written.name;
+        metrics.uploaded(written.uploadedBytes, written.reusedBytes);
+        environment.logger.info('snapshot written', {
+          lsn,
+          uploadedBytes: written.uploadedBytes,
+          reusedBytes: written.reusedBytes,
+          manifest: name,
+        });
+      } finally {
+        await state.close();
+      }
+      const manifest = await archive.readBack(name, { signal });
+      await this.#parts.agreement.confirmState(lsn, signal);
+      // Confirm before committing the archived LSN, so that a confirmed snapshot covers every trimmed entry.
+      await archive.confirm(manifest, name, { signal });
+      signal.throwIfAborted();
+      await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
+      repository.noteArchived(this.#parts.partitionId, true);
+      // Ask the other replicas now whether they can read the snapshot, so that the next trim check has their reports.
+      this.#parts.agreement.ask(lsn, undefined);
+      return committed.state;
+    } finally {
+      release();
+    }
+  }
+}
+
+function notLeading(): LogboomError {
+  return new LogboomError('NOT_LEADER', "this replica is no longer the partition's leader", { retryAfterMs: 100 });
+}
+
+export function noRepository(partition: PartitionId): LogboomError {
+  return new LogboomError(
+    'REPOSITORY_NOT_CONFIGURED',
+    'no snapshot repository is configured: set snapshots.repository on every node, to the same shared location',
+    { facts: { partition } },
+  );
+}

@@ -1,0 +1,74 @@
+/** The group's committed archived LSN and trim point, and whether their snapshot is still in the repository. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
+import type { StateReader } from '../../../lib/base/state-machine.js';
+import { archiveKey, decodeArchive, type ArchiveState } from '../common/archive-state.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+export interface CommittedArchiveParts {
+  readonly partitionId: PartitionId;
+  /** Resolves when the entry is applied. @throws LogboomError */
+  readonly propose: (archive: ArchiveState) => Promise<void>;
+  readonly signal: AbortSignal;
+}
+
+export class CommittedArchive {
+  readonly propose: CommittedArchiveParts['propose'];
+  readonly #parts: CommittedArchiveParts;
+  readonly #watchers: ((archivedLsn: Lsn) => void)[] = [];
+  #state: ArchiveState;
+  /** The archived LSN of a snapshot that was found to be missing or damaged in the repository. */
+  #lostLsn: Lsn | undefined;
+
+  constructor(parts: CommittedArchiveParts, reader: StateReader) {
+    this.#parts = parts;
+    this.propose = parts.propose;
+    this.#state = decodeArchive(reader.getIndex(archiveKey));
+  }
+
+  /** As applied on this replica. Every update creates a new object. */
+  get state(): ArchiveState {
+    return this.#state;
+  }
+
+  /** Whether `verify` has found the newest archived snapshot missing or damaged. */
+  get isLost(): boolean {
+    return this.#lostLsn === this.#state.archivedLsn;
+  }
+
+  /** Calls back whenever the archived LSN has risen. */
+  watch(onArchived: (archivedLsn: Lsn) => void): void {
+    this.#watchers.push(onArchived);
+  }
+
+  /** Rereads the archive state, after an entry was applied or a snapshot replaced the store. */
+  update(reader: StateReader): void {
+    const before = this.#state;
+    const after = decodeArchive(reader.getIndex(archiveKey));
+    // A reopened store replays older entries. Keep the newer values, which the group has committed.
+    if (after.archivedLsn < before.archivedLsn || after.trimPoint < before.trimPoint) return;
+    this.#state = after;
+    if (after.archivedLsn === before.archivedLsn) return;
+    for (const onArchived of this.#watchers) onArchived(after.archivedLsn);
+  }
+
+  /** Reads an archived snapshot back. If it is missing or corrupt, a new snapshot becomes due. @throws LogboomError */
+  async verify(repository: RepositoryAccess, { archivedLsn, manifest }: ArchiveState): Promise<void> {
+    const { signal } = this.#parts;
+    const archived = repository.archive(this.#parts.partitionId);
+    try {
+      const found = await archived.readBack(manifest, { signal });
+      // The group has committed that this snapshot was confirmed, so a lost confirmation may be written again.
+      await archived.confirm(found, manifest, { signal });
+      // No replica asks the leader to probe the repository, so clear here any miss that it recorded as a follower.
+      repository.noteArchived(this.#parts.partitionId, true);
+    } catch (error) {
+      const isLost = isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
+      if (isLost) {
+        this.#lostLsn = archivedLsn;
+        repository.noteArchived(this.#parts.partitionId, false);
+      }
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Deletes the objects that no snapshot of a partition needs. A process may delete an object only after it has seen it
+ * unused for the whole grace period (src/core/snapshot/gc/collector.ts), and a leadership may be shorter than that. So every
+ * replica scans the repository, and only the leader deletes. While a snapshot is in progress or queued, the leader only
+ * scans. It must keep scanning, because a snapshot can last so long that earlier observations would expire.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { BootstrapHolds } from './bootstrap-holds.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+export interface GarbageCollectionParts extends ArchivingContext {
+  readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
+}
+
+export class GarbageCollection {
+  readonly #parts: GarbageCollectionParts;
+  readonly #memory = new CollectionMemory();
+  /**
+   * Interval of scans that delete nothing. Long, as a scan reads all manifests, but well below half the grace period.
+   */
+  readonly #scanEveryMs: number;
+  #nextMs: number;
+  /** When the next scan is due while a snapshot is in progress. */
+  #nextScanMs: number;
+  #underWay: Promise<void> | undefined;
+
+  constructor(parts: GarbageCollectionParts) {
+    this.#parts = parts;
+    const { environment, options, jitter } = parts;
+    this.#scanEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
+    this.#nextMs = environment.clock.monotonicMs() + this.#scanEveryMs;
+    this.#nextScanMs = this.#nextMs;
+  }
+
+  /** About once a second. */
+  tick(repository: RepositoryAccess, isSnapshotUnderWay: boolean): void {
+    const { environment, options, replica, signal } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const dueMs = isSnapshotUnderWay ? this.#nextScanMs : this.#nextMs;
+    if (nowMs < dueMs || this.#underWay !== undefined || repository.problem !== '') return;
+    this.#nextScanMs = nowMs + this.#scanEveryMs;
+    // A scan during a snapshot does not postpone the collection that is due after the snapshot.
+    if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
+    this.#underWay = this.#collect(repository, isSnapshotUnderWay || !replica.isLeader)
+      .catch((error: unknown) => {
+        if (signal.aborted) return;
+        this.#bringForward();
+        environment.logger.warn('snapshot garbage collection failed', { error: String(error) });
+      })
+      .finally(() => {
+        this.#underWay = undefined;
+        this.#forgetNames();
+      });
+  }
+
+  onLeadership(): void {
+    if (this.#parts.replica.isLeader) this.#bringForward();
+    else this.#forgetNames();
+  }
+
+  /** Resolves when no collection is in progress. */
+  async ended(): Promise<void> {
+    await this.#underWay;
+  }
+
+  async #collect(repository: RepositoryAccess, onlyLooks: boolean): Promise<void> {
+    const { partitionId, environment, options, signal } = this.#parts;
+    if (!onlyLooks) await this.#verifyArchived(repository);
+    const { manifestsKept: keep, graceMs } = options;
+    const archive = repository.archive(partitionId);
+    const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
+    const report = await archive.collect(this.#memory, { keep, graceMs, isPinned, onlyLooks, signal });
+    environment.logger.debug('snapshot garbage collection finished', { ...report });
+  }
+
+  /** Runs before a leader deletes. A lost archived snapshot makes a new one due, and the collection continues. */
+  async #verifyArchived(repository: RepositoryAccess): Promise<void> {
+    const { committed } = this.#parts;
+    if (committed.state.archivedLsn === 0) return;
+    await committed.verify(repository, committed.state).catch((error: unknown) => {
+      if (!isLogboomError(error)) throw error;
+    });
+  }
+
+  /**
+   * Whether a snapshot must be kept regardless of its age: it is the archived one, or a replica may be importing it. An
+   * import can outlast the grace period, and only the importing node knows which snapshot it uses. That snapshot is at
+   * or above the trim point, which does not advance during the import (up to the limit of `BootstrapHolds`). Only the
+   * leader knows whether an import is running, so other replicas assume that one is.
+   */
+  #isPinned({ name, lsn }: ManifestEntry): boolean {
+    const { bootstrapHolds, replica, committed } = this.#parts;
+    const mayAnyFetch = bootstrapHolds.isAnyFetching || !replica.isLeader;
+    return (mayAnyFetch && lsn >= committed.state.trimPoint) || name === committed.state.manifest;
+  }
+
+  #bringForward(): void {
+    const { environment, options } = this.#parts;
+    const soonMs = environment.clock.monotonicMs() + options.collectEveryMs;
+    this.#nextMs = Math.min(this.#nextMs, soonMs);
+    this.#nextScanMs = Math.min(this.#nextScanMs, soonMs);
+  }
+
+  /** Drops the cache of chunk names on non-leaders: it can be very large, and only a leader needs it again soon. */
+  #forgetNames(): void {
+    if (this.#underWay === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
+  }
+}

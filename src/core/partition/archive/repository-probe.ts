@@ -1,0 +1,125 @@
+/**
+ * Checks, for a leader that wants to trim the log, that this node can read the snapshot on which the trim relies. The
+ * result is the id of the repository in which the snapshot was found. The id alone is not enough, because a copy of the
+ * repository at another location has the same id.
+ */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+/** An older result is checked again: a leader may ask long after archiving the snapshot, when its trim becomes due. */
+const seenMsMax = 120_000;
+/** Once no further trim relies on a snapshot, only its manifest is checked, for this long after a full check. */
+const wholeMsMax = 3_600_000;
+/** Exponential backoff before a missing snapshot is checked again. A waiting leader asks every second. */
+const retryLimits = { minMs: 1000, maxMs: 30_000 };
+
+/**
+ * How far the group relies on a snapshot. `none`: not yet, and it may still be uploading. `archived`: the group has
+ * committed that it exists. `trimmed`: the log is trimmed to it, or to the margin below it, so no further trim will
+ * rely on it.
+ */
+export type SnapshotUse = 'none' | 'archived' | 'trimmed';
+
+interface ProbeResult {
+  readonly repositoryId: string;
+  readonly lsn: Lsn;
+  readonly atMs: number;
+  /** Time of the last full check, which includes the chunks. */
+  readonly wholeAtMs: number;
+}
+
+export class RepositoryProbe {
+  readonly #partitionId: PartitionId;
+  readonly #repository: RepositoryAccess | undefined;
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal;
+  readonly #onBug: (error: unknown) => void;
+  #seen: ProbeResult | undefined;
+  #missed: { readonly lsn: Lsn; readonly count: number; readonly untilMs: number } | undefined;
+  #probing: Promise<void> | undefined;
+
+  /** @param onBug called with unexpected errors, that is, those not caused by the repository */
+  constructor(
+    partitionId: PartitionId,
+    repository: RepositoryAccess | undefined,
+    clock: Clock,
+    signal: AbortSignal,
+    onBug: (error: unknown) => void,
+  ) {
+    this.#partitionId = partitionId;
+    this.#repository = repository;
+    this.#clock = clock;
+    this.#signal = signal;
+    this.#onBug = onBug;
+  }
+
+  /**
+   * The repository id if the snapshot of `lsn` was recently found there. Otherwise empty, and a check starts in the
+   * background, one at a time.
+   *
+   * @param onSeen called when the check finds the snapshot, so that the replica can report it at once. When snapshots
+   * follow each other quickly, the leader's next request would already be about a newer one
+   */
+  reportOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
+    const repositoryId = this.#repository?.verifiedId ?? '';
+    if (this.#repository === undefined || repositoryId === '' || this.#signal.aborted) return '';
+    const seen = this.#seenOf(repositoryId, lsn);
+    const nowMs = this.#clock.monotonicMs();
+    if (seen !== undefined && nowMs - seen.atMs < seenMsMax) return repositoryId;
+    if (this.#missed?.lsn === lsn && nowMs < this.#missed.untilMs) return '';
+    this.#probing ??= this.#probe(this.#repository, lsn, use)
+      .finally(() => (this.#probing = undefined))
+      .then((isThere) => {
+        if (isThere && !this.#signal.aborted) onSeen();
+      })
+      .catch(this.#onBug);
+    return '';
+  }
+
+  #seenOf(repositoryId: string, lsn: Lsn): ProbeResult | undefined {
+    return this.#seen?.repositoryId === repositoryId && this.#seen.lsn === lsn ? this.#seen : undefined;
+  }
+
+  /** Resolves when no check is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#probing;
+    this.#repository?.noteArchived(this.#partitionId, true);
+  }
+
+  async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+    const isThere = await this.#find(repository, lsn, use);
+    const count = this.#missed?.lsn === lsn ? this.#missed.count + 1 : 1;
+    // No backoff for a snapshot that is not archived yet: it may appear at any moment.
+    const isMissed = !isThere && use !== 'none';
+    this.#missed = isMissed
+      ? { lsn, count, untilMs: this.#clock.monotonicMs() + backoffMs(retryLimits, count) }
+      : undefined;
+    return isThere;
+  }
+
+  async #find(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+    const repositoryId = repository.verifiedId;
+    const options = { signal: this.#signal };
+    try {
+      const atMs = this.#clock.monotonicMs();
+      const archive = repository.archive(this.#partitionId);
+      const wholeAtMs = this.#seenOf(repositoryId, lsn)?.wholeAtMs ?? Number.NEGATIVE_INFINITY;
+      const isBrief = use === 'trimmed' && atMs - wholeAtMs < wholeMsMax;
+      const isThere = await (isBrief ? archive.hasManifestOf(lsn, options) : archive.hasSnapshotOf(lsn, options));
+      // Dated at the end of the check, which can take minutes on a large repository and would otherwise expire at once.
+      const seenAtMs = this.#clock.monotonicMs();
+      this.#seen = isThere
+        ? { repositoryId, lsn, atMs: seenAtMs, wholeAtMs: isBrief ? wholeAtMs : seenAtMs }
+        : undefined;
+      if (isThere || use !== 'none') repository.noteArchived(this.#partitionId, isThere);
+      return isThere;
+    } catch (error) {
+      // An unreachable repository counts as "not found". The node has already logged the problem.
+      if (!this.#signal.aborted && !isLogboomError(error)) this.#onBug(error);
+      return false;
+    }
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Proposes a partition's trim point, on its leader. The trim point advances toward the archived LSN only if every
+ * voter's node has reported, directly or in the metadata, that it can read this repository. The leader also reads the
+ * snapshot back once more before it proposes.
+ */
+import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { askEveryMs } from '../checkpoint/state-agreement.js';
+import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
+import type { Archiver } from './archiver.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { BootstrapHolds } from './bootstrap-holds.js';
+import type { RepositoryAccess } from './repository-access.js';
+import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
+
+export interface TrimProposerParts extends ArchivingContext {
+  readonly archiver: Pick<Archiver, 'holds'>;
+  readonly bootstrapHolds: BootstrapHolds;
+  /** The repository id that the metadata records for another replica's node; empty if there is none. */
+  readonly recordedRepository: (replica: ReplicaId) => string;
+}
+
+/**
+ * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
+ * without such a report is considered unreachable, and its record in the metadata is used instead.
+ */
+interface HeardOf {
+  readonly lsn: Lsn;
+  readonly sinceMs: number;
+  readonly isAway: boolean;
+}
+
+/** How long a leader waits for a node's report before it considers the node unreachable. */
+const silenceMs = 5000;
+
+export class TrimProposer {
+  readonly #parts: TrimProposerParts;
+  /** LSNs that were archived while this process ran, and when; ascending. */
+  #archived: readonly ArchivedAt[] = [];
+  #trimming: Promise<void> | undefined;
+  #trimHeld: readonly TrimHold[] = [];
+  #nextVerifyMs = 0;
+  /** When leadership has last changed. */
+  #leadershipMs: number;
+
+  constructor(parts: TrimProposerParts) {
+    this.#parts = parts;
+    const { environment, committed, options } = parts;
+    const { archivedLsn } = committed.state;
+    this.#leadershipMs = environment.clock.monotonicMs();
+    if (archivedLsn > 0) this.#archived = [{ lsn: archivedLsn, atMs: this.#leadershipMs }];
+    committed.watch((lsn) => {
+      const next = { lsn, atMs: environment.clock.monotonicMs() };
+      this.#archived = withArchived(this.#archived, next, options.trimDelayMs);
+    });
+  }
+
+  /** The reasons why this leader cannot archive or trim; empty on other replicas. */
+  get holds(): readonly TrimHold[] {
+    return this.#holdsWith(this.#trimHeld);
+  }
+
+  /** @param trimHeld the reasons why the log cannot be trimmed to the archived LSN */
+  #holdsWith(trimHeld: readonly TrimHold[]): readonly TrimHold[] {
+    const { replica, repository, archiver } = this.#parts;
+    if (!replica.isLeader || repository === undefined) return [];
+    return [...archiver.holds, ...trimHeld];
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const { replica, repository, trims } = this.#parts;
+    if (!replica.isLeader || repository === undefined) {
+      this.#trimHeld = [];
+    } else if (trims && this.#trimming === undefined) {
+      this.#trimming = this.#trim(repository)
+        .catch((error: unknown) => replica.fail(error))
+        .finally(() => (this.#trimming = undefined));
+    }
+  }
+
+  onLeadership(): void {
+    this.#leadershipMs = this.#parts.environment.clock.monotonicMs();
+  }
+
+  /** Settles when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#trimming;
+  }
+
+  /** Trims as far as allowed now; `dryRun` only computes how far. Returns the group's trim point and the holds. */
+  async trim(dryRun: boolean): Promise<TrimProposal> {
+    const { repository } = this.#parts;
+    if (repository === undefined) return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
+    if (dryRun) {
+      const { trimPoint, holds } = this.#decideTrim(repository);
+      return { trimPoint, holds: this.#holdsWith(holds) };
+    }
+    this.#trimming ??= this.#trim(repository).finally(() => (this.#trimming = undefined));
+    await this.#trimming;
+    return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
+  }
+
+  #decideTrim(repository: RepositoryAccess, unverified = this.#unverified(repository.verifiedId)): TrimProposal {
+    const { environment, options } = this.#parts;
+    const archive = this.#parts.committed.state;
+    const nowMs = environment.clock.monotonicMs();
+    return proposeTrim({
+      archive,
+      archived: this.#archived.map(({ lsn, atMs }) => ({ lsn, forMs: nowMs - atMs })),
+      marginEntries: options.trimMarginEntries,
+      delayMs: options.trimDelayMs,
+      unverified,
+      bootstrapping: this.#parts.bootstrapHolds.at(nowMs),
+    });
+  }
+
+  async #trim(repository: RepositoryAccess): Promise<void> {
+    const { environment, options } = this.#parts;
+    const archive = this.#parts.committed.state;
+    if (archive.archivedLsn === 0) return;
+    const nowMs = environment.clock.monotonicMs();
+    const unverified = this.#unverified(repository.verifiedId);
+    const { trimPoint, holds } = this.#decideTrim(repository, unverified);
+    const heldBefore = this.#trimHeld;
+    // While a failed trim is retried, keep reporting its earlier holds until it succeeds.
+    if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
+    if (unverified.length > 0 || nowMs >= this.#nextVerifyMs) {
+      this.#nextVerifyMs = nowMs + options.verifyAccessMs;
+      this.#parts.agreement.ask(archive.archivedLsn, undefined);
+    }
+    if (trimPoint <= archive.trimPoint) return;
+    let failed = trimHolds.snapshotNotReadable;
+    try {
+      // Earlier reports may be out of date, so ask again.
+      const heard = await this.#askAgain(repository.verifiedId, archive.archivedLsn);
+      // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `heard.lsn`.
+      const relied = this.#parts.committed.state;
+      const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
+      const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
+      // The snapshot may have been lost since it was archived, so verify it again before trimming.
+      if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
+      // Decide again: a voter may have been added, or a node may have lost its repository, during the verification.
+      const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
+      if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
+        this.#trimHeld = decided.holds;
+        return;
+      }
+      failed = trimHolds.notCommitted;
+      await this.#parts.committed.propose({ ...relied, trimPoint: seenTo });
+      this.#trimHeld = [];
+    } catch (error) {
+      if (this.#parts.signal.aborted) return;
+      this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
+      const reason = holdsText(this.#trimHeld);
+      // Log each reason once, because the trim is retried about every second.
+      if (reason !== holdsText(heldBefore)) environment.logger.warn('Raft log trimming failed', { reason });
+    }
+  }
+
+  /** Resolves when the nodes of all voters report access to the repository, or after `silenceMs`. */
+  async #askAgain(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
+    const { clock } = this.#parts.environment;
+    const { signal } = this.#parts;
+    const sinceMs = clock.monotonicMs();
+    for (;;) {
+      const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
+      const heard = { lsn, sinceMs, isAway };
+      if (isAway || this.#unverified(repositoryId, heard).length === 0) return heard;
+      this.#parts.agreement.ask(lsn, undefined);
+      await sleep(clock, askEveryMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  get #heardBefore(): HeardOf {
+    const ledMs = this.#parts.environment.clock.monotonicMs() - this.#leadershipMs;
+    return {
+      lsn: this.#parts.committed.state.archivedLsn,
+      sinceMs: Number.NEGATIVE_INFINITY,
+      isAway: ledMs >= silenceMs,
+    };
+  }
+
+  #unverified(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
+    const { replica, recordedRepository } = this.#parts;
+    const { voters, votersOutgoing } = replica.confState;
+    // A node's own report takes precedence. Its record in the metadata counts only after it has had time to report.
+    const repositoryOf = (voter: ReplicaId): string | undefined =>
+      this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
+      (heard.isAway ? recordedRepository(voter) : undefined);
+    const isVerified = (voter: ReplicaId): boolean =>
+      repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
+    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !isVerified(voter));
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Messages about checkpoints between the replicas of a group. They are the payload of host messages.
+ *
+ * ```
+ * request  u8 version = 1 | u8 1 | u64 lsn | u8 agreed | agreed: u32 low, u32 high
+ * compare  u8 version = 1 | u8 4 | as a request
+ * disputed u8 version = 1 | u8 3 | u64 lsn
+ * report   u8 version = 1 | u8 2 | u64 lsn | u8 known | known: u32 low, u32 high | u64 applied | u64 persisted | text repository id
+ * ```
+ */
+import { encodeUtf8 } from '../../../lib/base/bytes.js';
+import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import type { StateHash } from '../../state-store/common/types.js';
+
+const version = 1;
+const kinds = { request: 1, report: 2, disputed: 3, compare: 4 } as const;
+
+/** Sent by the leader: asks for a replica's state hash at a checkpoint. */
+export interface CheckpointRequest {
+  /** `compare`: this checkpoint has no snapshot, so the replica does not check the repository. */
+  readonly type: 'request' | 'compare';
+  readonly lsn: Lsn;
+  /** The majority's state hash at the checkpoint; undefined while it is unknown. */
+  readonly agreed: StateHash | undefined;
+}
+
+export interface CheckpointReport {
+  readonly type: 'report';
+  readonly lsn: Lsn;
+  /** Undefined if the replica has not applied the checkpoint, or no longer remembers it. */
+  readonly hashBefore: StateHash | undefined;
+  readonly appliedLsn: Lsn;
+  readonly persistedLsn: Lsn;
+  /** Id of the repository in which the replica's node has found the snapshot; empty if there is none. */
+  readonly repositoryId: string;
+}
+
+/** Sent by the leader: no state has a majority at this checkpoint, so the group stops. */
+export interface CheckpointDispute {
+  readonly type: 'disputed';
+  readonly lsn: Lsn;
+}
+
+export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute;
+
+export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array {
+  if (message.type === 'disputed')
+    return new LayoutWriter(version, 10).uint8(kinds.disputed).uint64(message.lsn).finish();
+  const hash = message.type === 'report' ? message.hashBefore : message.agreed;
+  const id = encodeUtf8(message.type === 'report' ? message.repositoryId : '');
+  const tail = message.type === 'report' ? 16 + textBytes(id) : 0;
+  const writer = new LayoutWriter(version, 11 + (hash === undefined ? 0 : 8) + tail)
+    .uint8(kinds[message.type])
+    .uint64(message.lsn)
+    .uint8(hash === undefined ? 0 : 1);
+  if (hash !== undefined) writer.uint32(hash.low).uint32(hash.high);
+  if (message.type === 'report') writer.uint64(message.appliedLsn).uint64(message.persistedLsn).text(id);
+  return writer.finish();
+}
+
+/**
+ * Returns undefined for an unknown message, which another version may send. Ignoring it is safe: nothing depends on a
+ * response.
+ */
+export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | undefined {
+  try {
+    const reader = new LayoutReader('checkpoint message', bytes, version);
+    const kind = reader.uint8();
+    const lsn = asLsn(reader.uint64());
+    if (kind === kinds.disputed) {
+      reader.end();
+      return { type: 'disputed', lsn };
+    }
+    const hash = reader.uint8() === 1 ? { low: reader.uint32(), high: reader.uint32() } : undefined;
+    if (kind === kinds.request || kind === kinds.compare) {
+      reader.end();
+      return { type: kind === kinds.request ? 'request' : 'compare', lsn, agreed: hash };
+    }
+    if (kind !== kinds.report) return undefined;
+    const appliedLsn = asLsn(reader.uint64());
+    const persistedLsn = asLsn(reader.uint64());
+    const repositoryId = reader.text();
+    reader.end();
+    return { type: 'report', lsn, hashBefore: hash, appliedLsn, persistedLsn, repositoryId };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,176 @@
+/** The server's view of a partition replica. */
+import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
+import type { WireMessage, Role } from '../../raft/types.js';
+import type { SnapshotProgress } from '../../snapshot/index.js';
+import type { StateHash, StateStoreVerification } from '../../state-store/common/types.js';
+import type { ArchiveState } from './archive-state.js';
+import type { TrimHold } from './trim-holds.js';
+import type { WatermarkValues } from './watermarks.js';
+
+export type TrimMode = 'archived' | 'persisted' | 'none';
+
+/** A snapshot that is being taken. */
+export interface SnapshotUnderWay {
+  readonly lsn: Lsn | undefined;
+  readonly progress: SnapshotProgress | undefined;
+}
+
+export type BootstrapProblemCode =
+  'DISK_FULL' | 'LEADER_DAMAGED' | 'NO_MAJORITY' | 'NO_REPOSITORY' | 'NO_SNAPSHOT' | 'OTHER';
+
+/** A replica that is fetching a snapshot. */
+export interface BootstrapStatus {
+  /** The leader's log begins after this LSN. */
+  readonly neededLsn: Lsn;
+  /** LSN of the snapshot that is being fetched; undefined between attempts. */
+  readonly snapshotLsn: Lsn | undefined;
+  readonly progress: SnapshotProgress | undefined;
+  /** The replica whose state is being fetched; undefined if the snapshot comes from the repository. */
+  readonly fromReplica: ReplicaId | undefined;
+  /** The sending replica is still scanning its state to build the manifest. `progress` then refers to that scan. */
+  readonly isPreparing: boolean;
+  /** The replica waits until other imports of its node have ended. */
+  readonly isWaiting: boolean;
+  /** Why the last attempt failed; empty if none has failed. */
+  readonly problem: string;
+  readonly problemCode: BootstrapProblemCode | undefined;
+}
+
+export interface ReplicaStatus {
+  readonly partitionId: PartitionId;
+  readonly replicaId: ReplicaId;
+  readonly nodeId: NodeId;
+  readonly role: Role | 'stopped';
+  readonly leader: ReplicaId;
+  readonly term: Term;
+  /** First LSN of the log in use. It also reflects a trim that is not durable yet. */
+  readonly firstLsn: Lsn;
+  readonly durableLsn: Lsn;
+  readonly commitLsn: Lsn;
+  readonly appliedLsn: Lsn;
+  readonly persistedLsn: Lsn;
+  /** Undefined: unknown, which means no trim in a cluster. */
+  readonly archivedLsn: Lsn | undefined;
+  /** The durable trim point. It never decreases, even across restarts. */
+  readonly trimPoint: Lsn;
+  readonly trimMode: TrimMode;
+  readonly trimHolds: readonly TrimHold[];
+  /** The messages of `trimHolds`, for display. */
+  readonly trimHeldBecause: string;
+  /** The group's trim point, as applied on this replica. The replica's own log may begin earlier. */
+  readonly groupTrimPoint: Lsn;
+  /** Name of the manifest of the newest archived snapshot; empty: none. */
+  readonly archivedManifest: string;
+  /** A snapshot that this replica, as the leader, is taking. */
+  readonly snapshot: SnapshotUnderWay | undefined;
+  /** Why the last snapshot of this leader failed; empty when it did not. */
+  readonly snapshotFailure: string;
+  /** A snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */
+  readonly bootstrap: BootstrapStatus | undefined;
+  readonly stateHash: StateHash;
+  readonly dirtyBytes: number;
+  /** Why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */
+  readonly fault: string | undefined;
+}
+
+export interface TrimOutcome {
+  /** The group's trim point after the call. For a dry run, the trim point that it would have. */
+  readonly trimPoint: Lsn;
+  readonly archivedLsn: Lsn;
+  readonly mode: TrimMode;
+  /** The reasons why the log is not trimmed further; empty if there are none. */
+  readonly holds: readonly TrimHold[];
+  /** The messages of `holds`, for display. */
+  readonly heldBecause: string;
+}
+
+export interface AskOptions {
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number;
+  readonly answerBytesMax: number;
+}
+
+/** Transport between the replicas of a group. */
+export interface ReplicaTransport {
+  /** May lose, delay, repeat and reorder messages. */
+  send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
+  /**
+   * Sends a request, and resolves with the response of `PartitionManager.answer` on the other replica's node. The
+   * request may arrive more than once.
+   *
+   * @throws LogboomError the remote error; NODE_UNREACHABLE, LINK_CORRUPT, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
+   */
+  ask(partitionId: PartitionId, to: ReplicaId, request: Uint8Array, options: AskOptions): Promise<Uint8Array>;
+}
+
+/** Transport for node heartbeats. They may be lost, delayed or duplicated. */
+export interface NodeHeartbeatTransport {
+  /** The node that a replica is on; undefined when that is not known here. */
+  nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined;
+  /** Sends this node's heartbeat to every other node. */
+  send(epoch: number): void;
+}
+
+export interface Applied<Result> {
+  readonly lsn: Lsn;
+  readonly result: Result;
+}
+
+/** The operations of a replica that the server uses, for any state machine. */
+export interface PartitionReplica<Result, Machine extends StateMachine<Result>> {
+  readonly partitionId: PartitionId;
+  /** For reads of the state machine's published in-memory state. Throws like `reader`, so get it for each request. */
+  readonly machine: Machine;
+  /** For reads of the applied state. The object changes when the store is reopened, so get it for each request. */
+  readonly reader: StateReader;
+  /** Records bytes sent to clients, which count as load when snapshots are throttled. */
+  served(bytes: number): void;
+  readonly status: ReplicaStatus;
+  readonly isLeader: boolean;
+  /** Whether this replica leads or hears from its leader. A disconnected replica does not learn of new appends. */
+  readonly hearsLeader: boolean;
+  /** The readable state is at least as new as `applied`. */
+  readonly lsns: Pick<WatermarkValues, 'applied'>;
+  /**
+   * Proposes a command and resolves when it is durable on a quorum and applied here.
+   *
+   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST (outcome unknown), QUEUE_FULL, DISK_FULL, PARTITION_STOPPED,
+   * SHUTTING_DOWN
+   */
+  propose(command: Uint8Array): Promise<Applied<Result>>;
+  /** Calls back after every publish that names the topic. Returns a function that unsubscribes. */
+  watch(topic: number, onChange: () => void): () => void;
+  /** Calls back when role, leader or term change, and when the replica stops. Returns a function that unsubscribes. */
+  watchLeadership(onChange: () => void): () => void;
+  /** Resolves when the applied state is confirmed to be at least as new as any append acknowledged before the call. */
+  awaitLinearizable(signal?: AbortSignal): Promise<void>;
+  /**
+   * Resolves when this replica has applied the LSN. It needs no leader, and does not check that the LSN exists: for an
+   * LSN that the partition never reaches, it waits until the signal aborts.
+   *
+   * @throws LogboomError REPLICA_LAGGING, STATE_STORE_FAILED, QUEUE_FULL, PARTITION_STOPPED; the signal's reason
+   */
+  awaitApplied(lsn: Lsn, signal?: AbortSignal): Promise<void>;
+  verify(
+    onProgress?: (done: { values: number; bytes: number }) => void,
+    signal?: AbortSignal,
+  ): Promise<StateStoreVerification & { readonly appliedLsn: Lsn }>;
+  storeBytes(): Promise<number>;
+  /**
+   * Takes a snapshot of the applied state, and has it confirmed by a quorum and committed. Joins a snapshot that is
+   * already in progress.
+   *
+   * @throws LogboomError NOT_LEADER, REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, SNAPSHOT_NOT_CONFIRMED, ...
+   */
+  snapshot(): Promise<ArchiveState>;
+  /**
+   * Trims the log as far as is safe now; `dryRun` only computes how far. Also returns the reasons why it is not trimmed
+   * further, as the status does.
+   *
+   * @throws LogboomError NOT_LEADER
+   */
+  trim(options: { readonly dryRun: boolean }): Promise<TrimOutcome>;
+  /** Stops the replica, after a broken invariant. */
+  fail(error: unknown): void;
+}

@@ -1,0 +1,307 @@
+/** The Raft side of a replica: the core and its driver, the current leadership, and the configuration history. */
+import { assert } from '../../../lib/base/assert.js';
+import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import { decodeConfChange, isOnlyVoter, type RaftCore } from '../../raft/index.js';
+import type {
+  ConfChange,
+  ConfState,
+  Entry,
+  Leadership,
+  LogStart,
+  Message,
+  RaftStatus,
+  RequestResult,
+} from '../../raft/types.js';
+import { ConfHistory } from './conf-history.js';
+import { ConfDurability } from './conf-durability.js';
+import { CoreDriver, type CoreDriverParts } from './core-driver.js';
+import { LeadershipTransfer, type TransferOptions } from './leadership-transfer.js';
+import { LoadingLog } from './loading-log.js';
+import type { PartitionMetrics } from '../common/metrics.js';
+import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
+import { StorageFaults } from './storage-faults.js';
+import type { StateAgreement } from '../checkpoint/state-agreement.js';
+import { Watchers } from '../common/watchers.js';
+import { makeCore, type CoreSurroundings, type StartState } from './core-start.js';
+
+/** The dependencies that the replica provides. */
+export interface ReplicaGroupParts extends Pick<
+  CoreDriverParts,
+  | 'watermarks'
+  | 'observer'
+  | 'isInstalling'
+  | 'onAppliable'
+  | 'onReadConfirmed'
+  | 'onReadDropped'
+  | 'onSnapshotNeeded'
+  | 'onFault'
+> {
+  readonly surroundings: CoreSurroundings;
+  readonly start: StartState;
+  readonly metrics: Pick<PartitionMetrics, 'leadershipGivenUp'>;
+  readonly agreement: () => StateAgreement;
+  /** Whether this replica has no work that requires the group to stay awake. */
+  readonly isIdle: () => boolean;
+  readonly proposalsUnderWay: () => number;
+  /** The error that stopped the replica; undefined while it runs. */
+  readonly fault: () => Error | undefined;
+  /** Role, leader or term have changed. `isLost`: this replica was the leader, and that term's leadership has ended. */
+  readonly onLeadership: (isLost: boolean) => void;
+}
+
+export class ReplicaGroup {
+  readonly #parts: ReplicaGroupParts;
+  readonly #partitionId: PartitionId;
+  readonly #core: RaftCore;
+  readonly #driver: CoreDriver;
+  readonly #storageFaults: StorageFaults;
+  readonly #transfer: LeadershipTransfer;
+  readonly #confDurability = new ConfDurability(() => this.#core);
+  readonly #leadershipWatchers = new Watchers();
+  #confHistory: ConfHistory;
+  #leadership: Leadership;
+  /** Whether this replica has led, so that followers may have quiesced under it. */
+  #hasLed = false;
+  #hasBegun = false;
+
+  constructor(parts: ReplicaGroupParts) {
+    this.#parts = parts;
+    const { surroundings, start, watermarks, observer, metrics } = parts;
+    const { environment, host, options } = surroundings;
+    this.#partitionId = surroundings.log.partitionId;
+    this.#confHistory = new ConfHistory(watermarks.applied, start.confState);
+    // Constructing the replica can still fail on a corrupt store, so loads that finish before `begin` are ignored.
+    const log = new LoadingLog(surroundings.log, {
+      onLoaded: () => this.#hasBegun && this.#driver.report(() => this.#core.onLogLoaded()),
+      onFailed: (error) => this.#hasBegun && parts.onFault(error),
+    });
+    this.#core = makeCore(surroundings, { ...start, log, applied: watermarks.applied }, parts.isIdle);
+    this.#storageFaults = new StorageFaults({
+      core: this.#core,
+      host,
+      watermarks,
+      agreement: parts.agreement,
+      electionTicks: options.electionTicks,
+      logger: environment.logger,
+      onLeadershipGivenUp: (fault) => {
+        metrics.leadershipGivenUp(fault);
+        observer?.onLeadershipGivenUp(fault);
+        this.#withdraw();
+      },
+    });
+    this.#leadership = { role: this.#core.role, leader: this.#core.leader, term: this.#core.term };
+    this.#driver = new CoreDriver({
+      core: this.#core,
+      log: surroundings.log,
+      watermarks,
+      observer,
+      send: (messages) => host.send(this.#partitionId, messages),
+      isInstalling: parts.isInstalling,
+      isStopped: () => parts.fault() !== undefined,
+      onAppliable: parts.onAppliable,
+      onReadConfirmed: parts.onReadConfirmed,
+      onReadDropped: parts.onReadDropped,
+      onSnapshotNeeded: parts.onSnapshotNeeded,
+      onLeadership: (leadership) => this.#onLeadership(leadership),
+      onQuiet: (isQuiet) => host.onQuiet(this.#partitionId, isQuiet),
+      atEndOfTurn: (work) => host.atEndOfTurn(work),
+      onFault: parts.onFault,
+    });
+    this.#transfer = new LeadershipTransfer({
+      partitionId: this.#partitionId,
+      clock: environment.clock,
+      raftStatus: () => this.raftStatus,
+      leadership: () => this.#leadership,
+      fault: parts.fault,
+      proposalsUnderWay: parts.proposalsUnderWay,
+      transferInCore: (to) => this.transferLeader(to),
+      onRefusing: () => this.#leadershipWatchers.wakeAll(),
+    });
+  }
+
+  /** Call once the replica is fully constructed. */
+  begin(): void {
+    this.#hasBegun = true;
+    this.#campaignAsSoleVoter();
+    this.#driver.schedulePump();
+  }
+
+  /** The replica has stopped. */
+  end(): void {
+    this.#driver.end();
+    this.#leadershipWatchers.wakeAll();
+  }
+
+  /** The consensus core's own view of the group. */
+  get raftStatus(): RaftStatus {
+    return this.#confDurability.shown(this.#core.status());
+  }
+
+  get leadership(): Leadership {
+    return this.#leadership;
+  }
+
+  get confHistory(): ConfHistory {
+    return this.#confHistory;
+  }
+
+  get lastLsn(): Lsn {
+    return this.#core.lastLsn;
+  }
+
+  /** Faults of the node's disk, and stalled applies. */
+  get storageFaults(): Pick<StorageFaults, 'diskFault' | 'isFull' | 'stall'> {
+    return this.#storageFaults;
+  }
+
+  /** Whether proposals are rejected because leadership is being transferred. */
+  get isTransferringLeadership(): boolean {
+    return this.#transfer.isRefusing;
+  }
+
+  /** Whether this replica is the only voter. */
+  get isSoleVoter(): boolean {
+    return isOnlyVoter(this.#confHistory.latest, this.#parts.start.replicaId);
+  }
+
+  /** See `RaftCore.hearsLeader`. */
+  get hearsLeader(): boolean {
+    return this.#core.hearsLeader;
+  }
+
+  get isQuiet(): boolean {
+    return this.#core.isQuiet;
+  }
+
+  /** Runs an event that may cause the core to produce output. See `CoreDriver.report`. */
+  report(event: () => void): void {
+    this.#driver.report(event);
+  }
+
+  /** Must be called inside `report`. */
+  tick(): void {
+    this.#core.tick();
+    if (this.#core.isMute) this.#withdraw();
+    this.#storageFaults.tick();
+    this.#confDurability.tick(this.#parts.watermarks.applied);
+  }
+
+  deliver(message: Message): void {
+    this.#driver.report(() => this.#core.step(message));
+  }
+
+  peerUnreachable(replicaId: ReplicaId): void {
+    this.#driver.report(() => this.#core.onUnreachable(replicaId));
+  }
+
+  nodeSilent(nodeId: NodeId, ticks: number): void {
+    const { nodeHeartbeats } = this.#parts.surroundings.host;
+    const isSilent = (member: ReplicaId): boolean => (nodeHeartbeats?.nodeOf(member) ?? nodeId) === nodeId;
+    if (this.isQuiet) this.#driver.report(() => this.#core.onSilence(isSilent, ticks));
+  }
+
+  /** Must be called inside `report`. */
+  applied(lsn: Lsn): void {
+    this.#core.onApplied(lsn);
+    this.#campaignAsSoleVoter();
+  }
+
+  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, BATCH_TOO_LARGE, PARTITION_STOPPED */
+  propose(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
+    const answer = this.#request(() => this.#core.propose([command]));
+    if (!answer.ok) throw refused(this.#partitionId, answer);
+    return { lsn: answer.lastLsn, term: answer.term };
+  }
+
+  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED */
+  proposeConfChange(change: ConfChange): Lsn {
+    const answer = this.#request(() => this.#core.proposeConfChange(change));
+    if (!answer.ok) throw refused(this.#partitionId, answer);
+    return answer.lastLsn;
+  }
+
+  /** Returns the configuration in force after the entry. A replay returns the same one again. */
+  applyConfChange(entry: Entry): ConfState {
+    const known = this.#confHistory.covers(entry.lsn) ? this.#confHistory.at(entry.lsn) : undefined;
+    const confState = known ?? this.#request(() => this.#core.applyConfChange(decodeConfChange(entry.data)));
+    if (known === undefined) this.#confHistory.changed(entry.lsn, confState);
+    this.#confDurability.changed();
+    this.#parts.observer?.onConfChange(entry.lsn, entry.term, confState);
+    return confState;
+  }
+
+  /** @throws LogboomError PARTITION_STOPPED */
+  readIndex(context: number): RequestResult {
+    return this.#request(() => this.#core.readIndex(context));
+  }
+
+  forgetRead(context: number): void {
+    this.#core.forgetRead(context);
+  }
+
+  /** @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED */
+  transferLeader(to: ReplicaId): void {
+    const answer = this.#request(() => this.#core.transferLeader(to));
+    if (!answer.ok && answer.reason !== 'forwarded') throw refused(this.#partitionId, answer);
+  }
+
+  /** See {@link LeadershipTransfer.run}. */
+  handOver(to: ReplicaId, options: TransferOptions): Promise<void> {
+    return this.#transfer.run(to, options);
+  }
+
+  watchLeadership(onChange: () => void): () => void {
+    return this.#leadershipWatchers.watch(0, onChange);
+  }
+
+  /** Resolves when all pending log writes are durable, or the replica has stopped. Call only while installing. */
+  logSettled(): Promise<void> {
+    return this.#driver.settled();
+  }
+
+  /** Whether state and log may be replaced. @throws LogboomError PARTITION_STOPPED */
+  beginSnapshot(start: LogStart): boolean {
+    return this.#request(() => this.#core.beginSnapshot(start));
+  }
+
+  /** Resets the core and the configuration history to an installed snapshot. Must be called inside `report`. */
+  installed(start: LogStart): void {
+    this.#confHistory = new ConfHistory(start.lsn, start.confState);
+    const isTaken = this.#core.onSnapshotDone(start);
+    assert(isTaken, () => `the core does not take the snapshot at LSN ${start.lsn} that it had agreed to`);
+    this.#driver.schedulePump();
+  }
+
+  /** @throws LogboomError PARTITION_STOPPED */
+  #request<Answer>(call: () => Answer): Answer {
+    const answer = this.#driver.request(call);
+    if (answer === undefined) throw partitionStopped(this.#partitionId, this.#parts.fault() ?? shuttingDown());
+    return answer.value;
+  }
+
+  /**
+   * A sole voter need not wait for an election timeout. At startup the core may refuse to campaign until the committed
+   * entries above the store's LSN are applied, because they can contain a configuration change. So this is retried
+   * after every apply group.
+   */
+  #campaignAsSoleVoter(): void {
+    if (this.#leadership.leader === 0 && this.isSoleVoter && this.#core.role === 'follower') this.#core.campaign();
+  }
+
+  /** Changes the node's epoch if this replica has led, as it can no longer wake its followers (src/core/raft/quiet.ts). */
+  #withdraw(): void {
+    if (this.#hasLed) this.#parts.surroundings.host.nodeHeartbeats?.withdraw();
+    this.#hasLed = this.#core.role === 'leader';
+  }
+
+  #onLeadership(leadership: Leadership): void {
+    const before = this.#leadership;
+    const isLost = before.role === 'leader' && (leadership.role !== 'leader' || leadership.term !== before.term);
+    this.#leadership = leadership;
+    this.#hasLed ||= leadership.role === 'leader';
+    const { logger } = this.#parts.surroundings.environment;
+    logger.debug('leadership', { partition: this.#partitionId, ...leadership });
+    this.#parts.onLeadership(isLost);
+    this.#leadershipWatchers.wakeAll();
+  }
+}

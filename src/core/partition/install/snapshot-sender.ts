@@ -1,0 +1,281 @@
+/**
+ * Sends a replica's state to members of its group that find no usable snapshot in the repository. The other side is
+ * snapshot-receiver.ts.
+ *
+ * The leader pins its state at one LSN and has the other replicas check it, as for a snapshot in the repository. The
+ * replica keeps serving that state even if it loses leadership, and releases it after a period without requests. The
+ * receiver pulls every part, so a receiver that dies leaves nothing here but the pinned state, until that period ends.
+ */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asLsn, type Lsn, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
+import type { SnapshotFacts } from '../../snapshot/common/types.js';
+import type { PinnedCheckpoint } from '../archive/archiver.js';
+import { decodePeerRequest, encodeOpenAnswer, manifestPartBytes } from './peer-messages.js';
+
+export interface SnapshotSenderParts {
+  readonly partitionId: PartitionId;
+  readonly clusterId: string;
+  readonly environment: Environment;
+  readonly facts: Pick<SnapshotFacts, 'replicaId' | 'nodeId' | 'softwareVersion'>;
+  readonly isLeader: () => boolean;
+  /**
+   * Pins a state that the group has checked.
+   *
+   * @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED, ...
+   */
+  readonly pin: (signal: AbortSignal) => Promise<PinnedCheckpoint>;
+  readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+  /** Limits how many states the node offers at once. */
+  readonly slots: Semaphore;
+  readonly sizes: SnapshotSizes;
+  readonly bytesPerSecondMax: number;
+  /** An offer is released after this long without a request. */
+  readonly idleMs: number;
+  /** An offer is released at this age, even if it is still being requested. */
+  readonly maxAgeMs: number;
+}
+
+/**
+ * Idle timeout of an offer without a receiver. A waiting replica polls twice a second, and retries a failed attempt
+ * within a minute.
+ */
+const unclaimedMsMax = 90_000;
+
+interface Preparing {
+  readonly abort: AbortController;
+  done: Promise<void>;
+  lsn: Lsn;
+  progress: SnapshotProgress;
+}
+
+interface Offered {
+  readonly snapshot: PinnedSnapshot;
+  /** Releases the node's offer slot. */
+  readonly release: () => void;
+  /** Limits how many chunks are built at once. */
+  readonly making: Semaphore;
+  readonly abort: AbortController;
+  underWay: number;
+  /** Nodes that received the offer and have not closed it. It is released when the last one closes it, or when idle. */
+  readonly receivers: Set<NodeId>;
+  readonly sinceMs: number;
+}
+
+export class SnapshotSender {
+  readonly #parts: SnapshotSenderParts;
+  readonly #stopping = new AbortController();
+  #preparing: Preparing | undefined;
+  #offered: Offered | undefined;
+  /** Withdrawn offers that are still closing. Each waits for its chunk reads to finish. */
+  readonly #closing = new Set<Promise<void>>();
+  /** The error of the last preparation, which the next `open` request receives. */
+  #failure: Error | undefined;
+  #usedMs = 0;
+
+  constructor(parts: SnapshotSenderParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * @param from the node of the requesting replica
+   * @throws LogboomError NOT_LEADER if this replica has no offer and is not the leader; SNAPSHOT_NOT_FOUND if the
+   * requested snapshot is not, or no longer, offered; DATA_CORRUPT, SNAPSHOT_NOT_CONFIRMED, ... if no state can be
+   * pinned
+   */
+  async answer(from: NodeId, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    this.#stopping.signal.throwIfAborted();
+    const request = decodePeerRequest(bytes);
+    this.#usedMs = this.#parts.environment.clock.monotonicMs();
+    switch (request.type) {
+      case 'open':
+        return this.#open(from, request.minLsn);
+      case 'manifest':
+        return this.#of(request.id).snapshot.encodedManifest.subarray(
+          request.offset,
+          request.offset + manifestPartBytes,
+        );
+      case 'chunk':
+        return this.#chunk(this.#of(request.id), request.name, signal);
+      case 'close':
+        this.#done(from, request.id);
+        return new Uint8Array(0);
+    }
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    // Applies even to a slow fetch in progress: a pinned state keeps the store from reclaiming deleted data.
+    if (this.#offered !== undefined && nowMs - this.#offered.sinceMs >= this.#parts.maxAgeMs) this.#withdraw();
+    const idleMs = nowMs - this.#usedMs;
+    // An offer without a receiver expires sooner, because other partitions may be waiting for the node's slot.
+    const isClaimed = this.#offered !== undefined && this.#offered.receivers.size > 0;
+    if (idleMs < (isClaimed ? this.#parts.idleMs : Math.min(this.#parts.idleMs, unclaimedMsMax))) return;
+    this.#preparing?.abort.abort(new Error('no replica is requesting the snapshot any more'));
+    if (this.#offered?.underWay === 0) this.#withdraw();
+  }
+
+  halt(reason: LogboomError): void {
+    this.#stopping.abort(reason);
+    this.#preparing?.abort.abort(reason);
+    this.#withdraw();
+  }
+
+  /** Resolves when nothing is pinned any more, after `halt`. */
+  async ended(): Promise<void> {
+    await this.#preparing?.done;
+    while (this.#closing.size > 0) await Promise.all(this.#closing);
+  }
+
+  #open(from: NodeId, minLsn: Lsn): Uint8Array {
+    const offered = this.#offered;
+    if (offered !== undefined && offered.snapshot.manifest.lsn >= minLsn) {
+      const { id, manifest, encodedManifest } = offered.snapshot;
+      // A set, so that a restarted receiver counts once. Counted twice, it would hold the node's slot for minutes.
+      offered.receivers.add(from);
+      return encodeOpenAnswer({ type: 'ready', id, lsn: manifest.lsn, manifestBytes: encodedManifest.length });
+    }
+    const failure = this.#failure;
+    this.#failure = undefined;
+    if (failure !== undefined) throw failure;
+    this.#preparing ??= this.#prepare();
+    const { lsn, progress } = this.#preparing;
+    return encodeOpenAnswer({ type: 'preparing', lsn, ...progress });
+  }
+
+  #prepare(): Preparing {
+    const { partitionId, isLeader } = this.#parts;
+    if (!isLeader()) {
+      throw new LogboomError(
+        'NOT_LEADER',
+        `this replica of partition ${partitionId} is not the leader and has no snapshot to send`,
+        {
+          facts: { partition: partitionId },
+          retryAfterMs: 1000,
+        },
+      );
+    }
+    // An offer that is too old for this requester is below the trim point, so no other replica can use it either.
+    this.#withdraw();
+    const preparing: Preparing = {
+      abort: new AbortController(),
+      done: Promise.resolve(),
+      lsn: asLsn(0),
+      progress: { bytesDone: 0, bytesTotal: 0 },
+    };
+    preparing.done = this.#pinAndMeasure(preparing)
+      .catch((error: unknown) => {
+        if (!preparing.abort.signal.aborted) this.#failure = error instanceof Error ? error : new Error(String(error));
+      })
+      .finally(() => (this.#preparing = undefined));
+    return preparing;
+  }
+
+  async #pinAndMeasure(preparing: Preparing): Promise<void> {
+    const { partitionId, clusterId, environment, facts, slots, sizes, bytesPerSecondMax, pin, logicalView } =
+      this.#parts;
+    const { signal } = preparing.abort;
+    const release = await slots.acquire(1, signal);
+    try {
+      const { state, lsn, term, confState } = await pin(signal);
+      preparing.lsn = lsn;
+      const snapshot = await PinnedSnapshot.of({
+        environment,
+        clusterId,
+        partitionId,
+        state,
+        logicalView,
+        facts: { lsn, term, confState, stateHash: state.stateHash, ...facts },
+        sizes,
+        signal,
+        bytesPerSecondMax,
+        onProgress: (progress) => (preparing.progress = progress),
+      });
+      if (signal.aborted) await snapshot.close();
+      signal.throwIfAborted();
+      environment.logger.info('snapshot ready to send to other replicas', {
+        lsn,
+        chunks: snapshot.manifest.chunks.length,
+      });
+      this.#offered = {
+        snapshot,
+        release,
+        making: new Semaphore(sizes.chunksInFlightMax),
+        abort: new AbortController(),
+        underWay: 0,
+        receivers: new Set(),
+        sinceMs: environment.clock.monotonicMs(),
+      };
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  #done(from: NodeId, id: string): void {
+    const offered = this.#offered;
+    if (offered?.snapshot.id !== id) return;
+    offered.receivers.delete(from);
+    if (offered.receivers.size === 0) this.#withdraw();
+  }
+
+  #of(id: string): Offered {
+    const offered = this.#offered;
+    if (offered?.snapshot.id === id) return offered;
+    const { partitionId } = this.#parts;
+    throw new LogboomError('SNAPSHOT_NOT_FOUND', `partition ${partitionId} offers no snapshot ${id}, or not any more`, {
+      facts: { partition: partitionId, snapshot: id },
+    });
+  }
+
+  async #chunk(offered: Offered, name: string, signal: AbortSignal): Promise<Uint8Array> {
+    offered.underWay += 1;
+    const ending = AbortSignal.any([signal, offered.abort.signal]);
+    try {
+      const release = await offered.making.acquire(1, ending);
+      try {
+        return await offered.snapshot.chunk(name);
+      } catch (error) {
+        // Withdraw the offer if its state has changed or can no longer be read: no receiver can use it.
+        const isOfNoUse = !isLogboomError(error, 'SNAPSHOT_NOT_FOUND') && this.#offered === offered;
+        if (isOfNoUse) this.#withdraw();
+        throw error;
+      } finally {
+        release();
+      }
+    } finally {
+      offered.underWay -= 1;
+      this.#usedMs = this.#parts.environment.clock.monotonicMs();
+    }
+  }
+
+  /** Starts no further chunks, and closes the offer when the chunks in progress are done. */
+  #withdraw(): void {
+    const offered = this.#offered;
+    if (offered === undefined) return;
+    this.#offered = undefined;
+    const { partitionId, environment } = this.#parts;
+    const gone = new LogboomError(
+      'SNAPSHOT_NOT_FOUND',
+      `the snapshot of partition ${partitionId} is not offered any more`,
+    );
+    offered.abort.abort(gone);
+    const close = async (): Promise<void> => {
+      await offered.making.drained();
+      await offered.snapshot.close();
+    };
+    const closing = close()
+      .catch((error: unknown) =>
+        environment.logger.warn('state store view of a sent snapshot could not be closed', { error: String(error) }),
+      )
+      .finally(() => {
+        offered.release();
+        this.#closing.delete(closing);
+      });
+    this.#closing.add(closing);
+  }
+}

@@ -1,0 +1,71 @@
+/** A node's configuration for its partitions: identity, transport, storage and limits. */
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { ConfState } from '../../raft/types.js';
+import type { SnapshotSizes } from '../../snapshot/index.js';
+import type { FlushSchedulerOptions, OrderedStoreProvider, StateStoreSizes } from '../../state-store/index.js';
+import type { WalOptions } from '../../wal/index.js';
+import type { ReplicaObserver, ReplicaStart } from '../common/observer.js';
+import type { ReplicaOptions } from '../replica/replica-options.js';
+import type { RepositoryAccess } from '../archive/repository-access.js';
+import type { NodeHeartbeatTransport, ReplicaTransport } from '../common/types.js';
+
+export interface PartitionManagerOptions<Result, Machine extends StateMachine<Result>> {
+  readonly nodeId: NodeId;
+  /**
+   * The replicas that this node holds from its first start. Each replaces an older replica of the same partition in the
+   * WAL. All other replicas in the WAL are opened too.
+   */
+  readonly replicas: readonly ReplicaPlacement[];
+  /** Included in the snapshots that replicas send to each other. */
+  readonly clusterId: string;
+  readonly transport: ReplicaTransport;
+  /** Undefined disables quiescence. */
+  readonly nodeHeartbeats?: NodeHeartbeatTransport;
+  /** Nodes of the cluster that are known, this one included. */
+  readonly nodesKnown: () => number;
+  readonly storeProvider: OrderedStoreProvider;
+  readonly createMachine: (partitionId: PartitionId) => Machine;
+  readonly wal?: Partial<WalOptions>;
+  readonly storeSizes?: StateStoreSizes;
+  readonly flush?: Partial<FlushSchedulerOptions>;
+  readonly replica?: Partial<ReplicaOptions>;
+  /** Unit of the core's timeouts. */
+  readonly tickMs?: number;
+  /** Above this WAL size, the partition that retains the oldest segment flushes, so that the segment can be freed. */
+  readonly walTargetBytes?: number;
+  readonly onReplay?: (progress: ReplayProgress) => void;
+  /** The snapshot repository. Without one, no snapshots are taken. */
+  readonly repository?: RepositoryAccess;
+  /**
+   * The id of the repository to which a replica's node last recorded verified access; empty if there is none. The
+   * leader uses it for replicas that have not reported to it directly.
+   */
+  readonly recordedRepository?: (partitionId: PartitionId, replicaId: ReplicaId) => string;
+  /** Sizes for the snapshots that replicas send to each other. */
+  readonly snapshotSizes?: Partial<SnapshotSizes>;
+  /** Maximum number of states that this node's replicas offer to others at once. */
+  readonly offersMax?: number;
+  /** Maximum number of concurrent imports on this node. */
+  readonly importsMax?: number;
+  /** Whether a partition's imports are exempt from `importsMax`. */
+  readonly importsAtOnce?: (partitionId: PartitionId) => boolean;
+  /** Disk space that the import of a new replica of the partition must leave free for the rest of the node. */
+  readonly importReserveBytes?: (partitionId: PartitionId) => number;
+  readonly softwareVersion?: string;
+  /** Called for every replica as it starts; only the simulator sets it. */
+  readonly observe?: (start: ReplicaStart) => ReplicaObserver;
+}
+
+/** The initial values of a replica on this node. Once the replica exists, its state on disk takes precedence. */
+export interface ReplicaPlacement {
+  readonly partitionId: PartitionId;
+  readonly replicaId: ReplicaId;
+  readonly confState: ConfState;
+}
+
+/** How far the log is replayed into the state stores, summed over partitions. */
+export interface ReplayProgress {
+  readonly entriesDone: number;
+  readonly entriesTotal: number;
+}

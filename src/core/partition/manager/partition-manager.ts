@@ -1,0 +1,312 @@
+/** The set of replicas that a node runs: opens, adds, finds, removes and stops them, on one write-ahead log. */
+import { assert } from '../../../lib/base/assert.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { WireMessage } from '../../raft/types.js';
+import { FlushScheduler } from '../../state-store/index.js';
+import { Wal } from '../../wal/index.js';
+import type { PartitionLog, WalStats, WriteAheadLog } from '../../wal/types.js';
+import { shuttingDown } from '../common/errors.js';
+import type { ReplicaHost } from '../common/replica-host.js';
+import { isFencing } from '../common/state-errors.js';
+import type { Replica } from '../replica/replica.js';
+import type { PartitionManagerOptions, ReplicaPlacement } from './partition-manager-options.js';
+import { awaitReplay } from './replay.js';
+import { ReplicaFactory } from './replica-factory.js';
+import { ReplicaScheduler } from './replica-scheduler.js';
+import { ReplicaStorage } from './replica-storage.js';
+import { TrimWarnings } from './trim-warnings.js';
+import { TurnQueue } from './turn-queue.js';
+import { WalHealth } from './wal-health.js';
+import { reclaimWal } from './wal-reclaimer.js';
+
+export class PartitionManager<Result, Machine extends StateMachine<Result>> {
+  readonly walHealth: WalHealth;
+  readonly #environment: Environment;
+  readonly #options: PartitionManagerOptions<Result, Machine>;
+  readonly #wal: WriteAheadLog;
+  readonly #flushScheduler: FlushScheduler;
+  readonly #storage: ReplicaStorage;
+  readonly #factory: ReplicaFactory<Result, Machine>;
+  readonly #scheduler: ReplicaScheduler<Result, Machine>;
+  readonly #trimWarnings: TrimWarnings;
+  readonly #turnQueue = new TurnQueue();
+  readonly #replicas = new Map<PartitionId, Replica<Result, Machine>>();
+  /** Serializes additions and removals of replicas. */
+  readonly #changes = new Semaphore(1);
+  #logFailure: Error | undefined;
+  #stopping: Promise<void> | undefined;
+
+  private constructor(
+    environment: Environment,
+    options: PartitionManagerOptions<Result, Machine>,
+    wal: WriteAheadLog,
+    flushScheduler: FlushScheduler,
+    storage: ReplicaStorage,
+  ) {
+    const { tickMs = 100 } = options;
+    this.#environment = environment;
+    this.#options = options;
+    this.#wal = wal;
+    this.#flushScheduler = flushScheduler;
+    this.#storage = storage;
+    // Pending writes can never become durable, so fail them now instead of at exit (safety rule "A failed write is not
+    // retried in place").
+    void wal.failed.then((error) => {
+      this.#logFailure = error;
+      for (const replica of this.#replicas.values()) replica.fail(error);
+    });
+    this.#factory = new ReplicaFactory(environment, options, storage, tickMs);
+    const { replicaOptions } = this.#factory;
+    // A write counts as hung after one election timeout.
+    this.walHealth = new WalHealth(wal, replicaOptions.electionTicks * tickMs, environment.logger);
+    this.#trimWarnings = new TrimWarnings(environment.clock, environment.logger);
+    this.#scheduler = new ReplicaScheduler({
+      environment,
+      tickMs,
+      options: replicaOptions,
+      replicas: this.#replicas,
+      walHealth: this.walHealth,
+      transport: options.nodeHeartbeats,
+      onSample: () => this.#maintain(),
+    });
+  }
+
+  /**
+   * Resolves when every replica that is its group's sole voter has replayed its log and leads.
+   *
+   * @param directory absolute; holds `wal/` and `partitions/<id>/`
+   * @throws LogboomError WAL_CORRUPT, STATE_STORE_CORRUPT, DISK_FULL
+   */
+  static async open<Result, Machine extends StateMachine<Result>>(
+    environment: Environment,
+    options: PartitionManagerOptions<Result, Machine>,
+    directory: string,
+  ): Promise<PartitionManager<Result, Machine>> {
+    const wal = await Wal.open(environment, options.wal ?? {}, `${directory}/wal`);
+    const flushScheduler = new FlushScheduler(environment, options.flush ?? {});
+    const storage = await ReplicaStorage.load(environment, wal, directory);
+    const manager = new PartitionManager(environment, options, wal, flushScheduler, storage);
+    try {
+      await storage.finishRemovals(options.replicas);
+      for (const placement of storage.toOpen(options.replicas)) await manager.#openReplica(placement);
+      flushScheduler.run();
+      manager.#scheduler.run();
+      await awaitReplay(manager.replicas, environment.clock, options.onReplay);
+      for (const { partitionId, replicaId, stopped } of manager.replicas) {
+        // A fenced replica does not fail the start, because rebuilding it requires a running node.
+        if (stopped !== undefined && storage.fenced.of(partitionId, replicaId) === undefined) throw stopped;
+      }
+      return manager;
+    } catch (error) {
+      // Errors from stopping were logged. The caller needs the error that failed the start.
+      await manager.stop().catch(() => {});
+      throw error;
+    }
+  }
+
+  get partitionIds(): readonly PartitionId[] {
+    return [...this.#replicas.keys()];
+  }
+
+  get replicas(): readonly Replica<Result, Machine>[] {
+    return [...this.#replicas.values()];
+  }
+
+  /** Replicas that have stopped because their state differs from the majority's. */
+  get divergedReplicas(): readonly Replica<Result, Machine>[] {
+    return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
+  }
+
+  /** Undefined when this node has no replica of the partition. */
+  findReplica(id: PartitionId): Replica<Result, Machine> | undefined {
+    return this.#replicas.get(id);
+  }
+
+  /** @throws LogboomError PARTITION_NOT_FOUND */
+  replicaOf(id: PartitionId): Replica<Result, Machine> {
+    const replica = this.#replicas.get(id);
+    if (replica === undefined) {
+      const known = this.partitionIds.join(', ');
+      throw new LogboomError('PARTITION_NOT_FOUND', `this node has no partition ${id}; it has ${known}`, {
+        facts: { partition: id },
+      });
+    }
+    return replica;
+  }
+
+  get walStats(): WalStats {
+    return this.#wal.stats;
+  }
+
+  /** Bytes that the log holds in memory. */
+  get walMemory(): Pick<WriteAheadLog, 'pendingBytes' | 'cacheBytes'> {
+    return this.#wal;
+  }
+
+  /**
+   * Resolves when the WAL has failed permanently. The process must then exit
+   * (safety rule "A failed write is not retried in place").
+   */
+  get failed(): Promise<Error> {
+    return this.#wal.failed;
+  }
+
+  /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. */
+  async drain(timeoutMs: number): Promise<void> {
+    await Promise.all(this.replicas.map((replica) => replica.drain(timeoutMs)));
+  }
+
+  /** Flushes and closes everything, so that the next start replays nothing. If one part fails, the rest still stops. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  async #stop(): Promise<void> {
+    this.#scheduler.stop();
+    const failures: unknown[] = [];
+    const attempt = (work: () => Promise<void>): Promise<void> => work().catch((error) => void failures.push(error));
+    await this.#changes.drained();
+    // Start this now, but await it only after the replicas have stopped: their applies may be waiting for its flushes.
+    const flushed = attempt(() => this.#flushScheduler.stop());
+    for (const replica of this.replicas) await attempt(() => replica.stop());
+    await flushed;
+    await this.#storage.fenced.settled();
+    await attempt(() => this.#wal.stop());
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** Delivers a message from another replica. Drops it if this node has no replica of the partition. */
+  deliver(partitionId: PartitionId, message: WireMessage): void {
+    this.#replicas.get(partitionId)?.deliver(message);
+  }
+
+  /**
+   * Answers a snapshot request from the partition's replica on node `from`.
+   *
+   * @throws LogboomError PARTITION_NOT_FOUND, PARTITION_STOPPED, NOT_LEADER, SNAPSHOT_NOT_FOUND, DATA_CORRUPT, ...
+   */
+  async answer(partitionId: PartitionId, from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    return this.replicaOf(partitionId).answerPeer(from, request, signal);
+  }
+
+  /** Records a heartbeat from another node. */
+  hear(nodeId: NodeId, epoch: number): void {
+    this.#scheduler.heartbeats.hear(nodeId, epoch);
+  }
+
+  /** Another replica of a group is unreachable, so messages sent to it may be lost. */
+  peerUnreachable(partitionId: PartitionId, replicaId: ReplicaId): void {
+    this.#replicas.get(partitionId)?.peerUnreachable(replicaId);
+  }
+
+  /**
+   * Adds a replica to this node, or returns the partition's existing one. Calls run one at a time, in order.
+   *
+   * @throws LogboomError WAL_CORRUPT, STATE_STORE_CORRUPT, DISK_FULL, SHUTTING_DOWN
+   */
+  addReplica(placement: ReplicaPlacement): Promise<Replica<Result, Machine>> {
+    return this.#changes.run(async () => {
+      if (this.#stopping !== undefined) throw shuttingDown();
+      assert(
+        !this.wasRemoved(placement),
+        () => `replica ${placement.replicaId} was removed and cannot be started again`,
+      );
+      if (!this.#replicas.has(placement.partitionId)) {
+        // An earlier addition or removal may have failed halfway in this process.
+        await this.#storage.finishRemovals([placement]);
+        await this.#openReplica(placement);
+      }
+      return this.replicaOf(placement.partitionId);
+    });
+  }
+
+  /** Whether this replica, or a later one of the partition, was removed from this node. If so, it cannot be added. */
+  wasRemoved(replica: Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>): boolean {
+    return this.#storage.wasRemoved(replica);
+  }
+
+  /**
+   * Permanently deletes a replica that its group no longer needs, and its log. Calls are serialized with `addReplica`.
+   * After a crash, the next start finishes the deletion.
+   *
+   * @throws LogboomError SHUTTING_DOWN, WAL_FAILED; DiskError
+   */
+  removeReplica(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    return this.#changes.run(async () => {
+      if (this.#stopping !== undefined) throw shuttingDown();
+      await this.#storage.beginRemoval(partitionId, replicaId);
+      const replica = this.#replicas.get(partitionId);
+      if (replica !== undefined && replica.replicaId > replicaId) return;
+      this.#flushScheduler.remove(partitionId);
+      this.#scheduler.heartbeats.withdraw();
+      await replica?.stop({ flush: false });
+      this.#replicas.delete(partitionId);
+      this.#scheduler.removed(partitionId);
+      await this.#storage.delete(partitionId, replicaId);
+      // Otherwise the removed replica's last values would be exported, and raise alerts, until the process exits.
+      this.#environment.metrics.forget({ partition: String(partitionId) });
+      this.#environment.logger.info('the replica was removed', { partition: partitionId, replica: replicaId });
+    });
+  }
+
+  async #openReplica(placement: ReplicaPlacement): Promise<void> {
+    const id = placement.partitionId;
+    const log = await this.#storage.openLog(placement);
+    const replica = await this.#factory.open(log, this.#hostOf(log));
+    this.#replicas.set(id, replica);
+    this.#scheduler.added(replica);
+    if (this.#logFailure !== undefined) replica.fail(this.#logFailure);
+    const fence = this.#storage.fenced.of(id, replica.replicaId);
+    if (fence !== undefined) replica.fail(fence);
+    if (replica.stopped !== undefined) return;
+    this.#flushScheduler.add(id, {
+      stats: () => replica.lastStats,
+      flush: () => replica.flush(),
+    });
+  }
+
+  #hostOf(log: PartitionLog): ReplicaHost {
+    const { transport, nodesKnown } = this.#options;
+    const { walHealth } = this;
+    const id = log.partitionId;
+    return {
+      send: (partitionId, messages) => transport.send(partitionId, messages),
+      ask: (partitionId, to, request, askOptions) => transport.ask(partitionId, to, request, askOptions),
+      awaitRoom: () => this.#flushScheduler.awaitRoom(id),
+      atEndOfTurn: (work) => this.#turnQueue.add(work),
+      nodesKnown,
+      appendsRefused: () => walHealth.appendsRefused(),
+      storageFault: () => walHealth.fault,
+      isShortOfSpace: () => walHealth.isShortOfSpace,
+      isSound: () => walHealth.isSound,
+      nodeHeartbeats: this.#scheduler.heartbeatsFor(id),
+      onQuiet: (partitionId, isQuiet) => this.#scheduler.onQuiet(partitionId, isQuiet),
+      onFault: (partitionId, error) => {
+        this.#scheduler.heartbeats.withdraw();
+        // This replica will not flush again, so its unflushed bytes must not count against the node's budget.
+        this.#flushScheduler.remove(partitionId);
+        if (isFencing(error)) this.#storage.fence(partitionId, log.recovered.replicaId, error);
+      },
+    };
+  }
+
+  /** About once a second. */
+  #maintain(): void {
+    this.#trimWarnings.check(this.#replicas.values());
+    reclaimWal({
+      wal: this.#wal,
+      walHealth: this.walHealth,
+      targetBytes: this.#options.walTargetBytes ?? 1 << 30,
+      replicas: this.#replicas,
+      flushScheduler: this.#flushScheduler,
+      scheduler: this.#scheduler,
+    });
+    // The first failure of this write was already logged.
+    this.#storage.fenced.catchUp().catch(() => {});
+  }
+}

@@ -1,0 +1,100 @@
+/** Opens the replicas of a node with its options, and with the limits on snapshots that all of them share. */
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { StateMachine } from '../../../lib/base/state-machine.js';
+import { defaultSnapshotSizes, restoreSnapshot } from '../../snapshot/index.js';
+import { openStateStore } from '../../state-store/index.js';
+import type { PartitionLog } from '../../wal/types.js';
+import { SnapshotThrottle } from '../archive/snapshot-throttle.js';
+import type { ReplicaHost } from '../common/replica-host.js';
+import { ImportPermits } from '../install/import-permits.js';
+import { Replica } from '../replica/replica.js';
+import { defaultReplicaOptions, type ReplicaOptions } from '../replica/replica-options.js';
+import type { PartitionManagerOptions } from './partition-manager-options.js';
+import type { ReplicaStorage } from './replica-storage.js';
+
+export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
+  /** The options with defaults applied. */
+  readonly replicaOptions: ReplicaOptions;
+  readonly #environment: Environment;
+  readonly #options: PartitionManagerOptions<Result, Machine>;
+  readonly #storage: ReplicaStorage;
+  readonly #offerSlots: Semaphore;
+  readonly #importPermits: ImportPermits;
+  readonly #throttle: SnapshotThrottle;
+
+  constructor(
+    environment: Environment,
+    options: PartitionManagerOptions<Result, Machine>,
+    storage: ReplicaStorage,
+    tickMs: number,
+  ) {
+    this.#environment = environment;
+    this.#options = options;
+    this.#storage = storage;
+    // Leases use the monotonic clock, because they must expire even while a process pause delays or drops ticks.
+    const leaseClock = (): number => environment.clock.monotonicMs() / tickMs;
+    this.replicaOptions = {
+      ...defaultReplicaOptions,
+      ...options.replica,
+      reads: { leaseClock, ...options.replica?.reads },
+    };
+    this.#offerSlots = new Semaphore(options.offersMax ?? 1);
+    this.#importPermits = new ImportPermits(options.importsMax ?? 1);
+    this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
+  }
+
+  open(log: PartitionLog, host: ReplicaHost): Promise<Replica<Result, Machine>> {
+    const environment = this.#environment;
+    const options = this.#options;
+    const id = log.partitionId;
+    const directory = this.#storage.directoryOf(id);
+    const logger = environment.logger.child({ partition: id });
+    return Replica.open<Result, Machine>({
+      environment: { ...environment, logger },
+      nodeId: options.nodeId,
+      options: this.replicaOptions,
+      host,
+      log,
+      machine: options.createMachine(id),
+      directory,
+      repository: options.repository,
+      recordedRepository: (replicaId) => options.recordedRepository?.(id, replicaId) ?? '',
+      softwareVersion: options.softwareVersion ?? 'unknown',
+      clusterId: options.clusterId,
+      snapshotSizes: { ...defaultSnapshotSizes, ...options.snapshotSizes },
+      offerSlots: this.#offerSlots,
+      importPermits: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPermits,
+      throttle: this.#throttle,
+      restoreSnapshot: (source, manifest, restoreOptions) =>
+        restoreSnapshot({
+          ...restoreOptions,
+          keepsProgress: true,
+          // A returning replica pins shared WAL segments until its import finishes, so waiting for space could last
+          // forever.
+          reserveBytes: log.lastLsn === 0 ? (options.importReserveBytes?.(id) ?? 0) : 0,
+          source,
+          manifest,
+          disk: environment.disk,
+          storeProvider: options.storeProvider,
+          crc32: environment.crc32,
+          ...(options.storeSizes === undefined ? {} : { sizes: options.storeSizes }),
+        }),
+      // Query the parent, because the store's own directory does not exist before the first open.
+      freeBytes: () => environment.disk.freeBytes(this.#storage.directory),
+      openStore: (events) =>
+        openStateStore({
+          directory,
+          provider: options.storeProvider,
+          clock: environment.clock,
+          crc32: environment.crc32,
+          logger,
+          metrics: environment.metrics,
+          labels: { partition: String(id) },
+          ...events,
+          ...(options.storeSizes === undefined ? {} : { sizes: options.storeSizes }),
+        }),
+      ...(options.observe === undefined ? {} : { observe: options.observe }),
+    });
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * A small checksummed JSON file about a node's replicas, replaced atomically. A corrupt file is rejected, and never
+ * treated as empty.
+ */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { readJsonFile, writeJsonFile } from '../../../lib/base/json-file.js';
+import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+
+export interface ReplicaFileParts {
+  readonly disk: Disk;
+  readonly crc32: Environment['crc32'];
+  /** Absolute. */
+  readonly path: string;
+}
+
+export type Rows = readonly Readonly<Record<string, unknown>>[];
+
+const format = 1;
+
+/**
+ * The rows are durable when it resolves.
+ *
+ * @param field the name that the rows have in the file
+ * @throws LogboomError DATA_CORRUPT
+ */
+export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
+  const corrupt = (problem: string): LogboomError =>
+    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/operate/recovery.md`, {
+      facts: { file: path },
+    });
+  const value = await readJsonFile(disk, path, () => corrupt('is not JSON'));
+  if (value === undefined) return [];
+  const rows = value[field];
+  if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
+  // Earlier builds wrote no checksum.
+  if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as Rows))
+    throw corrupt('is damaged: its checksum does not match');
+  for (const { partition, replica } of rows as Rows) {
+    if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
+  }
+  // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so
+  // a power loss must not take them back.
+  await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
+  return rows as Rows;
+}
+
+/** Durable when it resolves. */
+export async function writeRows({ disk, crc32, path }: ReplicaFileParts, field: string, rows: Rows): Promise<void> {
+  const value = { format, [field]: rows, crc32: checksum(crc32, rows) };
+  await writeJsonFile(disk, path, value);
+}
+
+const checksum = (crc32: Environment['crc32'], rows: Rows): number =>
+  crc32(new TextEncoder().encode(JSON.stringify(rows)));

@@ -1,0 +1,177 @@
+/**
+ * Manages a node's replicas on disk: creates their logs, deletes logs and state stores, and records which replicas were
+ * removed or fenced. The process may be killed between any two steps. The next start resumes from those records.
+ */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
+import { finishInstallation, holdsState, removeState } from '../install/installation.js';
+import { FencedReplicas } from './fenced-replicas.js';
+import type { ReplicaPlacement } from './partition-manager-options.js';
+import { RemovedReplicas } from './removed-replicas.js';
+
+type ReplicaName = Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>;
+
+export class ReplicaStorage {
+  /** Absolute; holds `partitions/<id>/` and `diverged/<id>/`. */
+  readonly directory: string;
+  readonly fenced: FencedReplicas;
+  readonly #removed: RemovedReplicas;
+  readonly #environment: Environment;
+  readonly #wal: WriteAheadLog;
+
+  private constructor(
+    environment: Environment,
+    wal: WriteAheadLog,
+    directory: string,
+    records: { readonly removed: RemovedReplicas; readonly fenced: FencedReplicas },
+  ) {
+    this.#environment = environment;
+    this.#wal = wal;
+    this.directory = directory;
+    this.#removed = records.removed;
+    this.fenced = records.fenced;
+  }
+
+  /** @throws LogboomError DATA_CORRUPT */
+  static async load(environment: Environment, wal: WriteAheadLog, directory: string): Promise<ReplicaStorage> {
+    return new ReplicaStorage(environment, wal, directory, {
+      removed: await RemovedReplicas.load(environment, `${directory}/partitions`),
+      fenced: await FencedReplicas.load(environment, `${directory}/partitions`),
+    });
+  }
+
+  directoryOf(partitionId: PartitionId): string {
+    return `${this.directory}/partitions/${partitionId}`;
+  }
+
+  /** Whether this replica, or a later one of the partition, was removed from this node. */
+  wasRemoved({ partitionId, replicaId }: ReplicaName): boolean {
+    return this.#removed.has(partitionId, replicaId);
+  }
+
+  hasDiverged({ partitionId, replicaId }: ReplicaName): boolean {
+    return isLogboomError(this.fenced.of(partitionId, replicaId), 'STATE_DIVERGED');
+  }
+
+  /** The replicas to open at startup: those of `named` that were not removed, and those added while the node ran. */
+  toOpen(named: readonly ReplicaPlacement[]): readonly ReplicaPlacement[] {
+    const placements = named.filter((placement) => !this.wasRemoved(placement));
+    const placed = new Set(placements.map(({ partitionId }) => partitionId));
+    const recovered = this.#wal.partitionIds.flatMap((partitionId) => {
+      const log = placed.has(partitionId) ? undefined : this.#wal.partition(partitionId);
+      if (log === undefined) return [];
+      const { replicaId, confState } = log.recovered;
+      return [{ partitionId, replicaId, confState }];
+    });
+    return [...placements, ...recovered];
+  }
+
+  /**
+   * Opens or creates the replica's log, and completes an interrupted snapshot installation.
+   *
+   * @throws LogboomError WAL_CORRUPT
+   */
+  async openLog(placement: ReplicaPlacement): Promise<PartitionLog> {
+    const { disk, logger } = this.#environment;
+    const id = placement.partitionId;
+    const directory = this.directoryOf(id);
+    const log = this.#wal.partition(id) ?? (await this.#createLog(placement, directory));
+    const isInstalled = await finishInstallation(disk, directory, log, log.recovered.hardState);
+    if (isInstalled) logger.info('interrupted snapshot installation completed', { partition: id });
+    return log;
+  }
+
+  /** The commit point of a removal. Durable when it resolves. */
+  async beginRemoval(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    // Make the fence durable first. A start that resumes the removal learns only from it that the state must be kept.
+    await this.fenced.settled();
+    await this.fenced.catchUp();
+    await this.#removed.begin(partitionId, replicaId);
+  }
+
+  /** Finishes interrupted removals, and removes replicas that `placements` supersedes with a higher id. */
+  async finishRemovals(placements: readonly ReplicaPlacement[]): Promise<void> {
+    for (const { partitionId, replicaId } of placements) {
+      const found = this.#wal.partition(partitionId)?.recovered.replicaId;
+      if (found !== undefined && found < replicaId) await this.#removed.begin(partitionId, found);
+    }
+    for (const { partitionId, replicaId } of this.#removed.unfinished) {
+      const log = this.#wal.partition(partitionId);
+      if (log === undefined || this.#removed.has(partitionId, log.recovered.replicaId)) {
+        await this.delete(partitionId, replicaId);
+      } else {
+        await this.fenced.lift(partitionId, replicaId);
+        await this.#removed.finish(partitionId);
+      }
+    }
+  }
+
+  /**
+   * Deletes the log first. A store without a log is either an unfinished removal or corruption, and only the list of
+   * removals tells which.
+   */
+  async delete(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    await this.#wal.removePartition(partitionId);
+    if (this.fenced.hasDiverged(partitionId, replicaId)) await this.#setAside(partitionId);
+    await removeState(this.#environment.disk, this.directoryOf(partitionId));
+    // Lift the fence after the state is set aside, and before the removal is marked done. Until then, the fence tells a
+    // start that resumes the removal to keep the state.
+    await this.fenced.lift(partitionId, replicaId);
+    await this.#removed.finish(partitionId);
+  }
+
+  /** Keeps a stopped replica from serving after a restart. The fence becomes durable asynchronously. */
+  fence(partitionId: PartitionId, replicaId: ReplicaId, reason: LogboomError): void {
+    this.fenced.add(partitionId, replicaId, reason).catch((error: unknown) => {
+      const facts = { partition: partitionId, replica: replicaId, error: String(error) };
+      this.#environment.logger.error(
+        'the fence marker could not be written: this replica would serve again after a restart',
+        facts,
+      );
+    });
+  }
+
+  /** Keeps a partition's latest diverged state for the operator to inspect. It may prove to be the correct one. */
+  async #setAside(partitionId: PartitionId): Promise<void> {
+    const { disk, logger } = this.#environment;
+    const folder = `${this.directory}/diverged`;
+    const [state, target] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
+    try {
+      // If the process was killed after the rename, only the sync remains to be done.
+      const isThere = await disk.exists(state);
+      if (!(await disk.exists(folder))) {
+        if (!isThere) return;
+        await disk.makeDirectory(folder);
+      }
+      // This attempt or an interrupted one may have created the folder, so sync its parent.
+      await disk.syncDirectory(this.directory);
+      if (isThere) {
+        await disk.removeTree(target);
+        await disk.rename(state, target);
+      }
+      await disk.syncDirectory(folder);
+      if (!isThere) return;
+      logger.warn('diverged state kept for inspection', { partition: partitionId, directory: target });
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      logger.error('diverged state could not be kept', { partition: partitionId, error: error.message });
+    }
+  }
+
+  /** Refuses a partition that has a store but no log. It is not new: it has lost its votes and its newest entries. */
+  async #createLog(placement: ReplicaPlacement, directory: string): Promise<PartitionLog> {
+    const { partitionId: id, replicaId, confState } = placement;
+    if (await holdsState(this.#environment.disk, directory)) {
+      throw new LogboomError(
+        'WAL_CORRUPT',
+        `partition ${id} has a state store in ${directory}, but the write-ahead log does not know it: the log was deleted ` +
+          'or replaced. Put back the whole data directory from one copy, or start this node with an empty data directory.',
+        { facts: { partition: id, directory } },
+      );
+    }
+    return this.#wal.createPartition(id, replicaId, confState);
+  }
+}

@@ -1,0 +1,60 @@
+/** Whether the node's WAL can accept appends: its disk may be full or hung, or its write queue may be full. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { StorageFault } from '../../raft/types.js';
+import type { WriteAheadLog } from '../../wal/types.js';
+import { WalStallDetector } from '../consensus/wal-stall-detector.js';
+
+export class WalHealth {
+  /** Set by the node while it rejects appends for lack of space. Its leaders then transfer their leadership. */
+  isShortOfSpace = false;
+  readonly #wal: WriteAheadLog;
+  readonly #stalls: WalStallDetector;
+  #refusal: LogboomError | undefined;
+
+  /** @param hangMs a write that takes longer counts as hanging */
+  constructor(wal: WriteAheadLog, hangMs: number, logger: Logger) {
+    this.#wal = wal;
+    this.#stalls = new WalStallDetector({ wal, hangMs, refusal: () => this.#refusal, logger });
+  }
+
+  /** As of the last tick. */
+  get fault(): StorageFault | undefined {
+    return this.#stalls.fault;
+  }
+
+  /** Whether nothing is wrong with the disk. */
+  get isSound(): boolean {
+    return this.fault === undefined && !this.isShortOfSpace;
+  }
+
+  tick(): void {
+    this.#stalls.tick();
+  }
+
+  /**
+   * Rejects appends and all other commands with this error, until it is called with undefined. DISK_FULL is treated
+   * like a WAL without space. Reads continue.
+   */
+  refuseAppends(error: LogboomError | undefined): void {
+    this.#refusal = error;
+  }
+
+  /** Why appends are rejected now; undefined if they are accepted. */
+  appendsRefused(): LogboomError | undefined {
+    if (this.#refusal !== undefined) return this.#refusal;
+    if (this.#wal.canAccept) return undefined;
+    if (this.#wal.space === 'low') {
+      return new LogboomError(
+        'DISK_FULL',
+        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue',
+        { retryAfterMs: 1000 },
+      );
+    }
+    const { pendingBytes } = this.#wal;
+    return new LogboomError('QUEUE_FULL', `the write-ahead log's queue is full (${pendingBytes} bytes); retry later`, {
+      facts: { pendingBytes },
+      retryAfterMs: 50,
+    });
+  }
+}

@@ -1,0 +1,45 @@
+/** Frees disk space when the WAL exceeds its target size, starting with the partition that pins the oldest segment. */
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { FlushScheduler } from '../../state-store/index.js';
+import type { WriteAheadLog } from '../../wal/types.js';
+import { isHeldByPersistence } from '../archive/trim.js';
+import type { Replica } from '../replica/replica.js';
+import type { ReplicaScheduler } from './replica-scheduler.js';
+import type { WalHealth } from './wal-health.js';
+
+/** A partition has low traffic if its share of the WAL is this many times smaller than the average. */
+const littleUsedShare = 4;
+
+export interface WalReclaimerParts<Result, Machine extends StateMachine<Result>> {
+  readonly wal: WriteAheadLog;
+  readonly walHealth: WalHealth;
+  readonly targetBytes: number;
+  readonly replicas: ReadonlyMap<PartitionId, Replica<Result, Machine>>;
+  readonly flushScheduler: FlushScheduler;
+  readonly scheduler: Pick<ReplicaScheduler<Result, Machine>, 'sampleSoon'>;
+}
+
+/** To be called about once a second. */
+export function reclaimWal<Result, Machine extends StateMachine<Result>>(
+  parts: WalReclaimerParts<Result, Machine>,
+): void {
+  const { wal, walHealth, targetBytes, replicas, flushScheduler, scheduler } = parts;
+  const { bytes, oldestSegmentHeldBy } = wal.stats;
+  const isLong = bytes > targetBytes;
+  flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isShortOfSpace && wal.space !== 'low';
+  if (oldestSegmentHeldBy === undefined) return;
+  const replica = replicas.get(oldestSegmentHeldBy);
+  replica?.trimPersisted();
+  if (!isLong || replica === undefined) return;
+  const { status } = replica;
+  const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
+  // A flush frees the segment if trimming follows the persisted LSN, or if the group's trim point is already above it.
+  if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
+  // Otherwise only a snapshot frees the log. A busy partition takes one when it reaches its size threshold. But a few
+  // entries of a low-traffic or idle partition would retain all later WAL segments for up to snapshots.maxAgeMs.
+  else if (status.trimMode === 'archived' && (replica.isQuiet || isLittleUsed)) {
+    replica.snapshotSoon();
+    scheduler.sampleSoon(oldestSegmentHeldBy);
+  }
+}

@@ -1,0 +1,464 @@
+/** The snapshot side of a replica: archiving, fetching a snapshot, and installing it. */
+import { assert } from '../../../lib/base/assert.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { noReplica, type Lsn, type NodeId, type ReplicaId, type Term } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { nextInteger } from '../../../lib/base/ports/random.js';
+import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
+import { isQuorum } from '../../raft/index.js';
+import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
+import { readProgress } from '../../snapshot/index.js';
+import { Archiver, type PinnedCheckpoint } from '../archive/archiver.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import { BootstrapHolds } from '../archive/bootstrap-holds.js';
+import { CheckpointResponder } from '../archive/checkpoint-responder.js';
+import { CommittedArchive } from '../archive/committed-archive.js';
+import { GarbageCollection } from '../archive/garbage-collection.js';
+import { SnapshotSchedule } from '../archive/snapshot-schedule.js';
+import { TrimProposer } from '../archive/trim-proposer.js';
+import type { ArchiveState } from '../common/archive-state.js';
+import { archivingMetrics } from '../common/archiving-metrics.js';
+import { Bootstrap } from '../install/bootstrap.js';
+import {
+  finishInstallation,
+  markReady,
+  prepareInstallation,
+  removeStaging,
+  stagingDirectory,
+  type ImportedStart,
+} from '../install/installation.js';
+import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
+import { SnapshotReceiver } from '../install/snapshot-receiver.js';
+import { leadershipLost } from '../common/errors.js';
+import type { ReplicaParts } from './replica-options.js';
+import { SnapshotSender } from '../install/snapshot-sender.js';
+import type { SnapshotHost } from './snapshot-host.js';
+import { StateAgreement } from '../checkpoint/state-agreement.js';
+import { StateComparison } from '../checkpoint/state-comparison.js';
+import { isFencing } from '../common/state-errors.js';
+import type { TrimHold } from '../common/trim-holds.js';
+import type { TrimProposal } from '../archive/trim.js';
+import type { ReplicaStatus } from '../common/types.js';
+import { PendingProposals } from './replica-proposals.js';
+
+export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
+  readonly #parts: ReplicaParts<Result, Machine>;
+  readonly #replica: SnapshotHost;
+  readonly #agreement: StateAgreement;
+  readonly #stopping = new AbortController();
+  readonly #committed: CommittedArchive;
+  readonly #bootstrapHolds: BootstrapHolds;
+  readonly #schedule: SnapshotSchedule;
+  readonly #collection: GarbageCollection;
+  readonly #archiver: Archiver;
+  readonly #trimProposer: TrimProposer;
+  readonly #responder: CheckpointResponder;
+  readonly #bootstrap: Bootstrap;
+  readonly #sender: SnapshotSender;
+  readonly #comparison: StateComparison;
+  readonly #checkpoints = new PendingProposals<PinnedCheckpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
+  readonly #archives = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
+  readonly #lastLsnAtStart: Lsn;
+  readonly #endWatch: () => void;
+  #isInstalling = false;
+  /** Total bytes sent to readers. */
+  servedBytes = 0;
+
+  constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshotHost, reader: StateReader) {
+    this.#parts = parts;
+    this.#replica = replica;
+    const { environment, options, repository, log, machine } = parts;
+    this.#lastLsnAtStart = log.lastLsn;
+    this.#endWatch = parts.throttle.watch(() => replica.appliedBytes + this.servedBytes);
+    const metrics = archivingMetrics(environment.metrics, log.partitionId);
+    this.#agreement = new StateAgreement({
+      partitionId: log.partitionId,
+      environment,
+      replica,
+      agreementMs: options.archiving.agreementMs,
+    });
+    const { partitionId } = log;
+    const { signal } = this.#stopping;
+    const propose = (archive: ArchiveState): Promise<void> => this.#proposeArchive(archive);
+    this.#committed = new CommittedArchive({ partitionId, propose, signal }, reader);
+    const context: ArchivingContext = {
+      partitionId,
+      environment,
+      options: options.archiving,
+      replica,
+      agreement: this.#agreement,
+      committed: this.#committed,
+      repository,
+      trims: options.trimMode === 'archived',
+      jitter: 0.8 + nextInteger(environment.random, 400) / 1000,
+      signal,
+    };
+    this.#bootstrapHolds = new BootstrapHolds(options.archiving.bootstrapHoldMs);
+    this.#schedule = new SnapshotSchedule(context);
+    this.#responder = new CheckpointResponder(context);
+    this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
+    this.#archiver = new Archiver({
+      ...context,
+      schedule: this.#schedule,
+      collection: this.#collection,
+      throttle: parts.throttle,
+      metrics,
+      facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
+      checkpoint: () => this.#checkpoint(),
+      logicalView: (state) => machine.logicalView(state),
+    });
+    this.#trimProposer = new TrimProposer({
+      ...context,
+      archiver: this.#archiver,
+      bootstrapHolds: this.#bootstrapHolds,
+      recordedRepository: parts.recordedRepository,
+    });
+    this.#comparison = new StateComparison({
+      partitionId,
+      environment,
+      replica,
+      agreement: this.#agreement,
+      metrics,
+      compareMs: options.archiving.compareMs,
+      isSnapshotUnderWay: () => this.#archiver.underWay !== undefined,
+      proposeCheckpoint: () => replica.propose(encodePartitionCommand({ type: 'checkpoint' })).lsn,
+    });
+    this.#bootstrap = new Bootstrap({
+      partitionId: log.partitionId,
+      environment,
+      repository,
+      metrics,
+      permits: parts.importPermits,
+      retryMsMin: options.archiving.retryMsMin,
+      retryMsMax: options.archiving.retryMsMax,
+      restore: (source, manifest, restoreOptions) =>
+        parts.restoreSnapshot(source, manifest, {
+          ...restoreOptions,
+          bytesPerSecondMax: options.archiving.bytesPerSecondMax,
+          directory: stagingDirectory(parts.directory),
+          logicalView: (state) => machine.logicalView(state),
+        }),
+      removeStaging: () => removeStaging(environment.disk, parts.directory),
+      stagedLsn: async () => {
+        const { disk, crc32 } = environment;
+        return (await readProgress(disk, stagingDirectory(parts.directory), crc32))?.lsn;
+      },
+      leader: () => {
+        const { leader } = replica.raftStatus;
+        return leader === noReplica || leader === replica.replicaId ? undefined : leader;
+      },
+      openPeer: (from, minLsn, openOptions) =>
+        SnapshotReceiver.open(
+          {
+            partitionId: log.partitionId,
+            clusterId: parts.clusterId,
+            environment,
+            ask: parts.host.ask,
+            sizes: parts.snapshotSizes,
+          },
+          from,
+          minLsn,
+          openOptions,
+        ),
+      isNeeded: (start) => this.#isNeeded(start),
+      install: (start, from) => this.#install(start, from),
+    });
+    this.#sender = new SnapshotSender({
+      partitionId: log.partitionId,
+      clusterId: parts.clusterId,
+      environment,
+      facts: { replicaId: replica.replicaId, nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
+      isLeader: () => replica.isLeader,
+      pin: (signal) => this.#pin(signal),
+      logicalView: (state) => machine.logicalView(state),
+      slots: parts.offerSlots,
+      sizes: parts.snapshotSizes,
+      bytesPerSecondMax: options.archiving.bytesPerSecondMax,
+      idleMs: options.archiving.offerIdleMs,
+      maxAgeMs: options.archiving.offerMaxAgeMs,
+    });
+  }
+
+  get archive(): ArchiveState {
+    return this.#committed.state;
+  }
+
+  /** Collects and compares the state hashes of the group's replicas. */
+  get agreement(): StateAgreement {
+    return this.#agreement;
+  }
+
+  /** The reasons why this leader cannot archive or trim; empty on other replicas. */
+  get holds(): readonly TrimHold[] {
+    return this.#trimProposer.holds;
+  }
+
+  /** Whether the state and the log are being replaced. The core's output is held back until that is done. */
+  get isInstalling(): boolean {
+    return this.#isInstalling;
+  }
+
+  get status(): Pick<
+    ReplicaStatus,
+    'archivedLsn' | 'groupTrimPoint' | 'archivedManifest' | 'snapshot' | 'snapshotFailure' | 'bootstrap'
+  > {
+    const { archivedLsn, trimPoint, manifest } = this.archive;
+    return {
+      archivedLsn: archivedLsn === 0 ? undefined : archivedLsn,
+      groupTrimPoint: trimPoint,
+      archivedManifest: manifest,
+      snapshot: this.#archiver.underWay,
+      snapshotFailure: this.#archiver.lastFailure,
+      bootstrap: this.#bootstrap.status,
+    };
+  }
+
+  /** Whether a snapshot is being fetched or installed. */
+  get isBootstrapping(): boolean {
+    return this.#isInstalling || this.#bootstrap.status !== undefined;
+  }
+
+  /** Whether a snapshot is being taken, fetched or installed. */
+  get isBusy(): boolean {
+    return this.isBootstrapping || this.#archiver.underWay !== undefined;
+  }
+
+  get unarchivedBytes(): number {
+    return this.#schedule.unarchivedBytes;
+  }
+
+  takeSoon(): void {
+    this.#schedule.request();
+  }
+
+  take(): Promise<ArchiveState> {
+    return this.#archiver.snapshot();
+  }
+
+  trim(dryRun: boolean): Promise<TrimProposal> {
+    return this.#trimProposer.trim(dryRun);
+  }
+
+  tick(): void {
+    if (!this.#stopping.signal.aborted) this.#tickArchiving();
+    // After the archiver: if a snapshot is due too, it starts first and compares the states itself.
+    this.#comparison.tick();
+    this.#sender.tick();
+    if (!this.#isInstalling) this.#bootstrap.tick();
+    // The log has grown since startup, so an earlier process's partial import is not needed.
+    if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
+  }
+
+  #tickArchiving(): void {
+    const { environment, repository } = this.#parts;
+    const replica = this.#replica;
+    if (replica.isLeader) this.#bootstrapHolds.note(replica.raftStatus.progress, environment.clock.monotonicMs());
+    // Tick the collection before the archiver, which waits for it. Under load, the next snapshot is due as soon as the
+    // previous one ends.
+    if (repository !== undefined) this.#collection.tick(repository, this.#archiver.isBusy);
+    this.#archiver.tick();
+    this.#trimProposer.tick();
+  }
+
+  /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
+  answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#sender.answer(from, request, signal);
+  }
+
+  onMessage(from: ReplicaId, payload: Uint8Array): void {
+    this.#responder.onMessage(from, payload);
+  }
+
+  onLeadership(): void {
+    this.#agreement.reports.clear();
+    this.#trimProposer.onLeadership();
+    this.#bootstrapHolds.clear();
+    this.#collection.onLeadership();
+    this.#archiver.onLeadership();
+    this.#comparison.onLeadership(leadershipLost());
+  }
+
+  /** The leader has trimmed entries that this replica needs. */
+  onSnapshotNeeded(start: LogStart): void {
+    this.#bootstrap.begin(start);
+  }
+
+  /** Rejects pending checkpoint and archive proposals. Called whenever the replica rejects its other proposals. */
+  rejectAll(error: LogboomError): void {
+    this.#checkpoints.rejectAll(error);
+    this.#archives.rejectAll(error);
+  }
+
+  /** A partition command was applied. A checkpoint is always the last entry of its apply group. */
+  onCommand({ lsn, term }: Entry, command: PartitionCommand): void {
+    if (command.type === 'archive') {
+      this.#readArchive();
+      this.#archives.applied(lsn, term, undefined);
+      return;
+    }
+    this.#schedule.onCheckpoint(lsn);
+    this.#comparison.onCheckpoint();
+    if (!this.#checkpoints.awaits(lsn, term)) return;
+    this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
+  }
+
+  /** Resolves the proposal with a view of the store as of this call, even if more is applied before it is ready. */
+  async #answerCheckpoint(lsn: Lsn, term: Term): Promise<void> {
+    const confState = this.#replica.confStateAt(lsn);
+    try {
+      const state = await this.#replica.store.snapshot();
+      assert(state.appliedLsn === lsn, () => `a checkpoint of LSN ${lsn} got the state of ${state.appliedLsn}`);
+      // Leadership may have been lost meanwhile.
+      if (!this.#checkpoints.awaits(lsn, term)) return await state.close();
+      this.#checkpoints.applied(lsn, term, { state, lsn, term, confState });
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      this.#checkpoints.rejectAll(error);
+    }
+  }
+
+  /** Aborts all work, including waits for entries that may never be applied. Nothing is proposed afterwards. */
+  halt(reason: LogboomError): void {
+    this.#endWatch();
+    this.#stopping.abort(reason);
+    this.#comparison.halt(reason);
+    this.#bootstrap.halt(reason);
+    this.#sender.halt(reason);
+    this.rejectAll(reason);
+  }
+
+  /** Resolves when nothing is in progress any more, after `halt`. */
+  async ended(): Promise<void> {
+    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder];
+    const others = [this.#comparison, this.#bootstrap, this.#sender];
+    // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
+    await Promise.all([
+      Promise.allSettled(archiving.map((part) => part.ended())),
+      ...others.map((part) => part.ended()),
+    ]);
+  }
+
+  #readArchive(): void {
+    this.#committed.update(this.#replica.store);
+    this.#replica.observer?.onArchive(this.archive);
+    this.#replica.trim();
+  }
+
+  async #checkpoint(): Promise<PinnedCheckpoint> {
+    return this.#proposeCommand({ type: 'checkpoint' }, this.#checkpoints);
+  }
+
+  /** Pins a state and checks it against the other replicas, to send it to a replica that needs it. */
+  async #pin(signal: AbortSignal): Promise<PinnedCheckpoint> {
+    const replica = this.#replica;
+    const asOfCheckpoint = this.#canCommit(() => true) ? await this.#pinCheckpoint(signal) : undefined;
+    signal.throwIfAborted();
+    // No checkpoint was committed. Fail if the responding replicas could commit one. Otherwise the others may be gone
+    // permanently, and the group needs the replica that waits for this state, so pin the state without a checkpoint.
+    if (asOfCheckpoint === undefined && this.#canCommit(({ recentActive }) => recentActive)) throw this.#notCommitted();
+    const checkpoint = asOfCheckpoint ?? (await this.#pinAsItIs());
+    try {
+      if (asOfCheckpoint === undefined) await this.#agreement.requireNoOther(signal);
+      else await this.#agreement.confirmState(checkpoint.lsn, signal);
+      return checkpoint;
+    } catch (error) {
+      await checkpoint.state.close();
+      if (isFencing(error)) replica.fail(error);
+      throw error;
+    }
+  }
+
+  /** Whether there is a quorum without the replicas that wait for a snapshot, which accept no entries until then. */
+  #canCommit(isThere: (progress: RaftStatus['progress'][number]) => boolean): boolean {
+    const { replicaId, confState, raftStatus } = this.#replica;
+    const able = raftStatus.progress.filter((each) => each.state !== 'snapshot' && isThere(each));
+    const ids = new Set([replicaId, ...able.map(({ replica }) => replica)]);
+    return isQuorum(confState, (each) => ids.has(each));
+  }
+
+  async #pinAsItIs(): Promise<PinnedCheckpoint> {
+    const state = await this.#replica.store.snapshot();
+    const lsn = state.appliedLsn;
+    const term = this.#parts.log.termAt(lsn);
+    assert(term !== undefined, () => `the log does not know the term of LSN ${lsn}, which is applied`);
+    return { state, lsn, term, confState: this.#replica.confStateAt(lsn) };
+  }
+
+  /** Undefined if the checkpoint is not committed in time. */
+  async #pinCheckpoint(signal: AbortSignal): Promise<PinnedCheckpoint | undefined> {
+    const { environment, options } = this.#parts;
+    const checkpoint = this.#checkpoint();
+    const isThere = new AbortController();
+    const limit = AbortSignal.any([signal, isThere.signal]);
+    const late = sleep(environment.clock, options.archiving.agreementMs, limit).then(() => undefined);
+    const first = await Promise.race([checkpoint, late]).finally(() => isThere.abort());
+    // The checkpoint may still commit later. Its view must then be closed.
+    if (first === undefined) checkpoint.then(({ state }) => state.close()).catch(() => {});
+    return first;
+  }
+
+  #notCommitted(): LogboomError {
+    const { log, options } = this.#parts;
+    return new LogboomError(
+      'SNAPSHOT_NOT_CONFIRMED',
+      `nothing was committed in partition ${log.partitionId} within ${options.archiving.agreementMs} ms: the ` +
+        'leader needs a quorum before it can send a snapshot',
+      { facts: { partition: log.partitionId }, retryAfterMs: 1000 },
+    );
+  }
+
+  async #proposeArchive(archive: ArchiveState): Promise<void> {
+    await this.#proposeCommand({ type: 'archive', ...archive }, this.#archives);
+  }
+
+  async #proposeCommand<Answer>(command: PartitionCommand, pending: PendingProposals<Answer>): Promise<Answer> {
+    const bytes = encodePartitionCommand(command);
+    pending.admit(bytes.length);
+    const { lsn, term } = this.#replica.propose(bytes);
+    const { result } = await pending.wait(lsn, term, bytes.length);
+    return result;
+  }
+
+  /** Whether the replica still lacks entries that the leader has trimmed. If not, the core cancels the bootstrap. */
+  #isNeeded(start: LogStart): boolean {
+    const replica = this.#replica;
+    if (replica.isStopped) return false;
+    if (replica.raftStatus.commit < start.lsn) return true;
+    return replica.beginSnapshot(start);
+  }
+
+  /**
+   * Replaces this replica's state with the staged one. Once the core accepts the snapshot, it still gets messages and
+   * ticks, but its output is held back until the state, the log and the core all begin at the snapshot. From then on
+   * there is no rollback: a failure stops the replica, and the next start finishes the installation. Resolves with
+   * false if nothing was installed, for example because the log has caught up.
+   */
+  async #install(imported: ImportedStart, from: ReplicaId | undefined): Promise<boolean> {
+    const replica = this.#replica;
+    const { environment, directory, log } = this.#parts;
+    // A failure here only fails this attempt: the replica is still unchanged.
+    await prepareInstallation(environment.disk, directory, imported);
+    if (replica.isStopped || !replica.beginSnapshot(imported)) return false;
+    this.#isInstalling = true;
+    try {
+      // Pending WAL writes belong to the old log. Wait for them, so that they are not reported durable for the new one.
+      await replica.logSettled();
+      replica.observer?.onInstalling(imported, from);
+      const swap = async (): Promise<void> => {
+        await markReady(environment.disk, directory);
+        await finishInstallation(environment.disk, directory, log, replica.raftStatus);
+      };
+      const isInUse = await replica.replaceStore(swap, (store) => this.#committed.update(store));
+      // The next start finishes the installation.
+      if (!isInUse || replica.isStopped) return false;
+      log.setPersistedLsn(imported.lsn);
+    } catch (error) {
+      replica.fail(error);
+      return false;
+    }
+    this.#isInstalling = false;
+    replica.installed(imported);
+    environment.logger.info('snapshot installed', { lsn: imported.lsn, term: imported.term });
+    return true;
+  }
+}

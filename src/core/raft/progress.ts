@@ -1,0 +1,140 @@
+import { assert } from '../../lib/base/assert.js';
+import { asLsn, type Lsn } from '../../lib/base/ids.js';
+import { Inflights } from './inflights.js';
+
+/**
+ * `probe`: the match point is unknown; one message at a time. `replicate`: messages are pipelined, `next` runs ahead
+ * optimistically. `snapshot`: the follower was told to install a snapshot; no appends are sent until it responds.
+ */
+export type ProgressState = 'probe' | 'replicate' | 'snapshot';
+
+const lower = (a: Lsn, b: Lsn): Lsn => (a < b ? a : b);
+const higher = (a: Lsn, b: Lsn): Lsn => (a > b ? a : b);
+
+/** The leader's view of one replica's log, and the flow control state for that replica. */
+export class Progress {
+  /** The replica's log is durable and the same as the leader's up to here. Never decreases within a term. */
+  match: Lsn = asLsn(0);
+  /** Next LSN to send; always above `match`. */
+  next: Lsn;
+  state: ProgressState = 'probe';
+  /** LSN of the snapshot that the replica was told to install; 0 outside `snapshot`. */
+  pendingSnapshot: Lsn = asLsn(0);
+  /** Whether the replica has responded since the last quorum check. */
+  recentActive = false;
+  /** No further append is sent until the replica responds: a probe is in flight, or the window is full. */
+  paused = false;
+  learner: boolean;
+  /** Highest heartbeat round that the replica answered; see read-index.ts. */
+  ackedRound = 0;
+  /** The last round that the replica answered with a `quiet-response`. */
+  quietRound = 0;
+  /** The host must load the replica's next entries from disk before they can be sent. */
+  awaitingLog = false;
+  readonly inflights: Inflights;
+  /** Highest commit LSN sent to the replica that it can use; below `next`. */
+  #sentCommit: Lsn = asLsn(0);
+
+  constructor(next: Lsn, learner: boolean, inflightMessagesMax: number, inflightBytesMax: number) {
+    this.next = next;
+    this.learner = learner;
+    this.inflights = new Inflights(inflightMessagesMax, inflightBytesMax);
+  }
+
+  /** Forgets everything but membership, at the start of a term. */
+  reset(next: Lsn, match: Lsn): void {
+    this.match = match;
+    this.next = next;
+    this.recentActive = false;
+    this.ackedRound = 0;
+    this.quietRound = 0;
+    this.#sentCommit = asLsn(0);
+    this.#enter('probe');
+  }
+
+  get blocked(): boolean {
+    return this.paused || this.state === 'snapshot';
+  }
+
+  becomeProbe(): void {
+    // After a snapshot install that was reported successful, replication continues above the snapshot's LSN.
+    const base = this.state === 'snapshot' ? higher(this.match, this.pendingSnapshot) : this.match;
+    this.#enter('probe');
+    this.#restartAbove(base);
+  }
+
+  becomeReplicate(): void {
+    this.#enter('replicate');
+    this.#restartAbove(this.match);
+  }
+
+  becomeSnapshot(lsn: Lsn): void {
+    this.#enter('snapshot');
+    this.pendingSnapshot = lsn;
+    this.next = asLsn(lsn + 1);
+    this.#sentCommit = lsn;
+  }
+
+  /** Records that an append with `count` entries and `bytes` of data was sent. */
+  sentEntries(count: number, bytes: number): void {
+    if (this.state === 'replicate') {
+      if (count > 0) {
+        this.next = asLsn(this.next + count);
+        this.inflights.add(asLsn(this.next - 1), bytes);
+      }
+      // With a full window, pause until the follower responds. Otherwise empty appends would keep being sent.
+      this.paused = this.inflights.full;
+    } else if (count > 0) {
+      this.paused = true;
+    }
+  }
+
+  sentCommit(commit: Lsn): void {
+    this.#sentCommit = commit;
+  }
+
+  /** Sending `commit` now could move the follower's commit LSN. */
+  canBumpCommit(commit: Lsn): boolean {
+    return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
+  }
+
+  /** The follower confirmed its log up to `lsn`. Returns false if the response is stale. */
+  advance(lsn: Lsn): boolean {
+    if (lsn <= this.match) return false;
+    this.match = lsn;
+    this.next = higher(this.next, asLsn(lsn + 1));
+    this.paused = false;
+    return true;
+  }
+
+  /**
+   * The follower rejected an append after `rejected`; its log may match at `hint`. Returns false if the rejection is
+   * stale.
+   */
+  retreat(rejected: Lsn, hint: Lsn): boolean {
+    if (this.state === 'replicate') {
+      if (rejected <= this.match) return false;
+      this.#restartAbove(this.match);
+      return true;
+    }
+    // One probe at a time: a rejection of any other append is stale.
+    if (this.next - 1 !== rejected) return false;
+    this.#restartAbove(higher(asLsn(lower(rejected, asLsn(hint + 1)) - 1), this.match));
+    this.paused = false;
+    return true;
+  }
+
+  #enter(state: ProgressState): void {
+    this.state = state;
+    this.paused = false;
+    this.awaitingLog = false;
+    this.pendingSnapshot = asLsn(0);
+    this.inflights.reset();
+  }
+
+  #restartAbove(base: Lsn): void {
+    this.next = asLsn(base + 1);
+    this.#sentCommit = lower(this.#sentCommit, base);
+    assert(this.match < this.next, () => `progress: match ${this.match} not below next ${this.next}`);
+  }
+}

@@ -1,0 +1,68 @@
+import { at } from './at.js';
+import { assert } from '../../lib/base/assert.js';
+import { asLsn, type Lsn, type Term } from '../../lib/base/ids.js';
+import type { Entry } from './types.js';
+
+const none: Entry[] = [];
+
+/**
+ * The tail of the log that has not been passed to the host yet. If it starts at or below the last stored LSN, it hides
+ * the stored entries from that LSN on. This is how a conflicting suffix is replaced.
+ */
+export class Unstable {
+  #entries: Entry[] = none;
+
+  get empty(): boolean {
+    return this.#entries.length === 0;
+  }
+
+  /** LSN of the first entry; meaningless when empty. */
+  get firstLsn(): Lsn {
+    return this.#entries[0]?.lsn ?? asLsn(0);
+  }
+
+  /** Whether `lsn` is in here or hidden by it. */
+  covers(lsn: Lsn): boolean {
+    return this.#entries.length > 0 && lsn >= at(this.#entries, 0).lsn;
+  }
+
+  termAt(lsn: Lsn): Term | undefined {
+    return this.#entries[lsn - this.firstLsn]?.term;
+  }
+
+  /** Adds at `entry.lsn`, dropping the entries at or above that LSN. */
+  put(entry: Entry): void {
+    if (this.#entries.length === 0) {
+      this.#entries = [entry];
+      return;
+    }
+    const place = entry.lsn - at(this.#entries, 0).lsn;
+    assert(
+      place <= this.#entries.length,
+      () => `gap in log: ${entry.lsn} after ${this.firstLsn} + ${this.#entries.length}`,
+    );
+    if (place <= 0) {
+      this.#entries = [entry];
+      return;
+    }
+    if (place < this.#entries.length) this.#entries.length = place;
+    this.#entries.push(entry);
+  }
+
+  /** Entries of [from, to) that are in here. */
+  slice(from: Lsn, to: Lsn): readonly Entry[] {
+    const first = this.firstLsn;
+    return this.#entries.slice(Math.max(0, from - first), Math.max(0, to - first));
+  }
+
+  /** Removes and returns all entries. The host owns them from now on. */
+  take(): readonly Entry[] {
+    const taken = this.#entries;
+    this.#entries = none;
+    return taken;
+  }
+
+  clear(): void {
+    this.#entries = none;
+  }
+}

@@ -1,0 +1,82 @@
+import type { Lsn, PartitionId } from '../../lib/base/ids.js';
+import type { ObjectOptions } from '../object-store/types.js';
+import { ArchivedObjects } from './read/archived-objects.js';
+import {
+  collectGarbage,
+  type CollectionMemory,
+  type CollectionOptions,
+  type CollectionReport,
+} from './gc/collector.js';
+import { confirmationOf, encodeConfirmation } from './format/confirmation.js';
+import { onObject } from './common/failures.js';
+import { FreshChunks } from './write/fresh-chunks.js';
+import type { SnapshotTools } from './common/options.js';
+import type { Manifest, ManifestEntry, WrittenSnapshot } from './common/types.js';
+import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
+
+/**
+ * The snapshots of one partition. Within one process, writing a snapshot and deleting old ones must not overlap, but
+ * scans may run at any time. Different processes may do anything concurrently.
+ */
+export class PartitionArchive extends ArchivedObjects {
+  readonly #fresh: FreshChunks;
+
+  constructor(tools: SnapshotTools, clusterId: string, partitionId: PartitionId) {
+    super(tools, clusterId, partitionId);
+    this.#fresh = new FreshChunks(tools);
+  }
+
+  /**
+   * The confirmed snapshots at or above `minLsn`, newest first. A replica can start from any of them if the log has the
+   * entries above `minLsn`. Read them with {@link readConfirmed}.
+   */
+  async candidates(minLsn: Lsn, options: ObjectOptions = {}): Promise<ManifestEntry[]> {
+    const confirmed = await this.confirmations(options);
+    const entries = await this.manifests(options);
+    return entries.filter(({ lsn, name }) => lsn >= minLsn && confirmed.has(name));
+  }
+
+  /**
+   * Writes the chunks, then the manifest. A retry after a failure reuses the chunks that this process has uploaded.
+   *
+   * @throws LogboomError DATA_CORRUPT if the stored state is corrupt (nothing of it is archived then); SNAPSHOT_EXPIRED
+   * if it took too long; SNAPSHOT_CORRUPT if a chunk is missing or has the wrong size before the manifest is written
+   */
+  write(parts: WriteSnapshotParts): Promise<WrittenSnapshot> {
+    return new SnapshotWriter(this, parts, this.#fresh).write();
+  }
+
+  /**
+   * Reads a manifest back, and checks that each of its chunks exists with the right size.
+   *
+   * @throws LogboomError as {@link read} does, and SNAPSHOT_CORRUPT when a chunk is missing
+   */
+  async readBack(name: string, options: ObjectOptions = {}): Promise<Manifest> {
+    const manifest = await this.read(name, options);
+    await this.requireChunks(`${this.prefixes.manifests}${name}`, manifest.chunks, options);
+    return manifest;
+  }
+
+  /**
+   * Records in the repository that a quorum has this snapshot's state. Call it before anything relies on the snapshot.
+   * It is idempotent, and may be repeated in case the repository has lost the confirmation.
+   *
+   * @throws LogboomError SNAPSHOT_CORRUPT if a confirmation with different content exists
+   */
+  async confirm(manifest: Manifest, name: string, options: ObjectOptions = {}): Promise<void> {
+    const { store } = this.tools;
+    const object = `${this.prefixes.confirmations}${name}`;
+    const bytes = encodeConfirmation(confirmationOf(manifest, name));
+    await onObject(store, object, () => store.putIfAbsent(object, [bytes], options));
+    await this.requireConfirmed(manifest, name, options);
+  }
+
+  /**
+   * Deletes old manifests and unreferenced chunks. An object is deleted only after calls with the same memory, at most
+   * half a grace period apart, have seen it unused for the whole period. A process that may not delete yet must still
+   * call that often, with `onlyLooks`.
+   */
+  collect(memory: CollectionMemory, options: CollectionOptions): Promise<CollectionReport> {
+    return collectGarbage(this, memory, options);
+  }
+}

@@ -1,0 +1,87 @@
+/** The stored form of a partition's snapshot, and this package's input and output types. */
+import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { ConfState } from '../../raft/types.js';
+import type { StateHash } from '../../state-store/index.js';
+
+/** The Raft position and state hash of a snapshot, and the replica that takes it. */
+export interface SnapshotFacts {
+  readonly lsn: Lsn;
+  readonly term: Term;
+  readonly confState: ConfState;
+  readonly stateHash: StateHash;
+  readonly replicaId: ReplicaId;
+  readonly nodeId: NodeId;
+  readonly softwareVersion: string;
+}
+
+interface ChunkFacts {
+  /** The last part of the object's name: the content's SHA-256 in hex, a dash, and a random suffix. */
+  readonly name: string;
+  /** Size of the uncompressed content. */
+  readonly bytes: number;
+  /** Size of the stored object. */
+  readonly storedBytes: number;
+  readonly entries: number;
+}
+
+/** Records values, by LSN. */
+export interface RecordsChunk extends ChunkFacts {
+  readonly kind: 'records';
+  readonly firstLsn: Lsn;
+  readonly lastLsn: Lsn;
+}
+
+/** Index entries, by key. */
+export interface IndexChunk extends ChunkFacts {
+  readonly kind: 'index';
+  readonly firstKeyHex: string;
+  readonly lastKeyHex: string;
+}
+
+export type ManifestChunk = RecordsChunk | IndexChunk;
+
+export interface Manifest extends SnapshotFacts {
+  readonly clusterId: string;
+  readonly partitionId: PartitionId;
+  /** By the wall clock of the node that wrote it. Informational only. */
+  readonly createdUnixMs: number;
+  /** SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. */
+  readonly digest: string;
+  /** Index chunks in the order of their keys, then records chunks in the order of their LSNs; ranges do not overlap. */
+  readonly chunks: readonly ManifestChunk[];
+}
+
+/** The fields encoded in a manifest's name. */
+export interface ManifestEntry {
+  readonly name: string;
+  readonly lsn: Lsn;
+  readonly term: Term;
+}
+
+export interface WrittenSnapshot {
+  readonly name: string;
+  readonly manifest: Manifest;
+  /** Stored bytes of the uploaded chunks and the manifest. */
+  readonly uploadedBytes: number;
+  /** Stored bytes of the chunks that already existed. */
+  readonly reusedBytes: number;
+}
+
+/** In bytes of content. The total is an estimate that becomes exact at the end. */
+export interface SnapshotProgress {
+  readonly bytesDone: number;
+  readonly bytesTotal: number;
+}
+
+export interface SnapshotSizes {
+  /** Content size at which a records chunk ends. A single value may be larger. */
+  readonly recordsChunkBytes: number;
+  /** Average content size of an index chunk. */
+  readonly indexChunkBytes: number;
+  /** Maximum number of chunks that are compressed, stored or fetched at once. */
+  readonly chunksInFlightMax: number;
+  /** Maximum content size of the chunks in flight. A single chunk may be larger. */
+  readonly bytesInFlightMax: number;
+  /** Content bytes imported between two checkpoints, from which an interrupted restore resumes. */
+  readonly checkpointBytes: number;
+}

@@ -1,0 +1,226 @@
+/**
+ * Garbage collection of the snapshot repository. Any number of processes may collect and write at the same time,
+ * without coordination: a deposed leader may still be doing either.
+ *
+ * Let G be the grace period. Clocks must run at about the same rate, but need not agree. There are three rules:
+ *
+ * - Unique names. No two uploads ever have the same name.
+ * - Grace. A collector deletes a chunk only if all of its own runs over at least G saw the chunk unreferenced. If two
+ *   runs are more than G/2 apart, it discards its observations. The same wait applies to a superseded manifest, and to
+ *   a confirmation without a manifest, because a single listing may omit an object. Runs that delete nothing count too,
+ *   so a follower has its observations ready when it becomes leader.
+ * - Deadline. A writer notes the time before it looks for an earlier manifest, and stores its own manifest at most G/2
+ *   later. If it reuses uploads of an earlier attempt, the time of that attempt counts.
+ *
+ * Claim: a collector never deletes a chunk of a stored manifest M because it listed the manifests too early to see M.
+ *
+ * Proof. The writer starts at t and stores M at p <= t + G/2 (deadline). The collector lists manifests at r < p. It is
+ * enough to show that all its current observations of the chunk as unreferenced are later than t. They then span less
+ * than G/2, so it keeps the chunk (grace). A chunk of M is either new or reused:
+ *
+ * 1. It was uploaded after t. No collector saw that name before t (unique names).
+ * 2. It belongs to an earlier manifest E, which was stored at e and read by the writer at u >= t. E exists from e until
+ *    at least e + G (grace), and at least until u. Take the collector's last run before u:
+ *    - If that run was after e, it saw the chunk referenced. Only runs after u can count.
+ *    - If it was before e, or there was none, take the next run, which is after u. Either E still exists, and that run
+ *      sees the chunk referenced. Or E is gone, so more than G has passed, and the collector discards its observations.
+ *
+ * A collector that lists manifests after p sees M. It decides from a listing made just before it deletes. A delayed
+ * delete request cannot hit a later upload (unique names).
+ *
+ * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
+ * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
+ * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
+ * misses a chunk fails, and its caller tries an older snapshot.
+ *
+ * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
+ * exists.
+ *
+ * Manifests are immutable, so the set of chunks that they reference is cached for G/6. The cache has every chunk of
+ * every listed manifest. It may also have chunks of deleted manifests, which only delays their collection. A manifest
+ * that becomes corrupt is noticed when the cache expires. The manifests that stay are also read again before any other
+ * is deleted.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { ObjectOptions } from '../../object-store/types.js';
+import type { ArchivedObjects } from '../read/archived-objects.js';
+import { onObject } from '../common/failures.js';
+import { listAll } from '../common/listing.js';
+import { NamedChunks } from './named-chunks.js';
+import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
+import type { ManifestEntry } from '../common/types.js';
+
+/** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
+export class CollectionMemory {
+  readonly manifests = new UselessSince();
+  readonly confirmations = new UselessSince();
+  readonly chunks = new UselessSince();
+  readonly named = new NamedChunks();
+}
+
+export interface CollectionOptions extends ObjectOptions {
+  /** Number of newest intact snapshots to keep; at least 1. */
+  readonly keep: number;
+  /** The repository's grace period is used instead if it is longer. */
+  readonly graceMs: number;
+  /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
+  readonly isPinned?: (manifest: ManifestEntry) => boolean;
+  /** Scan without deleting. The observations count for later runs with the same memory. */
+  readonly onlyLooks?: boolean;
+}
+
+export interface CollectionReport {
+  /** Names of manifests that were deleted. */
+  readonly deletedManifests: readonly string[];
+  readonly deletedChunks: number;
+  readonly deletedBytes: number;
+  /** Number of chunks that no manifest references, including the deleted ones. */
+  readonly unreferencedChunks: number;
+  /** Manifests that cannot be read. No chunk is deleted while there are any. */
+  readonly unreadableManifests: readonly string[];
+}
+
+const deletionObjects = 1000;
+
+export async function collectGarbage(
+  archive: ArchivedObjects,
+  memory: CollectionMemory,
+  options: CollectionOptions,
+): Promise<CollectionReport> {
+  const graceMs = Math.max(options.graceMs, archive.tools.graceMs);
+  const { onlyLooks = false } = options;
+  const { clock } = archive.tools;
+  const run = new CollectionRun(archive, memory.named, options.signal);
+  /** Records an observation, and returns the names that may be deleted. */
+  const observe = (since: UselessSince, useless: ReadonlySet<string>, beganMs: number): string[] => {
+    since.observe(useless, { beganMs, endedMs: clock.monotonicMs(), gapMsMax: graceMs / 2 });
+    return onlyLooks ? [] : since.forAtLeast(graceMs);
+  };
+
+  // List chunks before manifests. A chunk uploaded later is not seen, and a chunk whose manifest is stored between the
+  // two listings is seen as referenced.
+  const chunks = await run.listChunks();
+  await run.listConfirmations();
+  let beganMs = clock.monotonicMs();
+  const found = await run.findManifests(chunks);
+  const old = new Set(superseded(found, options).map(({ name }) => name));
+  const expired = new Set(observe(memory.manifests, old, beganMs));
+  let deletedManifests = [...old].filter((name) => expired.has(name));
+  if (deletedManifests.length > 0) {
+    // Reread the manifests that supersede these, because they may have become corrupt since they were read.
+    for (const { name } of found) if (!old.has(name)) memory.named.manifests.delete(name);
+    const still = new Set(superseded(await run.findManifests(chunks), options).map(({ name }) => name));
+    deletedManifests = deletedManifests.filter((name) => still.has(name));
+  }
+  // Delete one at a time, oldest first, so that an interruption leaves the newer ones.
+  for (const name of deletedManifests) await run.delete([`${archive.prefixes.manifests}${name}`]);
+
+  // List the manifests again, because other processes may have written or deleted some meanwhile.
+  beganMs = clock.monotonicMs();
+  if (memory.named.isOlderThan(graceMs / 6, beganMs)) memory.named.clear();
+  const left = (await run.findManifests(chunks)).map(({ name }) => name);
+  const unreadableManifests = left.filter((name) => run.isUnreadable(name));
+  const useless =
+    unreadableManifests.length === 0 ? unreferenced(chunks.keys(), [memory.named.chunks.keys()]) : new Set<string>();
+  const deleted = observe(memory.chunks, useless, beganMs);
+  await run.deleteConfirmations(observe(memory.confirmations, run.orphans(left), beganMs));
+  const objects = deleted.map((name) => `${archive.prefixes.chunks}${name}`);
+  for (let at = 0; at < objects.length; at += deletionObjects) {
+    await run.delete(objects.slice(at, at + deletionObjects));
+  }
+  return {
+    deletedManifests,
+    deletedChunks: deleted.length,
+    deletedBytes: deleted.reduce((sum, name) => sum + (chunks.get(name) ?? 0), 0),
+    unreferencedChunks: useless.size,
+    unreadableManifests,
+  };
+}
+
+/** Holds one manifest in memory at a time: a large partition may have thousands, of several megabytes each. */
+class CollectionRun {
+  readonly #archive: ArchivedObjects;
+  readonly #options: ObjectOptions;
+  readonly #named: NamedChunks;
+  readonly #flawed = new Map<string, 'damaged' | 'unreadable'>();
+  /** Names of manifests. */
+  #confirmed: ReadonlySet<string> = new Set();
+
+  constructor(archive: ArchivedObjects, named: NamedChunks, signal: AbortSignal | undefined) {
+    this.#archive = archive;
+    this.#named = named;
+    this.#options = signal === undefined ? {} : { signal };
+  }
+
+  /** Maps each chunk's name to its stored size. */
+  async listChunks(): Promise<Map<string, number>> {
+    const { prefixes, tools } = this.#archive;
+    const chunks = new Map<string, number>();
+    for await (const { name, bytes } of listAll(tools.store, prefixes.chunks, this.#options)) {
+      chunks.set(name.slice(prefixes.chunks.length), bytes);
+    }
+    // If a cached chunk is missing or has changed size, its manifest is now corrupt or deleted, so drop the cache.
+    if (!this.#named.areAllIn(chunks)) this.#named.clear();
+    return chunks;
+  }
+
+  /** Newest first. */
+  async findManifests(chunks: ReadonlyMap<string, number>): Promise<FoundManifest[]> {
+    const found: FoundManifest[] = [];
+    for (const entry of await this.#archive.manifests(this.#options)) {
+      const isKnown = this.#named.manifests.has(entry.name) || this.isUnreadable(entry.name);
+      if (!isKnown && !(await this.#readOne(entry.name, chunks))) continue;
+      const state = this.#flawed.has(entry.name) ? 'damaged' : 'whole';
+      found.push({ ...entry, state: this.#confirmed.has(entry.name) ? state : 'unconfirmed' });
+    }
+    return found;
+  }
+
+  async listConfirmations(): Promise<void> {
+    this.#confirmed = await this.#archive.confirmations(this.#options);
+  }
+
+  /**
+   * The names of confirmations whose manifest was deleted. A manifest is stored before its confirmation, and its name
+   * is never reused, so a missing manifest cannot be one that is still to be uploaded.
+   *
+   * @param manifests listed after the confirmations
+   */
+  orphans(manifests: readonly string[]): Set<string> {
+    const there = new Set(manifests);
+    return new Set([...this.#confirmed].filter((name) => !there.has(name)));
+  }
+
+  async deleteConfirmations(manifests: readonly string[]): Promise<void> {
+    for (let at = 0; at < manifests.length; at += deletionObjects) {
+      const names = manifests.slice(at, at + deletionObjects);
+      await this.delete(names.map((name) => `${this.#archive.prefixes.confirmations}${name}`));
+    }
+  }
+
+  isUnreadable(name: string): boolean {
+    return this.#flawed.get(name) === 'unreadable';
+  }
+
+  /** Returns false if the manifest was deleted meanwhile. */
+  async #readOne(name: string, there: ReadonlyMap<string, number>): Promise<boolean> {
+    try {
+      const { chunks } = await this.#archive.read(name, this.#options);
+      this.#named.add(name, chunks, this.#archive.tools.clock.monotonicMs());
+      if (!chunks.every((chunk) => there.get(chunk.name) === chunk.storedBytes)) this.#flawed.set(name, 'damaged');
+      return true;
+    } catch (error) {
+      if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return false;
+      const isUnreadable =
+        isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
+      if (!isUnreadable) throw error;
+      this.#flawed.set(name, 'unreadable');
+      return true;
+    }
+  }
+
+  async delete(objects: readonly string[]): Promise<void> {
+    const { store } = this.#archive.tools;
+    await onObject(store, objects[0] ?? '', () => store.delete(objects, this.#options));
+  }
+}

@@ -1,0 +1,163 @@
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
+import type { ObjectOptions } from '../../object-store/types.js';
+import type { ChunkSource } from './chunk-source.js';
+import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
+import { corrupt, onObject } from '../common/failures.js';
+import { listAll } from '../common/listing.js';
+import { manifestBytesMax, parseManifest } from '../format/manifest.js';
+import { manifestPrefix, parseManifestName, partitionPrefixes, type PartitionPrefixes } from '../format/names.js';
+import type { SnapshotTools } from '../common/options.js';
+import type { Manifest, ManifestChunk, ManifestEntry } from '../common/types.js';
+
+/** An LSN normally has one manifest. It has more if a writer retried after a lost response. */
+const sameLsnMax = 8;
+
+const isUnusable = (error: unknown): boolean =>
+  isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
+  isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
+  isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
+
+/**
+ * Read access to one partition's objects in the repository. All methods can reject with LogboomError
+ * REPOSITORY_UNAVAILABLE or REPOSITORY_REFUSED, or with the reason of `signal`.
+ */
+export class ArchivedObjects implements ChunkSource {
+  readonly clusterId: string;
+  readonly partitionId: PartitionId;
+  /** For the other parts of this package. */
+  readonly tools: SnapshotTools;
+  readonly prefixes: PartitionPrefixes;
+
+  constructor(tools: SnapshotTools, clusterId: string, partitionId: PartitionId) {
+    this.tools = tools;
+    this.clusterId = clusterId;
+    this.partitionId = partitionId;
+    this.prefixes = partitionPrefixes(clusterId, partitionId);
+  }
+
+  objectOf({ name }: ManifestChunk): string {
+    return `${this.prefixes.chunks}${name}`;
+  }
+
+  async getStored(chunk: ManifestChunk, signal: AbortSignal): Promise<Uint8Array> {
+    const { store } = this.tools;
+    const object = this.objectOf(chunk);
+    try {
+      return await onObject(store, object, () => store.get(object, { bytesMax: chunk.storedBytes, signal }));
+    } catch (error) {
+      if (!isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) throw error;
+      throw corrupt(object, `is missing (${store.description})`, error);
+    }
+  }
+
+  /** Newest first. */
+  async manifests(options: ObjectOptions = {}): Promise<ManifestEntry[]> {
+    const { manifests: prefix } = this.prefixes;
+    const entries: ManifestEntry[] = [];
+    for await (const { name } of listAll(this.tools.store, prefix, options)) {
+      const entry = parseManifestName(name.slice(prefix.length));
+      if (entry !== undefined) entries.push(entry);
+    }
+    return entries;
+  }
+
+  /**
+   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and all its chunks have the
+   * right sizes. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
+   * chunks.
+   */
+  async hasSnapshotOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
+    const { manifests } = this.prefixes;
+    for (const name of await this.#manifestsOf(lsn, options)) {
+      try {
+        const manifest = await this.readConfirmed(name, options);
+        await this.requireChunks(`${manifests}${name}`, manifest.chunks, options);
+        return true;
+      } catch (error) {
+        if (!isUnusable(error)) throw error;
+      }
+    }
+    return false;
+  }
+
+  /** Whether a manifest of that LSN exists. One small listing, for callers that have checked the full snapshot. */
+  async hasManifestOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
+    return (await this.#manifestsOf(lsn, options)).length > 0;
+  }
+
+  async #manifestsOf(lsn: Lsn, options: ObjectOptions): Promise<string[]> {
+    const { store } = this.tools;
+    const { manifests } = this.prefixes;
+    const prefix = `${manifests}${manifestPrefix(lsn)}`;
+    const found = await onObject(store, prefix, () => store.list(prefix, { ...options, limit: sameLsnMax }));
+    return found.map(({ name }) => name.slice(manifests.length));
+  }
+
+  /** Names of the manifests that have a confirmation. Neither its content nor the manifest's existence is checked. */
+  async confirmations(options: ObjectOptions = {}): Promise<Set<string>> {
+    const { confirmations: prefix } = this.prefixes;
+    const names = new Set<string>();
+    for await (const { name } of listAll(this.tools.store, prefix, options)) names.add(name.slice(prefix.length));
+    return names;
+  }
+
+  /**
+   * A snapshot that a quorum of its group has confirmed.
+   *
+   * @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_NOT_FOUND, SNAPSHOT_VERSION_UNSUPPORTED
+   */
+  async readConfirmed(name: string, options: ObjectOptions = {}): Promise<Manifest> {
+    const manifest = await this.read(name, options);
+    await this.requireConfirmed(manifest, name, options);
+    return manifest;
+  }
+
+  /** @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_NOT_FOUND, SNAPSHOT_VERSION_UNSUPPORTED */
+  async requireConfirmed(manifest: Manifest, name: string, options: ObjectOptions = {}): Promise<void> {
+    const { store } = this.tools;
+    const object = `${this.prefixes.confirmations}${name}`;
+    const limits = { ...options, bytesMax: confirmationBytesMax };
+    const bytes = await onObject(store, object, () => store.get(object, limits));
+    requireConfirmation(object, bytes, confirmationOf(manifest, name));
+  }
+
+  /** @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_NOT_FOUND, SNAPSHOT_VERSION_UNSUPPORTED */
+  async read(name: string, options: ObjectOptions = {}): Promise<Manifest> {
+    const entry = parseManifestName(name);
+    const object = `${this.prefixes.manifests}${name}`;
+    if (entry === undefined) {
+      throw new LogboomError('SNAPSHOT_NOT_FOUND', `'${name}' is not a manifest name`, { facts: { object } });
+    }
+    const { store } = this.tools;
+    const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
+    const manifest = parseManifest(object, bytes);
+    if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
+      const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
+      throw corrupt(object, `belongs to ${owner}`);
+    }
+    if (manifest.lsn !== entry.lsn || manifest.term !== entry.term) {
+      throw corrupt(object, `has LSN ${manifest.lsn} and term ${manifest.term}, which is not what its name says`);
+    }
+    return manifest;
+  }
+
+  /**
+   * Checks that each chunk exists in the repository with the right size.
+   *
+   * @param owner the manifest that references the chunks, for errors
+   * @throws LogboomError SNAPSHOT_CORRUPT
+   */
+  async requireChunks(owner: string, chunks: Manifest['chunks'], options: ObjectOptions): Promise<void> {
+    const expected = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
+    const { chunks: prefix } = this.prefixes;
+    for await (const { name, bytes } of listAll(this.tools.store, prefix, options)) {
+      const chunk = name.slice(prefix.length);
+      const storedBytes = expected.get(chunk);
+      if (storedBytes === undefined) continue;
+      if (storedBytes !== bytes) throw corrupt(name, `has ${bytes} bytes; ${owner} says ${storedBytes}`);
+      expected.delete(chunk);
+    }
+    for (const name of expected.keys()) throw corrupt(`${prefix}${name}`, `is missing; ${owner} names it`);
+  }
+}

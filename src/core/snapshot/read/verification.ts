@@ -1,0 +1,250 @@
+/**
+ * Reads all of a partition's manifests, confirmations and referenced chunks, and reports the corrupt ones. A shared
+ * chunk is read once. Whether the entries form a consistent state is checked only by a restore, which has the state
+ * machine.
+ *
+ * A cluster may write and collect garbage meanwhile. Objects that it collects during the scan are not errors.
+ */
+import { createHash } from 'node:crypto';
+import { linkAbort } from '../../../lib/async/abort.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { ObjectOptions } from '../../object-store/types.js';
+import type { ArchivedObjects } from './archived-objects.js';
+import { Bandwidth } from '../common/bandwidth.js';
+import { chunkHeaderBytes } from '../format/chunk.js';
+import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
+import { fetchChunk } from './chunk-source.js';
+import { onObject } from '../common/failures.js';
+import { readAhead } from '../common/in-flight.js';
+import { listAll } from '../common/listing.js';
+import { indexChunksOf } from '../format/manifest.js';
+import type { Manifest, ManifestChunk, ManifestEntry, SnapshotProgress } from '../common/types.js';
+
+export interface VerifiedSnapshot extends ManifestEntry {
+  /** False if no quorum has confirmed the snapshot. It is then never used. */
+  readonly isConfirmed: boolean;
+  /** Undefined when the manifest cannot be read. */
+  readonly createdUnixMs: number | undefined;
+  /** Uncompressed size of its chunks. */
+  readonly bytes: number;
+  /** Empty if the snapshot is intact. */
+  readonly problems: readonly string[];
+}
+
+export interface DamagedObject {
+  readonly object: string;
+  readonly problem: string;
+}
+
+export interface ArchiveVerification {
+  /** Newest first. */
+  readonly snapshots: readonly VerifiedSnapshot[];
+  /** Number of chunks that were read. */
+  readonly chunks: number;
+  /** Stored size of those chunks. */
+  readonly storedBytes: number;
+  /** Number of chunks that no manifest references. They belong to unfinished or deleted snapshots. */
+  readonly unreferencedChunks: number;
+  /** Objects that exist but have the wrong content. */
+  readonly damaged: readonly DamagedObject[];
+}
+
+export interface VerificationOptions extends ObjectOptions {
+  readonly onProgress?: (progress: SnapshotProgress) => void;
+  readonly bytesPerSecondMax?: number;
+}
+
+interface FoundManifest extends ManifestEntry {
+  readonly manifest: Manifest | undefined;
+  readonly isConfirmed: boolean;
+  readonly problems: string[];
+}
+
+/** @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED; the reason of the signal */
+export async function verifyArchive(
+  archive: ArchivedObjects,
+  options: VerificationOptions = {},
+): Promise<ArchiveVerification> {
+  return new Verification(archive, options).run();
+}
+
+class Verification {
+  readonly #archive: ArchivedObjects;
+  readonly #options: VerificationOptions;
+  readonly #abort = new AbortController();
+  readonly #bandwidth: Bandwidth;
+  readonly #damaged = new Map<string, string>();
+  /** Maps each chunk that was read to its problem; empty if it has none. */
+  readonly #read = new Map<string, string>();
+  #storedBytes = 0;
+  #bytesDone = 0;
+  #bytesTotal = 0;
+
+  constructor(archive: ArchivedObjects, options: VerificationOptions) {
+    this.#archive = archive;
+    this.#options = options;
+    this.#bandwidth = new Bandwidth(archive.tools.clock, options.bytesPerSecondMax);
+  }
+
+  async run(): Promise<ArchiveVerification> {
+    const { signal } = this.#options;
+    signal?.throwIfAborted();
+    const unlink = linkAbort(this.#abort, signal);
+    try {
+      return await this.#run();
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw error;
+    } finally {
+      unlink();
+    }
+  }
+
+  async #run(): Promise<ArchiveVerification> {
+    // List chunks before manifests, so that a snapshot completed between the two listings adds no unreferenced chunks.
+    const chunks = await this.#listChunks();
+    const found = await this.#findManifests();
+    this.#estimate(found.flatMap(({ manifest }) => (manifest === undefined ? [] : [manifest])));
+    const snapshots: VerifiedSnapshot[] = [];
+    for (const one of found) {
+      if (one.manifest !== undefined) await this.#verify(one.manifest, one.problems);
+      if (one.problems.length > 0 && (await this.#isGone(one.name))) continue;
+      const { name, lsn, term, isConfirmed, problems, manifest } = one;
+      const bytes = manifest?.chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) ?? 0;
+      snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
+    }
+    const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
+    return {
+      snapshots,
+      chunks: this.#read.size,
+      storedBytes: this.#storedBytes,
+      unreferencedChunks: [...chunks].filter((name) => !named.has(name)).length,
+      damaged: [...this.#damaged].map(([object, problem]) => ({ object, problem })),
+    };
+  }
+
+  get #reading(): ObjectOptions {
+    return { signal: this.#abort.signal };
+  }
+
+  async #listChunks(): Promise<Set<string>> {
+    const { prefixes, tools } = this.#archive;
+    const names = new Set<string>();
+    for await (const { name } of listAll(tools.store, prefixes.chunks, this.#reading)) {
+      names.add(name.slice(prefixes.chunks.length));
+    }
+    return names;
+  }
+
+  async #findManifests(): Promise<FoundManifest[]> {
+    const archive = this.#archive;
+    const confirmed = await archive.confirmations(this.#reading);
+    const found: FoundManifest[] = [];
+    for (const entry of await archive.manifests(this.#reading)) {
+      const problems: string[] = [];
+      const isConfirmed = confirmed.has(entry.name);
+      const read = await this.#attempt(problems, `${archive.prefixes.manifests}${entry.name}`, () =>
+        archive.read(entry.name, this.#reading),
+      );
+      if (read !== undefined && isConfirmed) {
+        await this.#attempt(problems, `${archive.prefixes.confirmations}${entry.name}`, () =>
+          archive.requireConfirmed(read, entry.name, this.#reading),
+        );
+      }
+      found.push({ ...entry, manifest: read, isConfirmed, problems });
+    }
+    return found;
+  }
+
+  /** Reads a corrupt or missing object twice, to rule out a transfer error. After two failures it returns undefined. */
+  async #attempt<Value>(problems: string[], object: string, read: () => Promise<Value>): Promise<Value | undefined> {
+    try {
+      return await read().catch((error: unknown) => (isDamage(error) ? read() : Promise.reject(error as Error)));
+    } catch (error) {
+      if (!isDamage(error) && !isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED')) throw error;
+      problems.push(error.message);
+      if (isLogboomError(error, 'SNAPSHOT_CORRUPT') && !isMissing(error)) this.#damaged.set(object, error.message);
+      return undefined;
+    }
+  }
+
+  #estimate(manifests: readonly Manifest[]): void {
+    const records = new Map<string, number>();
+    for (const { chunks } of manifests) {
+      for (const { kind, name, bytes } of chunks) {
+        if (kind === 'index') this.#bytesTotal += bytes;
+        else records.set(name, bytes);
+      }
+    }
+    for (const bytes of records.values()) this.#bytesTotal += bytes;
+    this.#progress(0);
+  }
+
+  async #verify(manifest: Manifest, problems: string[]): Promise<void> {
+    const digest = createHash('sha256');
+    const toRead = manifest.chunks.filter(({ kind, name }) => kind === 'index' || !this.#read.has(name));
+    const pieces = readAhead(
+      toRead,
+      ({ bytes }) => bytes,
+      this.#archive.tools.sizes,
+      (chunk) => this.#contentOf(chunk),
+      () => this.#abort.abort(),
+    );
+    for await (const { item, result } of pieces) {
+      this.#abort.signal.throwIfAborted();
+      if (item.kind === 'index' && result !== undefined) digest.update(result.subarray(chunkHeaderBytes));
+      this.#progress(item.bytes);
+    }
+    const own = manifest.chunks.flatMap(({ name }) => this.#read.get(name) || []);
+    problems.push(...own);
+    const isIndexWhole = indexChunksOf(manifest.chunks).every(({ name }) => this.#read.get(name) === '');
+    if (!isIndexWhole || digest.digest('hex') === manifest.digest) return;
+    problems.push(`the digest of its index is not ${manifest.digest}, as its manifest says`);
+  }
+
+  /** Returns undefined, and records the problem, if the chunk is corrupt or missing. */
+  async #contentOf(chunk: ManifestChunk): Promise<Uint8Array | undefined> {
+    const object = `${this.#archive.prefixes.chunks}${chunk.name}`;
+    const problems: string[] = [];
+    const content = await this.#attempt(problems, object, async () => {
+      const bytes = await fetchChunk(this.#archive, chunk, this.#bandwidth, this.#abort.signal);
+      if (chunk.kind === 'index') indexEntriesOf(object, chunk, bytes);
+      else recordsEntriesOf(object, chunk, bytes);
+      return bytes;
+    });
+    if (!this.#read.has(chunk.name)) this.#storedBytes += chunk.storedBytes;
+    this.#read.set(chunk.name, problems.join('; '));
+    return content;
+  }
+
+  /** A running cluster may have garbage-collected the manifest during the scan. */
+  async #isGone(name: string): Promise<boolean> {
+    const prefix = `${this.#archive.prefixes.manifests}${name}`;
+    const { store } = this.#archive.tools;
+    const there = await onObject(store, prefix, () => store.list(prefix, { ...this.#reading, limit: 1 }));
+    return there.length === 0;
+  }
+
+  #progress(bytes: number): void {
+    this.#bytesDone += bytes;
+    this.#options.onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
+  }
+}
+
+const isDamage = (error: unknown): error is LogboomError =>
+  isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
+
+/** A missing chunk is reported as SNAPSHOT_CORRUPT, with the store's SNAPSHOT_NOT_FOUND as its cause. */
+const isMissing = ({ cause }: LogboomError): boolean => isLogboomError(cause, 'SNAPSHOT_NOT_FOUND');
+
+/**
+ * Deletes objects that were found to be corrupt. The cluster's next check of its snapshots finds them missing, and
+ * takes a new snapshot that does not use them.
+ */
+export async function removeDamaged(
+  { tools }: ArchivedObjects,
+  damaged: readonly DamagedObject[],
+  options: ObjectOptions = {},
+): Promise<void> {
+  for (const { object } of damaged) await onObject(tools.store, object, () => tools.store.delete([object], options));
+}

@@ -1,0 +1,349 @@
+import { createHash } from 'node:crypto';
+import { linkAbort } from '../../../lib/async/abort.js';
+import { assert } from '../../../lib/base/assert.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asLsn } from '../../../lib/base/ids.js';
+import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { Crc32 } from '../../../lib/base/ports/environment.js';
+import type { IndexEntry, LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import {
+  defaultStateStoreSizes,
+  type OrderedStoreProvider,
+  type RecordsEntry,
+  StateImport,
+  StoreCorruption,
+  StoreFailure,
+  type StateStoreSizes,
+} from '../../state-store/index.js';
+import { Bandwidth } from '../common/bandwidth.js';
+import { indexEntryBytes, writeIndexEntry } from '../format/chunk.js';
+import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
+import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
+import { corrupt } from '../common/failures.js';
+import { readAhead } from '../common/in-flight.js';
+import { isOfMachine } from '../common/liveness.js';
+import { indexChunksOf, manifestChecksum, recordsChunksOf } from '../format/manifest.js';
+import { readProgress, removeProgress, type RestoreProgress, writeProgress } from './restore-progress.js';
+import { indexPages } from '../common/state-pages.js';
+import type { IndexChunk, Manifest, ManifestChunk, RecordsChunk, SnapshotProgress } from '../common/types.js';
+
+export interface RestoreSnapshotParts {
+  readonly source: ChunkSource;
+  readonly manifest: Manifest;
+  /** Absolute path at which the store is built. It must contain nothing else, and its parent must exist. */
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly storeProvider: OrderedStoreProvider;
+  readonly sizes?: StateStoreSizes;
+  readonly crc32: Crc32;
+  readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: SnapshotProgress) => void;
+  readonly bytesPerSecondMax?: number;
+  /** Disk space that must stay free for other uses. The restore does not start unless it fits in the rest. */
+  readonly reserveBytes?: number;
+  /**
+   * Keeps the progress file after success, so that a repeated call fetches nothing again if the installation fails. The
+   * caller must call `removeProgress` before it moves the store into place.
+   */
+  readonly keepsProgress?: boolean;
+}
+
+/**
+ * Builds a state store from a snapshot, with the snapshot's LSN and state hash.
+ *
+ * On success the directory holds only a complete, durable, closed store (but see `keepsProgress`), which the caller
+ * renames into place. Until then the caller must not touch the directory. Repeating the call resumes from the last
+ * checkpoint; a call with another manifest starts over.
+ *
+ * A records value is imported only if a live index entry points to it. Three checks cover the result:
+ *
+ * - Each chunk matches its SHA-256 and its number of entries.
+ * - The index, as stored, matches the manifest's digest.
+ * - The number of imported values equals the number of index entries that point to one. Each entry names an LSN, no two
+ *   entries name the same, and no LSN is imported twice. Equal counts therefore mean that no value is missing.
+ *
+ * Memory use is bounded by the chunks in flight, whatever the size of the partition.
+ *
+ * @throws LogboomError SNAPSHOT_CORRUPT if a chunk is corrupt or missing, or the snapshot is inconsistent: use an older
+ * one. DATA_CORRUPT if the imported data was corrupted on disk. Both remove the directory. DISK_FULL if there is not
+ * enough space, before anything is written; STATE_STORE_FAILED if a database fails; the source's error if the source is
+ * unreachable
+ */
+export async function restoreSnapshot(parts: RestoreSnapshotParts): Promise<void> {
+  const { signal } = parts;
+  signal?.throwIfAborted();
+  const abort = new AbortController();
+  const unlink = linkAbort(abort, signal);
+  try {
+    await new Restore(parts, abort).run();
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
+  } finally {
+    unlink();
+  }
+}
+
+const putEntries = 2000;
+const putBytes = 4 << 20;
+
+class Restore {
+  readonly #parts: RestoreSnapshotParts;
+  readonly #abort: AbortController;
+  readonly #sizes: StateStoreSizes;
+  readonly #indexChunks: readonly IndexChunk[];
+  readonly #recordsChunks: readonly RecordsChunk[];
+  readonly #bandwidth: Bandwidth;
+  readonly #object: string;
+  readonly #bytesTotal: number;
+  #bytesDone = 0;
+  #bytesSinceCheckpoint = 0;
+  #progress: RestoreProgress;
+
+  constructor(parts: RestoreSnapshotParts, abort: AbortController) {
+    const { source, manifest } = parts;
+    assert(
+      manifest.clusterId === source.clusterId && manifest.partitionId === source.partitionId,
+      () => `a snapshot of partition ${manifest.partitionId} is restored from chunks of ${source.partitionId}`,
+    );
+    this.#parts = parts;
+    this.#abort = abort;
+    this.#sizes = parts.sizes ?? defaultStateStoreSizes;
+    this.#indexChunks = indexChunksOf(manifest.chunks);
+    this.#recordsChunks = recordsChunksOf(manifest.chunks);
+    this.#bandwidth = new Bandwidth(source.tools.clock, parts.bytesPerSecondMax);
+    this.#object = `the manifest of LSN ${manifest.lsn} and term ${manifest.term}`;
+    this.#bytesTotal = manifest.chunks.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#progress = {
+      manifestSha256: manifestChecksum(manifest),
+      lsn: manifest.lsn,
+      indexChunksDone: 0,
+      recordsChunksDone: 0,
+      records: 0,
+      lastRecordsLsn: asLsn(0),
+    };
+  }
+
+  async run(): Promise<void> {
+    const { manifest, directory, disk } = this.#parts;
+    await this.#prepareDirectory();
+    await this.#requireSpace();
+    try {
+      const { lastRecordsLsn } = this.#progress;
+      const { storeProvider: provider, crc32 } = this.#parts;
+      const target = await StateImport.begin({ directory, provider, crc32, sizes: this.#sizes, lastRecordsLsn });
+      try {
+        await this.#importIndex(target);
+        const { view, pointers } = await this.#verifyIndex(target);
+        await this.#importRecords(target, view);
+        const { records } = this.#progress;
+        if (records !== pointers) {
+          throw corrupt(
+            this.#object,
+            `is inconsistent: its index points to ${pointers} batches, but it holds ${records}`,
+          );
+        }
+        // Checkpoint the last part too, so that a failure after this point fetches nothing again.
+        if (this.#parts.keepsProgress === true) await this.#checkpoint(target);
+        await target.finish({ appliedLsn: manifest.lsn, stateHash: manifest.stateHash });
+      } finally {
+        await target.close();
+      }
+    } catch (error) {
+      // The imported data may itself be corrupt, so no later attempt may resume from it.
+      if (isDamage(error)) await disk.removeTree(directory);
+      throw this.#storeError(error);
+    }
+    if (this.#parts.keepsProgress !== true) await removeProgress(disk, directory);
+  }
+
+  /** Resumes from an earlier call for the same manifest, or starts with an empty directory. */
+  async #prepareDirectory(): Promise<void> {
+    const { directory, disk, crc32 } = this.#parts;
+    const found = (await disk.exists(directory)) ? await readProgress(disk, directory, crc32) : undefined;
+    if (found !== undefined && this.#fits(found)) {
+      this.#progress = found;
+      this.#bytesDone = this.#doneChunks().reduce((sum, { bytes }) => sum + bytes, 0);
+      return;
+    }
+    await disk.removeTree(directory);
+    await disk.makeDirectory(directory);
+  }
+
+  #fits({ manifestSha256, indexChunksDone, recordsChunksDone }: RestoreProgress): boolean {
+    return (
+      manifestSha256 === this.#progress.manifestSha256 &&
+      indexChunksDone <= this.#indexChunks.length &&
+      recordsChunksDone <= this.#recordsChunks.length
+    );
+  }
+
+  #doneChunks(): ManifestChunk[] {
+    const { indexChunksDone, recordsChunksDone } = this.#progress;
+    return [...this.#indexChunks.slice(0, indexChunksDone), ...this.#recordsChunks.slice(0, recordsChunksDone)];
+  }
+
+  /** Requires space for the remaining content, a second copy of the index for compaction, and the write buffers. */
+  async #requireSpace(): Promise<void> {
+    const { directory, disk, manifest } = this.#parts;
+    const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
+    const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
+    const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * this.#bytesTotal);
+    // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,
+    // only finishing frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
+    const reserveBytes = this.#bytesDone > 0 ? 0 : (this.#parts.reserveBytes ?? 0);
+    const freeBytes = await disk.freeBytes(directory);
+    if (freeBytes >= neededBytes + reserveBytes) return;
+    const kept =
+      reserveBytes === 0
+        ? ''
+        : ` in addition to the ${reserveBytes} that are reserved for appends (disk.lowWaterMarkBytes)`;
+    throw new LogboomError(
+      'DISK_FULL',
+      `restoring the snapshot of LSN ${manifest.lsn} into ${directory} takes ${neededBytes} bytes${kept}, but ` +
+        `only ${freeBytes} are free`,
+      { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes, reserve_bytes: reserveBytes } },
+    );
+  }
+
+  async #importIndex(target: StateImport): Promise<void> {
+    const chunks = this.#indexChunks.slice(this.#progress.indexChunksDone);
+    for await (const { item: chunk, result: content } of this.#fetch(chunks)) {
+      const object = this.#objectOf(chunk);
+      const entries = indexEntriesOf(object, chunk, content);
+      for (const group of groups(entries, ({ key, value }) => indexEntryBytes(key, value)))
+        await target.putIndex(group);
+      this.#progress = { ...this.#progress, indexChunksDone: this.#progress.indexChunksDone + 1 };
+      await this.#imported(target, chunk);
+    }
+  }
+
+  /** Reads the index as it was stored. */
+  async #verifyIndex(target: StateImport): Promise<{ view: LogicalView; pointers: number }> {
+    const view = await this.#parts.logicalView(target);
+    const digest = createHash('sha256');
+    let pointers = 0;
+    for await (const page of indexPages(target)) {
+      this.#abort.signal.throwIfAborted();
+      digest.update(encodePage(page));
+      for (const { key, value } of page) {
+        if (!isOfMachine(key)) continue;
+        if (!view.isLive(key, value))
+          throw corrupt(this.#object, `has an entry that is not part of the state, of key ${hexOf(key)}`);
+        const lsn = view.recordsLsn(key, value);
+        if (lsn === undefined) continue;
+        pointers += 1;
+        if (lsn > this.#parts.manifest.lsn) throw corrupt(this.#object, `has an entry that points to LSN ${lsn}`);
+      }
+    }
+    const found = digest.digest('hex');
+    const { manifest } = this.#parts;
+    if (found === manifest.digest) return { view, pointers };
+    throw corrupt(this.#object, `is inconsistent: its digest is ${manifest.digest}, its entries give ${found}`);
+  }
+
+  async #importRecords(target: StateImport, view: LogicalView): Promise<void> {
+    const chunks = this.#recordsChunks.slice(this.#progress.recordsChunksDone);
+    for await (const { item: chunk, result: content } of this.#fetch(chunks)) {
+      const object = this.#objectOf(chunk);
+      const entries = recordsEntriesOf(object, chunk, content);
+      let records = 0;
+      for (const group of groups(entries, ({ value }) => value.length)) {
+        const alive = group.filter((entry) => isAlive(object, target, view, entry));
+        records += alive.length;
+        if (alive.length > 0) await target.putRecords(alive);
+      }
+      this.#progress = {
+        ...this.#progress,
+        recordsChunksDone: this.#progress.recordsChunksDone + 1,
+        records: this.#progress.records + records,
+        lastRecordsLsn: target.lastRecordsLsn,
+      };
+      await this.#imported(target, chunk);
+    }
+  }
+
+  #fetch<Chunk extends ManifestChunk>(chunks: readonly Chunk[]): AsyncGenerator<{ item: Chunk; result: Uint8Array }> {
+    const { source } = this.#parts;
+    return readAhead(
+      chunks,
+      ({ bytes }) => bytes,
+      source.tools.sizes,
+      (chunk) => fetchChunk(source, chunk, this.#bandwidth, this.#abort.signal),
+      () => this.#abort.abort(),
+    );
+  }
+
+  async #imported(target: StateImport, { bytes }: ManifestChunk): Promise<void> {
+    this.#abort.signal.throwIfAborted();
+    this.#bytesDone += bytes;
+    this.#parts.onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
+    this.#bytesSinceCheckpoint += bytes;
+    if (this.#bytesSinceCheckpoint < this.#parts.source.tools.sizes.checkpointBytes) return;
+    await this.#checkpoint(target);
+  }
+
+  async #checkpoint(target: StateImport): Promise<void> {
+    const { disk, directory, crc32 } = this.#parts;
+    this.#bytesSinceCheckpoint = 0;
+    await target.flush();
+    await writeProgress(disk, directory, this.#progress, crc32);
+  }
+
+  #objectOf(chunk: ManifestChunk): string {
+    return this.#parts.source.objectOf(chunk);
+  }
+
+  #storeError(error: unknown): unknown {
+    if (!(error instanceof StoreFailure)) return error;
+    const { directory } = this.#parts;
+    return new LogboomError('STATE_STORE_FAILED', `restoring into ${directory} failed: ${error.message}`, {
+      facts: { directory },
+      cause: error,
+    });
+  }
+}
+
+const isDamage = (error: unknown): boolean =>
+  isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
+  isLogboomError(error, 'DATA_CORRUPT') ||
+  error instanceof StoreCorruption;
+
+function isAlive(object: string, target: StateImport, view: LogicalView, { lsn, value }: RecordsEntry): boolean {
+  let owner: Uint8Array;
+  try {
+    owner = view.ownerOf(lsn, value);
+  } catch (error) {
+    if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+    throw corrupt(object, `has a malformed batch at LSN ${lsn}: ${error.message}`, error);
+  }
+  const entry = target.getIndex(owner);
+  return entry !== undefined && view.isLive(owner, entry) && view.recordsLsn(owner, entry) === lsn;
+}
+
+/** Splits entries into groups that bound the duration and size of one database write. */
+function* groups<Entry>(entries: readonly Entry[], bytesOf: (entry: Entry) => number): Generator<Entry[]> {
+  let group: Entry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    group.push(entry);
+    bytes += bytesOf(entry);
+    if (group.length < putEntries && bytes < putBytes) continue;
+    yield group;
+    group = [];
+    bytes = 0;
+  }
+  if (group.length > 0) yield group;
+}
+
+/** Encodes entries as an index chunk does. */
+function encodePage(page: readonly IndexEntry[]): Uint8Array {
+  const bytes = Buffer.allocUnsafe(page.reduce((sum, { key, value }) => sum + indexEntryBytes(key, value), 0));
+  let at = 0;
+  for (const { key, value } of page) {
+    writeIndexEntry(bytes, at, key, value);
+    at += indexEntryBytes(key, value);
+  }
+  return bytes;
+}

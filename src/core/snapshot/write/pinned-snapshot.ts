@@ -1,0 +1,155 @@
+import { LogboomError } from '../../../lib/base/errors.js';
+import { asLsn, type PartitionId } from '../../../lib/base/ids.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { IndexEntry, LogicalView } from '../../../lib/base/state-machine.js';
+import type { StateSnapshot } from '../../state-store/index.js';
+import { ArchivedObjects } from '../read/archived-objects.js';
+import { ChunkBuilder } from '../format/chunk.js';
+import { FreshChunks } from './fresh-chunks.js';
+import { isLiveEntry, isLiveRecord } from '../common/liveness.js';
+import { contentHashOf, encodeManifest, manifestChecksum } from '../format/manifest.js';
+import { MeasuringStore } from './measuring-store.js';
+import { defaultSnapshotSizes } from '../common/options.js';
+import type {
+  IndexChunk,
+  Manifest,
+  ManifestChunk,
+  RecordsChunk,
+  SnapshotFacts,
+  SnapshotProgress,
+  SnapshotSizes,
+} from '../common/types.js';
+import { SnapshotWriter } from './writer.js';
+
+const pageEntries = 1000;
+const pageBytes = 1 << 20;
+
+export interface PinSnapshotParts {
+  readonly environment: Pick<Environment, 'clock' | 'crc32' | 'sha256' | 'compressor' | 'random' | 'logger'>;
+  readonly clusterId: string;
+  readonly partitionId: PartitionId;
+  /** Must be exactly at `facts.lsn`. The snapshot takes ownership of it, even if pinning fails. */
+  readonly state: StateSnapshot;
+  readonly logicalView: (state: StateSnapshot) => Promise<LogicalView>;
+  readonly facts: SnapshotFacts;
+  readonly sizes?: Partial<SnapshotSizes>;
+  readonly signal: AbortSignal;
+  readonly onProgress?: (progress: SnapshotProgress) => void;
+  readonly bytesPerSecondMax?: number;
+}
+
+/**
+ * A snapshot that is served from a pinned state instead of being stored. One pass over the state computes the manifest,
+ * and each chunk is rebuilt on request. It needs no disk space, and memory only for the manifest and the chunks in
+ * flight. In return, the state is read twice.
+ */
+export class PinnedSnapshot {
+  readonly manifest: Manifest;
+  /** Unique: two pinned snapshots have different ids, even if they are of the same state. */
+  readonly id: string;
+  readonly encodedManifest: Uint8Array;
+  readonly #parts: PinSnapshotParts;
+  readonly #view: LogicalView;
+  readonly #chunks: ReadonlyMap<string, ManifestChunk>;
+
+  private constructor(parts: PinSnapshotParts, view: LogicalView, manifest: Manifest) {
+    this.#parts = parts;
+    this.#view = view;
+    this.manifest = manifest;
+    this.id = manifestChecksum(manifest);
+    this.encodedManifest = encodeManifest(manifest);
+    this.#chunks = new Map(manifest.chunks.map((chunk) => [chunk.name, chunk]));
+  }
+
+  /** @throws LogboomError DATA_CORRUPT when the stored state is damaged; the reason of `signal` */
+  static async of(parts: PinSnapshotParts): Promise<PinnedSnapshot> {
+    const { environment, state, facts, signal, onProgress, bytesPerSecondMax } = parts;
+    // Nothing is stored, so garbage collection imposes no deadline.
+    const tools = { ...environment, store: new MeasuringStore(), graceMs: Infinity };
+    const sizes = { ...defaultSnapshotSizes, ...parts.sizes };
+    try {
+      const view = await parts.logicalView(state);
+      const written = await new SnapshotWriter(
+        new ArchivedObjects({ ...tools, sizes }, parts.clusterId, parts.partitionId),
+        {
+          state,
+          view,
+          facts,
+          signal,
+          ...(onProgress === undefined ? {} : { onProgress }),
+          ...(bytesPerSecondMax === undefined ? {} : { bytesPerSecondMax }),
+        },
+        new FreshChunks(tools),
+      ).write();
+      return new PinnedSnapshot(parts, view, written.manifest);
+    } catch (error) {
+      await state.close();
+      throw error;
+    }
+  }
+
+  /**
+   * A chunk as it would be stored.
+   *
+   * @throws LogboomError SNAPSHOT_NOT_FOUND if there is no such chunk; DATA_CORRUPT if the state no longer yields the
+   * same content
+   */
+  async chunk(name: string): Promise<Uint8Array> {
+    const chunk = this.#chunks.get(name);
+    if (chunk === undefined) {
+      throw new LogboomError('SNAPSHOT_NOT_FOUND', `the snapshot of LSN ${this.manifest.lsn} has no chunk '${name}'`, {
+        facts: { lsn: this.manifest.lsn, chunk: name },
+      });
+    }
+    const { compressor, sha256 } = this.#parts.environment;
+    const content = await (chunk.kind === 'index' ? this.#indexChunk(chunk) : this.#recordsChunk(chunk));
+    const hash = await sha256(content);
+    if (hash !== contentHashOf(chunk)) {
+      throw new LogboomError(
+        'DATA_CORRUPT',
+        `chunk ${name} of the snapshot of LSN ${this.manifest.lsn} changed when it was read again: its content ` +
+          `has SHA-256 ${hash}`,
+        { facts: { lsn: this.manifest.lsn, chunk: name } },
+      );
+    }
+    return compressor.compress(Codec.zstd, content);
+  }
+
+  close(): Promise<void> {
+    return this.#parts.state.close();
+  }
+
+  async #indexChunk({ firstKeyHex, lastKeyHex, bytes }: IndexChunk): Promise<Uint8Array> {
+    const { state } = this.#parts;
+    const builder = new ChunkBuilder('index', bytes);
+    const to = behind(Buffer.from(lastKeyHex, 'hex'));
+    for (let from: Uint8Array = Buffer.from(firstKeyHex, 'hex'); ;) {
+      const page: readonly IndexEntry[] = await state.scanIndex({ from, to, limit: pageEntries });
+      for (const entry of page) if (isLiveEntry(this.#view, entry)) builder.addIndex(entry);
+      const last = page.at(-1);
+      if (last === undefined) return builder.seal();
+      from = behind(last.key);
+    }
+  }
+
+  async #recordsChunk({ firstLsn, lastLsn, bytes }: RecordsChunk): Promise<Uint8Array> {
+    const { state } = this.#parts;
+    const builder = new ChunkBuilder('records', bytes);
+    const to = asLsn(lastLsn + 1);
+    for (let from = firstLsn; ;) {
+      const page = await state.scanRecords({ from, to, limit: pageEntries, maxBytes: pageBytes });
+      for (const entry of page) if (isLiveRecord(state, this.#view, entry)) builder.addRecords(entry);
+      const last = page.at(-1);
+      if (last === undefined) return builder.seal();
+      from = asLsn(last.lsn + 1);
+    }
+  }
+}
+
+/** The smallest key greater than `key`. */
+function behind(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}

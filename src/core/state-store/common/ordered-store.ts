@@ -1,0 +1,124 @@
+import type { Disk } from '../../../lib/base/ports/disk.js';
+
+/**
+ * One ordered key-value database: LevelDB, or a simulated one with disk faults. Every implementation passes
+ * test/contracts/ordered-store.ts.
+ *
+ * Only a flush guarantees durability. After a crash or power loss, `open` shows a prefix of the written batches, each
+ * one whole. The prefix includes all batches that the last completed flush covered.
+ *
+ * The database may make a longer prefix durable in only two cases:
+ *
+ * - The {@link memtableCharge} of the writes since the open, or since the start of the last completed flush, exceeds
+ *   `writeBufferBytes`.
+ * - A flush is in progress. It may also persist writes that arrive while it runs.
+ *
+ * The state store avoids both cases for its index, and so controls exactly which prefix is durable (write-behind.ts).
+ *
+ * Keys are not empty, and begin with a byte above 0x00.
+ */
+export interface OrderedStore {
+  /**
+   * Writes in the order of the calls, each call atomically visible; resolves when readers see it. Not durable before a
+   * flush. After a rejection every later call rejects too: a later write would leave a gap in the prefix.
+   */
+  write(operations: readonly StoreOperation[]): Promise<void>;
+  /** Synchronous point read; undefined when absent. */
+  get(key: Uint8Array): Uint8Array | undefined;
+  getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /** Entries with `from <= key < to` from a consistent view as of the call; see {@link StoreRange}. */
+  scan(range: StoreRange): Promise<StoreEntry[]>;
+  /** A consistent view that later writes do not change. The caller must close it. */
+  snapshot(): StoreSnapshot;
+  /**
+   * Makes every write that resolved before the call durable. Writes go on meanwhile. Rejects with StoreFailure when the
+   * database has failed; it is then of no more use, and must be closed and reopened.
+   */
+  flush(): Promise<void>;
+  /** Compacts a range that deletions have emptied, so that its space is given back. Also persists what was written. */
+  compactRange(from: Uint8Array, to: Uint8Array): Promise<void>;
+  /** Bytes on disk of a range, roughly; what was not flushed does not count. */
+  approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number>;
+  /** Without a flush: what was not flushed is lost, as in a crash. Idempotent. */
+  close(): Promise<void>;
+}
+
+export type StoreOperation =
+  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: 'del'; readonly key: Uint8Array };
+
+export interface StoreEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/**
+ * A scan returns at most `limit` entries, ascending unless `reverse`, and ends with the entry that reaches `maxBytes`.
+ */
+export interface StoreRange {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  readonly limit: number;
+  readonly reverse?: boolean;
+  readonly maxBytes?: number;
+}
+
+export interface StoreSnapshot {
+  get(key: Uint8Array): Uint8Array | undefined;
+  scan(range: StoreRange): Promise<StoreEntry[]>;
+  close(): Promise<void>;
+}
+
+/** Opens databases; the adapter that `server/` picks, or the simulator's. */
+export interface OrderedStoreProvider {
+  /**
+   * The file system that holds the databases' directories. Callers may keep their own files there. Undefined if the
+   * databases have no directories.
+   */
+  readonly fileSystem?: Disk;
+  /**
+   * Opens the database in `directory`, creating it if absent (in a way that survives power loss: staged, flushed,
+   * renamed, parent synced). Deletes the database's own log first, so that it opens in the state of its last flush.
+   *
+   * @throws StoreFailure when it is corrupt or cannot be opened, or is open already
+   */
+  open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore>;
+}
+
+export interface OrderedStoreOptions {
+  /** Memtable size: below it the database persists nothing by itself. */
+  readonly writeBufferBytes: number;
+  /** Size of a table file that compaction writes. */
+  readonly tableBytes: number;
+  readonly blockCacheBytes: number;
+}
+
+/** The database failed; its contents beyond the last flush cannot be trusted. */
+export class StoreFailure extends Error {
+  override readonly name: string = 'StoreFailure';
+}
+
+/** The database itself detected corrupt files. Most corruption is detected only by the values' checksums. */
+export class StoreCorruption extends StoreFailure {
+  override readonly name = 'StoreCorruption';
+}
+
+/**
+ * An upper bound of the memtable bytes that operations take, and so of how near a database is to persisting something
+ * by itself. LevelDB's memtable is a skip list in an arena of 4 KiB blocks: an entry takes key and value, 8 bytes of
+ * sequence, at most 10 of lengths, and a node of at most 12 pointers (1.33 on average) behind alignment; the rest of a
+ * block that a new entry does not fit is lost, at most a quarter of it, and a block has a pointer of its own.
+ */
+export function memtableCharge(operations: readonly StoreOperation[]): number {
+  let charge = 0;
+  for (const operation of operations) {
+    charge += memtableEntryCharge(operation.key.length + (operation.type === 'put' ? operation.value.length : 0));
+  }
+  return charge;
+}
+
+/** The {@link memtableCharge} of one operation whose key and value total `bytes`. */
+export function memtableEntryCharge(bytes: number): number {
+  return Math.ceil(((bytes + memtableEntryOverheadBytes) * 4) / 3);
+}
+export const memtableEntryOverheadBytes = 64;

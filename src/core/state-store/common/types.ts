@@ -1,0 +1,129 @@
+/** The state of one replica: two databases, records and index, that together reflect one prefix of the log. */
+import type { Lsn } from '../../../lib/base/ids.js';
+import type { IndexEntry, IndexWrite, LogicalView, StateReader } from '../../../lib/base/state-machine.js';
+
+/** Effects of consecutive entries up to and including `appliedLsn`, written atomically. */
+export interface AppliedBatch {
+  /** In ascending order, above the previous applied LSN and not above the new one. */
+  readonly records: readonly RecordsWrite[];
+  readonly index: readonly IndexWrite[];
+  readonly appliedLsn: Lsn;
+  readonly stateHash: StateHash;
+}
+
+export interface RecordsWrite {
+  readonly lsn: Lsn;
+  /** The value is the concatenation of these pieces. */
+  readonly pieces: readonly Uint8Array[];
+  /** CRC-32 of the value if already known, so that a large value is checksummed once for both hash and store. */
+  readonly crc32?: number;
+}
+
+/** Rolling hash over the effects of all entries up to the applied LSN: two 32-bit lanes. */
+export interface StateHash {
+  readonly low: number;
+  readonly high: number;
+}
+
+export interface StateStoreStats {
+  /**
+   * Bytes added since the start of the last completed flush. An upper bound on their size in the buffer and the
+   * memtables.
+   */
+  readonly dirtyBytes: number;
+  /** The part of `dirtyBytes` that a running or requested flush covers. */
+  readonly flushingBytes: number;
+  /** Monotonic time of the oldest unflushed write; undefined when clean. */
+  readonly dirtySinceMs: number | undefined;
+  /** Bytes in memory that the databases do not have yet. */
+  readonly heldBytes: number;
+}
+
+/**
+ * A write is part of the state as soon as it is in memory. It reaches the databases slightly later, in a group.
+ *
+ * Invariant: the index is never durable ahead of the records. Records are written before the index, the applied LSN and
+ * the hash, and are also flushed first. A crash may leave records above the applied LSN. They are ignored, and replay
+ * writes the same values again.
+ */
+export interface StateStore extends StateReader {
+  readonly appliedLsn: Lsn;
+  readonly stateHash: StateHash;
+  /** Highest LSN whose effects survive power loss; never regresses while the store lives in its directory. */
+  readonly persistedLsn: Lsn;
+  readonly stats: StateStoreStats;
+  /**
+   * LSNs ascend. Readers see the effects when it returns. Returns a promise only if the write buffer is over its limit;
+   * it resolves when there is room or the instance has failed.
+   *
+   * @throws LogboomError STATE_STORE_FAILED: the instance is finished (safety rule
+   *   "A failed write is not retried in place"), possibly because an earlier write failed
+   */
+  write(batch: AppliedBatch): Promise<void> | undefined;
+  /**
+   * Deletes unreferenced data. This changes neither the logical state nor its hash, and needs no flush.
+   *
+   * Index deletions are written atomically with deletion requests for their records, in batches of 512, so readers stop
+   * seeing both at once. The records are deleted later, after a flush covers the requests. The requests survive a crash
+   * in between.
+   */
+  deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
+  /** Flushes both databases and returns the new persisted LSN. Calls made while one runs share the next. */
+  flush(): Promise<Lsn>;
+  /**
+   * A view as of the applied LSN at the time of the call, unaffected by later writes. Resolves once the databases have
+   * that state. The caller must close it.
+   */
+  snapshot(): Promise<StateSnapshot>;
+  /** Reads every value of one snapshot and verifies its checksum; reports progress; returns the corrupt values. */
+  verify(
+    onProgress?: (done: { values: number; bytes: number }) => void,
+    signal?: AbortSignal,
+    view?: LogicalView,
+  ): Promise<StateStoreVerification>;
+  sizeBytes(): Promise<number>;
+  /** Flushes first, unless `flush` is false. */
+  close(options?: { flush?: boolean }): Promise<void>;
+}
+
+/** Reads of a snapshot reject with LogboomError DATA_CORRUPT at the first corrupt value. */
+export interface StateSnapshot {
+  readonly appliedLsn: Lsn;
+  readonly stateHash: StateHash;
+  /**
+   * Records values with `from <= lsn < to`, up to the applied LSN, ascending; cut at `maxBytes`, but at least one if
+   * any exists.
+   */
+  scanRecords(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): Promise<RecordsEntry[]>;
+  /** The value of an index key, from memory or the page cache. */
+  getIndex(key: Uint8Array): Uint8Array | undefined;
+  /** Index entries as {@link StateReader.scanIndex} returns them. */
+  scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
+  close(): Promise<void>;
+}
+
+export interface RecordsEntry {
+  readonly lsn: Lsn;
+  readonly value: Uint8Array;
+}
+
+export interface StateStoreVerification {
+  readonly appliedLsn: Lsn;
+  readonly stateHash: StateHash;
+  readonly values: number;
+  readonly bytes: number;
+  /**
+   * Digest of the logical content, equal on equal replicas at the same applied LSN. With a view, of the live index
+   * entries and the records that they point to. Without, of everything up to the applied LSN: then equal only among
+   * replicas that have deleted the same things physically.
+   */
+  readonly digest: string;
+  /** At most 1,000 of them. */
+  readonly damaged: readonly DamagedValue[];
+}
+
+export interface DamagedValue {
+  readonly database: 'records' | 'index';
+  readonly keyHex: string;
+  readonly problem: string;
+}

@@ -1,0 +1,124 @@
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { BlobFile, BlobFiles } from './blob-files.js';
+import { compactedBytes, type Extent, joinExtents } from './blob-format.js';
+
+/** The fraction of all blob bytes that may be garbage before any file is compacted. */
+const garbageShareMax = 0.25;
+
+interface Thinned {
+  /** Deletions begun in this file, and how many of them are settled: durable, and seen by every reader. */
+  begun: number;
+  settled: number;
+  /** Undefined until the file is measured. */
+  garbageBytes: number | undefined;
+  /** The file's `endLsn` when it was measured. A replay that rewrites the file's last values lowers it. */
+  endLsn: number;
+}
+
+interface Parts {
+  readonly files: BlobFiles;
+  /** The extents of a file that the database points to. */
+  readonly liveExtents: (file: BlobFile) => Promise<Extent[]>;
+  readonly logger: Logger;
+}
+
+/**
+ * Reclaims the space of deleted blobs in the background. A file without live values is deleted at once, without
+ * copying. Other files are compacted, the emptiest first, while more than a quarter of all bytes is garbage.
+ *
+ * The database tells which values of a file are live. That scan is used only if every deletion in the file was settled
+ * before it, and none began during it. A deletion is settled when it is durable and all older readers are closed.
+ * Otherwise a crash could restore a pointer to a reclaimed blob, or a snapshot could still hold one.
+ */
+export class BlobCollector {
+  readonly #parts: Parts;
+  readonly #thinned = new Map<BlobFile, Thinned>();
+  #running: Promise<void> = Promise.resolve();
+  #isRunning = false;
+  #isStopped = false;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    const settle = this.deleting(parts.files.all.filter(({ isThinned }) => isThinned));
+    // Everything in a newly opened database is durable.
+    settle();
+  }
+
+  /**
+   * Call before deleting values in these files. Call the result once that is durable and all older readers are closed.
+   */
+  deleting(files: readonly BlobFile[]): () => void {
+    const states = files.map((file) => {
+      const state = this.#thinned.get(file) ?? { begun: 0, settled: 0, garbageBytes: undefined, endLsn: file.endLsn };
+      this.#thinned.set(file, state);
+      state.begun += 1;
+      return state;
+    });
+    return () => {
+      for (const state of states) {
+        state.settled += 1;
+        state.garbageBytes = undefined;
+      }
+      if (!this.#isRunning) this.#running = this.#run();
+    };
+  }
+
+  /** Starts no more work, and waits for the file in progress. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#running;
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    // Failed files are retried after the next deletion. Continue with the others: on a full disk, space is freed by the
+    // files that need no copy.
+    const failed = new Set<BlobFile>();
+    for (let next = this.#next(failed); next !== undefined && !this.#isStopped; next = this.#next(failed)) {
+      const [file, state] = next;
+      try {
+        await this.#collect(file, state);
+      } catch (error) {
+        failed.add(file);
+        // Log only the first failure: the others usually have the same cause.
+        if (failed.size > 1) continue;
+        const fields = { firstLsn: file.firstLsn, error: String(error) };
+        this.#parts.logger.warn('disk space of deleted records could not be reclaimed yet', fields);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  #next(failed: ReadonlySet<BlobFile>): [BlobFile, Thinned] | undefined {
+    let emptiest: [BlobFile, Thinned] | undefined;
+    let highestShare = 0;
+    let garbageBytes = 0;
+    for (const [file, state] of this.#thinned) {
+      if (state.settled < state.begun || failed.has(file)) continue;
+      if (state.endLsn !== file.endLsn) [state.garbageBytes, state.endLsn] = [undefined, file.endLsn];
+      if (state.garbageBytes === undefined) return [file, state];
+      garbageBytes += state.garbageBytes;
+      const share = state.garbageBytes / file.bytes;
+      if (share > highestShare) [emptiest, highestShare] = [[file, state], share];
+    }
+    const allBytes = this.#parts.files.approximateBytes(0, Number.POSITIVE_INFINITY);
+    return garbageBytes > garbageShareMax * allBytes ? emptiest : undefined;
+  }
+
+  /** Measures a file; compacts one that was measured. */
+  async #collect(file: BlobFile, state: Thinned): Promise<void> {
+    const { files, liveExtents } = this.#parts;
+    const { begun } = state;
+    const live = await liveExtents(file);
+    if (state.begun !== begun) return;
+    if (live.length === 0) {
+      await files.remove(file);
+      this.#thinned.delete(file);
+    } else if (state.garbageBytes === undefined) {
+      state.garbageBytes = Math.max(0, file.bytes - compactedBytes(joinExtents(live)));
+    } else {
+      await files.compact(file, live);
+      if (state.begun === begun) state.garbageBytes = 0;
+    }
+  }
+}

@@ -1,0 +1,172 @@
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import type { RecordsStore } from './records-store.js';
+
+type Compactable = Pick<RecordsStore, 'compact' | 'databaseBytes'>;
+
+/** The fraction of a span's bytes that must be deleted to justify rewriting the rest of the span. */
+const densityMin = 0.25;
+/** The fraction of the whole database that must be deleted to justify rewriting all the rest. */
+const storePartMin = 0.25;
+/** Less than this is not worth a compaction, however small the database. */
+const deletedBytesFloor = 1 << 20;
+/** Above this many runs, the closest ones are merged. This bounds memory, and the size queries to LevelDB. */
+const runsMax = 1024;
+/** One compaction step covers at most about this multiple of `bytesMin`, because closing the store waits for it. */
+const stepFactor = 4;
+
+/** LSNs from `from` to `to`, `count` of which are deleted. */
+export interface DeletedRun {
+  readonly from: number;
+  readonly to: number;
+  readonly count: number;
+}
+
+interface MeasuredRun extends DeletedRun {
+  readonly deletedBytes: number;
+}
+
+/**
+ * Reclaims the space of deleted records in the database. LevelDB drops a deleted value only in a compaction, and never
+ * compacts a write-once range on its own. A compaction rewrites the live values of every table that it touches, so one
+ * starts only if the deleted bytes reach either:
+ *
+ * - the size of a table, within a span of which they are at least a quarter. This suits large databases.
+ * - a quarter of the database. This suits small databases, and deletions scattered among other streams' records.
+ *
+ * So above a minimum size, garbage is at most a quarter of the database. Compactions run one at a time, because they
+ * share LevelDB's background thread with flushes. A restart forgets the pending spans. Their space is reclaimed when a
+ * later span covers them.
+ */
+export class RangeReclaimer {
+  readonly #records: Compactable;
+  readonly #bytesMin: number;
+  readonly #onFailure: (error: unknown) => void;
+  /** Ascending and disjoint. */
+  #runs: readonly DeletedRun[] = [];
+  #running = false;
+  #isStopped = false;
+
+  /** @param bytesMin deleted bytes of a span that make a compaction worthwhile */
+  constructor(records: Compactable, bytesMin: number, onFailure: (error: unknown) => void) {
+    this.#records = records;
+    this.#bytesMin = bytesMin;
+    this.#onFailure = onFailure;
+  }
+
+  deleted(lsns: readonly Lsn[]): void {
+    if (lsns.length === 0) return;
+    this.#runs = joinRuns([...this.#runs, ...runsOf(lsns)], runsMax);
+    if (!this.#running) void this.#reclaim();
+  }
+
+  /** Starts no more compactions. The step in progress ends soon. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Whether deleting only these LSNs would trigger a compaction. */
+  async isWorthwhile(lsns: readonly Lsn[]): Promise<boolean> {
+    // A rough answer, asked for after every flush.
+    return (await this.#worthwhile(joinRuns(runsOf(lsns), 64))) !== undefined;
+  }
+
+  async #reclaim(): Promise<void> {
+    this.#running = true;
+    try {
+      while (!this.#isStopped) {
+        const span = await this.#worthwhile(this.#runs);
+        if (span === undefined) break;
+        this.#runs = this.#runs.filter(({ from, to }) => from < span.from || to > span.to);
+        await this.#compact(span);
+      }
+    } catch (error) {
+      if (!this.#isStopped) this.#onFailure(error);
+    }
+    this.#running = false;
+  }
+
+  async #compact({ from, to }: { readonly from: number; readonly to: number }): Promise<void> {
+    for (let next = from; next <= to && !this.#isStopped;) {
+      let end = to;
+      while (end > next && (await this.#bytesBetween({ from: next, to: end })) > stepFactor * this.#bytesMin)
+        end = Math.floor((next + end) / 2);
+      if (this.#isStopped) return;
+      await this.#records.compact(asLsn(next), asLsn(end + 1));
+      next = end + 1;
+    }
+  }
+
+  /** A span that is worth compacting, from the start of one run to the end of the same or a later run. */
+  async #worthwhile(runs: readonly DeletedRun[]): Promise<{ from: number; to: number } | undefined> {
+    const [first] = runs;
+    const last = runs.at(-1);
+    if (first === undefined || last === undefined) return undefined;
+    const measured: MeasuredRun[] = [];
+    for (const run of runs) {
+      const bytes = await this.#bytesBetween(run);
+      measured.push({ ...run, deletedBytes: (bytes * run.count) / (run.to + 1 - run.from) });
+    }
+    const deletedBytes = measured.reduce((sum, run) => sum + run.deletedBytes, 0);
+    const floor = Math.min(this.#bytesMin, deletedBytesFloor);
+    if (deletedBytes < floor) return undefined;
+    const span = deletedBytes < this.#bytesMin ? undefined : await this.#denseSpan(measured);
+    if (span !== undefined) return span;
+    const storeBytes = await this.#records.databaseBytes();
+    return deletedBytes >= storeBytes * storePartMin ? { from: first.from, to: last.to } : undefined;
+  }
+
+  /** The first span of neighbours that is dense and large enough. */
+  async #denseSpan(runs: readonly MeasuredRun[]): Promise<{ from: number; to: number } | undefined> {
+    let span: MeasuredRun | undefined;
+    for (const run of runs) {
+      const longer = span && { ...run, from: span.from, deletedBytes: span.deletedBytes + run.deletedBytes };
+      const isDense = longer && longer.deletedBytes >= (await this.#bytesBetween(longer)) * densityMin;
+      span = isDense ? longer : run;
+      const isDenseEnough = span.deletedBytes >= this.#bytesMin && span.deletedBytes > 0;
+      if (isDenseEnough && span.deletedBytes >= (await this.#bytesBetween(span)) * densityMin) return span;
+    }
+    return undefined;
+  }
+
+  #bytesBetween({ from, to }: { readonly from: number; readonly to: number }): Promise<number> {
+    return this.#records.databaseBytes(asLsn(from), asLsn(to + 1));
+  }
+}
+
+/** Groups LSNs into runs of consecutive ones. @param lsns in any order, none twice */
+export function runsOf(lsns: readonly number[]): DeletedRun[] {
+  return joinRuns(
+    lsns.map((lsn) => ({ from: lsn, to: lsn, count: 1 })),
+    lsns.length,
+  );
+}
+
+/**
+ * Sorts the runs and merges those that touch or overlap. Then merges those with the smallest gaps, until at most `max`
+ * remain.
+ */
+export function joinRuns(runs: readonly DeletedRun[], max: number): DeletedRun[] {
+  const ascending = runs.toSorted((a, b) => a.from - b.from);
+  const apart = joinWhere(ascending, (gap) => gap <= 0);
+  const tooMany = apart.length - max;
+  if (tooMany <= 0) return apart;
+  const gaps = apart.slice(1).map((run, index) => run.from - (apart[index]?.to ?? 0) - 1);
+  const widest = gaps.toSorted((a, b) => a - b)[tooMany - 1] ?? 0;
+  return joinWhere(apart, (gap) => gap <= widest);
+}
+
+function joinWhere(ascending: readonly DeletedRun[], isNear: (gap: number) => boolean): DeletedRun[] {
+  const joined: DeletedRun[] = [];
+  for (const run of ascending) {
+    const last = joined.at(-1);
+    if (last === undefined || !isNear(run.from - last.to - 1)) joined.push(run);
+    else {
+      joined[joined.length - 1] = {
+        from: last.from,
+        to: Math.max(last.to, run.to),
+        count: last.count + run.count,
+      };
+    }
+  }
+  return joined;
+}

@@ -1,0 +1,183 @@
+/**
+ * The leader's checks before it proposes, and the commands that result. It makes only checks whose outcome no in-flight
+ * entry can change: a malformed request stays malformed, and an old epoch never returns. Seqs, fencing tokens and
+ * record numbers are checked by apply, because in-flight entries may change them.
+ */
+import { LogboomError } from '../../lib/base/errors.js';
+import type {
+  AppendCommand,
+  CheckpointChange,
+  ConfigChange,
+  CreateStreamCommand,
+  DeleteStreamCommand,
+  ResetTimeCommand,
+  UpdateProducerCommand,
+  UpdateStreamCommand,
+} from './commands/commands.js';
+import { encodeUtf8 } from '../../lib/base/bytes.js';
+import type { StreamsLimits } from './common/limits.js';
+import { inRange } from './read/read-options.js';
+import type { VerifiedBatch } from './format/record-batch.js';
+import { validateStreamName } from '../../lib/base/stream-name.js';
+import { requireEpoch } from './state/stream-table.js';
+import type { ProducerPosition, StreamConfig, StreamView } from './common/types.js';
+
+export interface CreateStreamRequest {
+  readonly name: string;
+  readonly config: StreamConfig;
+  /** Empty for none. */
+  readonly fencingToken: string;
+  readonly ifNotExists: boolean;
+}
+
+export interface UpdateStreamRequest extends ConfigChange {
+  /** Empty removes it. */
+  readonly fencingToken?: string | undefined;
+  /** Update only if the stream has this token; empty: only if it has none. */
+  readonly expectedFencingToken?: string | undefined;
+}
+
+/** The options of an append, apart from its records. */
+export interface AppendConditions {
+  readonly producer?: ProducerPosition | undefined;
+  readonly expectedNextSeq?: number | undefined;
+  readonly fencingToken?: string | undefined;
+  readonly expectedEpoch?: number | undefined;
+}
+
+/**
+ * @param epoch the new stream's epoch, from `nextIdentity` in base/ports/random.ts
+ * @throws LogboomError STREAM_NAME_INVALID, INVALID_ARGUMENT
+ */
+export function createStreamCommand(
+  request: CreateStreamRequest,
+  epoch: number,
+  limits: StreamsLimits,
+): CreateStreamCommand {
+  validateStreamName(request.name, limits.streamNameBytesMax);
+  requireUnsigned('retention_age_ms', request.config.retentionAgeMs);
+  requireUnsigned('retention_bytes', request.config.retentionBytes);
+  requireTextBytes('fencing_token', request.fencingToken, 0, limits.fencingTokenBytesMax);
+  return { type: 'create-stream', ...request, epoch, streamsMax: limits.streamsMax };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function updateStreamCommand(
+  stream: StreamView,
+  request: UpdateStreamRequest,
+  limits: StreamsLimits,
+): UpdateStreamCommand {
+  requireUnsigned('retention_age_ms', request.retentionAgeMs ?? 0);
+  requireUnsigned('retention_bytes', request.retentionBytes ?? 0);
+  requireTextBytes('fencing_token', request.fencingToken ?? '', 0, limits.fencingTokenBytesMax);
+  requireTextBytes('expected_fencing_token', request.expectedFencingToken ?? '', 0, limits.fencingTokenBytesMax);
+  return {
+    type: 'update-stream',
+    streamId: stream.id,
+    retentionAgeMs: request.retentionAgeMs,
+    retentionBytes: request.retentionBytes,
+    indexDisabled: request.indexDisabled,
+    fencingToken: request.fencingToken,
+    expectedFencingToken: request.expectedFencingToken,
+  };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function resetTimeCommand(streamId: number, callerTimeMs: number): ResetTimeCommand {
+  requireUnsigned('reset_append_time_unix_ms', callerTimeMs);
+  return { type: 'reset-time', streamId, callerTimeMs };
+}
+
+/** @throws LogboomError STREAM_EPOCH_MISMATCH */
+export function deleteStreamCommand(stream: StreamView, expectedEpoch?: number): DeleteStreamCommand {
+  requireEpoch(stream, expectedEpoch);
+  return { type: 'delete-stream', streamId: stream.id, expectedEpoch };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT, STREAM_EPOCH_MISMATCH */
+export function appendCommand(
+  stream: StreamView,
+  batch: VerifiedBatch,
+  conditions: AppendConditions,
+  limits: StreamsLimits,
+  checkpoint?: CheckpointChange,
+): AppendCommand {
+  const { producer, expectedNextSeq, fencingToken, expectedEpoch } = conditions;
+  if (producer !== undefined) requireProducer(producer, batch.recordCount, limits);
+  else if (checkpoint !== undefined) throw needsProducer();
+  requireUnsigned('expected_next_seq', expectedNextSeq ?? 0);
+  if (fencingToken !== undefined) requireTextBytes('fencing_token', fencingToken, 0, limits.fencingTokenBytesMax);
+  requireEpoch(stream, expectedEpoch);
+  return {
+    type: 'append',
+    streamId: stream.id,
+    codec: batch.codec,
+    recordCount: batch.recordCount,
+    uncompressedBytes: batch.uncompressedBytes,
+    contentCrc: batch.contentCrc,
+    payload: batch.payload,
+    producer,
+    producersMax: limits.producersPerStreamMax,
+    expectedNextSeq,
+    fencingToken,
+    expectedEpoch,
+    checkpoint,
+  };
+}
+
+/**
+ * @param checkpoint if undefined, the command only fences older epochs of the producer
+ * @throws LogboomError INVALID_ARGUMENT, STREAM_EPOCH_MISMATCH
+ */
+export function updateProducerCommand(
+  stream: StreamView,
+  conditions: AppendConditions,
+  limits: StreamsLimits,
+  checkpoint?: CheckpointChange,
+): UpdateProducerCommand {
+  const { producer, fencingToken, expectedEpoch } = conditions;
+  if (producer === undefined) throw needsProducer();
+  requireProducer(producer, 0, limits);
+  if (conditions.expectedNextSeq !== undefined) {
+    throw new LogboomError('INVALID_ARGUMENT', 'expected_next_seq needs an append with records.', {
+      facts: { field: 'expected_next_seq' },
+    });
+  }
+  if (fencingToken !== undefined) requireTextBytes('fencing_token', fencingToken, 0, limits.fencingTokenBytesMax);
+  requireEpoch(stream, expectedEpoch);
+  const producersMax = limits.producersPerStreamMax;
+  return {
+    type: 'update-producer',
+    streamId: stream.id,
+    producer,
+    producersMax,
+    fencingToken,
+    expectedEpoch,
+    checkpoint,
+  };
+}
+
+const needsProducer = (): LogboomError =>
+  new LogboomError('INVALID_ARGUMENT', 'A checkpoint belongs to a producer; set a producer id.', {
+    facts: { field: 'producer' },
+  });
+
+function requireProducer(producer: ProducerPosition, recordCount: number, limits: StreamsLimits): void {
+  requireTextBytes('producer.id', producer.id, 1, limits.producerIdBytesMax);
+  requireUnsigned('producer.epoch', producer.epoch);
+  inRange('producer.first_record_number', producer.firstRecordNumber, 0, Number.MAX_SAFE_INTEGER - recordCount);
+}
+
+const requireUnsigned = (field: string, value: number): number => inRange(field, value, 0, Number.MAX_SAFE_INTEGER);
+
+function requireTextBytes(field: string, text: string, min: number, max: number): void {
+  // Some decoders drop a byte order mark, so replicas could read different text.
+  if (text.startsWith('\ufeff')) {
+    throw new LogboomError('INVALID_ARGUMENT', `${field} begins with a byte order mark.`, { facts: { field } });
+  }
+  const bytes = encodeUtf8(text).length;
+  if (bytes >= min && bytes <= max) return;
+  throw new LogboomError('INVALID_ARGUMENT', `${field} has ${bytes} bytes; it must have ${min} to ${max}.`, {
+    facts: { field, bytes, min, max },
+  });
+}

@@ -1,0 +1,69 @@
+/** The context in which a command is applied, and common rejections. */
+import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
+import type { Lsn } from '../../../lib/base/ids.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import type { StateTransaction } from '../../../lib/base/state-machine.js';
+import type { ClearingWork } from '../state/clearing-work.js';
+import type { ProducerTable } from '../state/producer-table.js';
+import { otherEpoch, viewOf } from '../state/stream-table.js';
+import type { StreamState, StreamTable } from '../state/stream-table.js';
+import type { AppendCommand } from './commands.js';
+import type { RefusedResult } from '../common/types.js';
+
+export interface ApplyContext {
+  readonly lsn: Lsn;
+  /** Entry time: the leader's stamp, or later; see commands/entry-time.ts. */
+  readonly timeMs: number;
+  readonly transaction: StateTransaction;
+  readonly streams: StreamTable;
+  readonly producers: ProducerTable;
+  readonly clearing: ClearingWork;
+}
+
+export function refused(reason: Reason, message: string, facts: ErrorFacts = {}): RefusedResult {
+  return { type: 'refused', reason, message, facts };
+}
+
+export function streamGone(streamId: number): RefusedResult {
+  return refused('STREAM_NOT_FOUND', 'The stream was deleted.', { stream_id: streamId });
+}
+
+export function isShard({ name }: StreamState, command: 'update' | 'delete'): RefusedResult {
+  const topic = topicOfStream(name);
+  const [what, method] =
+    command === 'update' ? ['have one configuration', 'UpdateTopic'] : ['are deleted together', 'DeleteTopic'];
+  return refused(
+    'STREAM_IS_SHARD',
+    `Stream ${JSON.stringify(name)} is a shard of topic ${JSON.stringify(topic)}, whose shards ${what}: ` +
+      `use \`logboom topic ${command} ${topic}\` (${method}).`,
+    { stream: name, topic },
+  );
+}
+
+export function epochMismatch(stream: StreamState, expectedEpoch: number): RefusedResult {
+  const { reason, message, facts } = otherEpoch(viewOf(stream), `not the expected ${expectedEpoch}`, expectedEpoch);
+  return refused(reason, message, facts);
+}
+
+export function fencingMismatch(stream: StreamState): RefusedResult {
+  const isFenced = stream.fencingToken !== '';
+  const carried = isFenced ? 'another fencing token' : 'no fencing token';
+  return refused('FENCING_TOKEN_MISMATCH', `Stream ${JSON.stringify(stream.name)} carries ${carried}.`, {
+    has_fencing_token: String(isFenced),
+  });
+}
+
+/** Checks the expected epoch, then the fencing token. The tokens must be equal; no token matches only no token. */
+export function unmetCondition(
+  stream: StreamState,
+  { expectedEpoch, fencingToken = '' }: Pick<AppendCommand, 'expectedEpoch' | 'fencingToken'>,
+): RefusedResult | undefined {
+  if (expectedEpoch !== undefined && expectedEpoch !== stream.epoch) return epochMismatch(stream, expectedEpoch);
+  return fencingToken === stream.fencingToken ? undefined : fencingMismatch(stream);
+}
+
+export function producerLimitReached(stream: StreamState, producersMax: number): RefusedResult {
+  return refused('PRODUCER_LIMIT_REACHED', `The stream has ${stream.producerCount} producers, which is the limit.`, {
+    producers_max: producersMax,
+  });
+}

@@ -1,0 +1,181 @@
+/**
+ * Encodes commands as log entries: the envelope of base/command-entry.ts, a msgpack header, and an append's payload.
+ */
+import { Packr } from 'msgpackr';
+import { InvariantViolation } from '../../../lib/base/assert.js';
+import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
+import { firstFeatureLevel, requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { readHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
+import type { StreamsCommand } from './commands.js';
+import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
+import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
+import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
+import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
+import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
+import * as shard from './shard-commands.js';
+import { encodeIndexSwitch, withIndexSwitch } from './stream-config.js';
+import {
+  decodeUpdateProducer,
+  encodeUpdateProducer,
+  updateProducerType,
+  updateProducerVersion,
+} from './update-producer.js';
+import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
+
+const packr = new Packr({ useRecords: false });
+
+const nothing = new Uint8Array(0);
+
+/** Set in every command's type from feature level 2 on, so all replicas switch to per-stream time at the same entry. */
+const timePerStreamFlag = 0x40;
+
+/** A command with its leader's timestamp. */
+export interface StampedCommand {
+  readonly timeMs: number;
+  readonly isTimePerStream: boolean;
+  readonly command: StreamsCommand;
+}
+
+/**
+ * Encodes a command as a log entry to propose. Copies the payload once.
+ *
+ * @param stamp `timeMs`: the leader's wall time, rounded down. `featureLevel`: the cluster's; defaults to the first
+ * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED for a command that not every node can read yet
+ */
+export function encodeCommand(
+  command: StreamsCommand,
+  stamp: { readonly timeMs: number; readonly featureLevel?: number | undefined },
+): Uint8Array {
+  requireFeatureLevel(command.type, sinceFeatureLevels[command.type], stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'append' && command.codec === Codec.zstdLabels) {
+    requireFeatureLevel('a batch with labels', secondFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
+  }
+  if (command.type === 'append' && command.checkpoint !== undefined) {
+    requireCheckpointsLevel(stamp.featureLevel ?? firstFeatureLevel);
+  }
+  const indexSwitch = encodeIndexSwitch(command);
+  if (indexSwitch.length > 0) requireIndexSwitchLevel(stamp.featureLevel ?? firstFeatureLevel);
+  const { type, version, fields } = headerOf(command);
+  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...indexSwitch]);
+  const payload = command.type === 'append' ? command.payload : nothing;
+  const flag = (stamp.featureLevel ?? firstFeatureLevel) >= secondFeatureLevel ? timePerStreamFlag : 0;
+  return encodeEntry({ type: type | flag, header, payload });
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireIndexSwitchLevel(level: number): void {
+  requireFeatureLevel('switching the search index off', secondFeatureLevel, level);
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireCheckpointsLevel(level: number): void {
+  requireFeatureLevel("a producer's checkpoint", secondFeatureLevel, level);
+}
+
+/**
+ * The feature level of each command. A new command gets the next level, and `supportedFeatureLevel` is raised to it.
+ */
+const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
+  'create-stream': 1,
+  'update-stream': 1,
+  'delete-stream': 1,
+  append: 1,
+  'set-first-seq': 1,
+  'drop-producers': 1,
+  'update-producer': secondFeatureLevel,
+  'reset-time': secondFeatureLevel,
+  'create-shard': secondFeatureLevel,
+  'update-shard': secondFeatureLevel,
+  'delete-shard': secondFeatureLevel,
+};
+
+function headerOf(command: StreamsCommand): { type: number; version: number; fields: readonly HeaderField[] } {
+  switch (command.type) {
+    case 'create-stream':
+      return { type: createStreamType, version: createStreamVersion, fields: encodeCreateStream(command) };
+    case 'update-stream':
+      return { type: updateStreamType, version: updateStreamVersion, fields: encodeUpdateStream(command) };
+    case 'delete-stream':
+      return { type: deleteStreamType, version: deleteStreamVersion, fields: encodeDeleteStream(command) };
+    case 'create-shard':
+      return {
+        type: shard.createShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeCreateShard(command),
+      };
+    case 'update-shard':
+      return {
+        type: shard.updateShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeUpdateShard(command),
+      };
+    case 'delete-shard':
+      return {
+        type: shard.deleteShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeDeleteShard(command),
+      };
+    case 'append':
+      return { type: appendType, version: appendVersion, fields: encodeAppend(command) };
+    case 'update-producer':
+      return { type: updateProducerType, version: updateProducerVersion, fields: encodeUpdateProducer(command) };
+    case 'reset-time':
+      return { type: resetTimeType, version: resetTimeVersion, fields: encodeResetTime(command) };
+    case 'set-first-seq':
+      return { type: setFirstSeqType, version: setFirstSeqVersion, fields: encodeSetFirstSeq(command) };
+    case 'drop-producers':
+      return { type: dropProducersType, version: dropProducersVersion, fields: encodeDropProducers(command) };
+  }
+}
+
+/**
+ * Decodes a log entry. The command's payload is a view of `entry`.
+ *
+ * @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop
+ */
+export function decodeCommand(entry: Uint8Array): StampedCommand {
+  const { type, header: headerBytes, payload } = splitEntry(entry);
+  const decoder = decoderOf(type);
+  const header = readHeader(packr, headerBytes);
+  const version = header.integer();
+  if (version !== decoder.version) {
+    throw new InvariantViolation(
+      `entry was written by a newer version: command type ${type} has version ${version}, this node knows ${decoder.version}`,
+    );
+  }
+  const timeMs = header.integer();
+  if (!decoder.hasPayload && payload.length > 0) {
+    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
+  }
+  const command = withIndexSwitch(decoder.decode(header, payload), header);
+  header.end();
+  return { timeMs, isTimePerStream: (type & timePerStreamFlag) !== 0, command };
+}
+
+interface CommandDecoder {
+  readonly version: number;
+  readonly hasPayload: boolean;
+  readonly decode: (header: HeaderReader, payload: Uint8Array) => StreamsCommand;
+}
+
+function decoderOf(type: number): CommandDecoder {
+  const decoder = decoders.get(type & ~timePerStreamFlag);
+  if (decoder !== undefined) return decoder;
+  throw new InvariantViolation(`entry was written by a newer version: command type ${type} is not known to this node`);
+}
+
+const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDecoder>([
+  [createStreamType, { version: createStreamVersion, hasPayload: false, decode: decodeCreateStream }],
+  [updateStreamType, { version: updateStreamVersion, hasPayload: false, decode: decodeUpdateStream }],
+  [deleteStreamType, { version: deleteStreamVersion, hasPayload: false, decode: decodeDeleteStream }],
+  [shard.createShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeCreateShard }],
+  [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
+  [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
+  [appendType, { version: appendVersion, hasPayload: true, decode: decodeAppend }],
+  [updateProducerType, { version: updateProducerVersion, hasPayload: false, decode: decodeUpdateProducer }],
+  [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
+  [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],
+  [dropProducersType, { version: dropProducersVersion, hasPayload: false, decode: decodeDropProducers }],
+]);

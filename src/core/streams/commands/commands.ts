@@ -1,0 +1,137 @@
+/** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
+import type { Codec } from '../../../lib/base/ports/compressor.js';
+import type { ProducerPosition, Sharding, StreamConfig } from '../common/types.js';
+
+export interface CreateStreamCommand {
+  readonly type: 'create-stream';
+  readonly name: string;
+  /** The new stream's epoch, which the leader picks at random with `nextIdentity`. */
+  readonly epoch: number;
+  readonly config: StreamConfig;
+  /** Empty for none. */
+  readonly fencingToken: string;
+  readonly ifNotExists: boolean;
+  /** The leader's limit of streams in the partition. */
+  readonly streamsMax: number;
+}
+
+/** Fields that are undefined stay as they are. */
+export interface ConfigChange {
+  readonly retentionAgeMs?: number | undefined;
+  readonly retentionBytes?: number | undefined;
+  readonly indexDisabled?: boolean | undefined;
+}
+
+export interface UpdateStreamCommand extends ConfigChange {
+  readonly type: 'update-stream';
+  readonly streamId: number;
+  /** Undefined leaves it as it is. */
+  readonly fencingToken: string | undefined;
+  /** Only when the stream carries this token now; empty: none. */
+  readonly expectedFencingToken: string | undefined;
+}
+
+export interface DeleteStreamCommand {
+  readonly type: 'delete-stream';
+  readonly streamId: number;
+  readonly expectedEpoch: number | undefined;
+}
+
+export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
+  readonly type: 'create-shard';
+  readonly sharding: Sharding;
+}
+
+export interface UpdateShardCommand extends ConfigChange {
+  readonly type: 'update-shard';
+  readonly streamId: number;
+  /** Update only if the stream has this revision; 0: only if it has no sharding. */
+  readonly expectedRevision: number;
+  readonly sharding: Sharding;
+}
+
+export interface DeleteShardCommand {
+  readonly type: 'delete-shard';
+  readonly streamId: number;
+}
+
+export interface AppendCommand {
+  readonly type: 'append';
+  readonly streamId: number;
+  readonly codec: Codec;
+  readonly recordCount: number;
+  readonly uncompressedBytes: number;
+  /** CRC-32 of the uncompressed RecordSet. With the length, it distinguishes a duplicate from a conflict. */
+  readonly contentCrc: number;
+  readonly producer: ProducerPosition | undefined;
+  /** The leader's limit of producers in a stream. */
+  readonly producersMax: number;
+  readonly expectedNextSeq: number | undefined;
+  readonly fencingToken: string | undefined;
+  readonly expectedEpoch: number | undefined;
+  /** The producer's bytes, untouched. */
+  readonly payload: Uint8Array;
+  /** Only with a producer. */
+  readonly checkpoint?: CheckpointChange | undefined;
+}
+
+/** A change of a producer's checkpoint that admission has checked. */
+export interface CheckpointChange {
+  /** The checkpoint's version after this change. */
+  readonly version: number;
+  /** CRC-32 of `encoded`. */
+  readonly crc: number;
+  /** The leader's limits per checkpoint. */
+  readonly entriesMax: number;
+  readonly bytesMax: number;
+  /** The producer's CheckpointChange message, untouched. */
+  readonly encoded: Uint8Array;
+}
+
+/** Creates a producer or raises its epoch, and may change its checkpoint. Appends no records. */
+export interface UpdateProducerCommand extends Pick<
+  AppendCommand,
+  'streamId' | 'producersMax' | 'fencingToken' | 'expectedEpoch' | 'checkpoint'
+> {
+  readonly type: 'update-producer';
+  /** All records below its `firstRecordNumber` must be stored. */
+  readonly producer: ProducerPosition;
+}
+
+/** Retention: deletes the records below `firstSeq`, as of this entry. */
+export interface SetFirstSeqCommand {
+  readonly type: 'set-first-seq';
+  readonly streamId: number;
+  /** First record of a stored batch, or the end of the stream. */
+  readonly firstSeq: number;
+}
+
+/** Expiry: drops the state of each named producer that has no retained record and has been idle long enough. */
+export interface DropProducersCommand {
+  readonly type: 'drop-producers';
+  readonly streamId: number;
+  readonly producerIds: readonly string[];
+  /** The leader's limit on a producer's idle time, measured in entry time. */
+  readonly idleMs: number;
+}
+
+/** Resets a stream's append times that are in the future to the present. */
+export interface ResetTimeCommand {
+  readonly type: 'reset-time';
+  readonly streamId: number;
+  /** The present is the later of this and the leader's time. */
+  readonly callerTimeMs: number;
+}
+
+export type StreamsCommand =
+  | CreateStreamCommand
+  | UpdateStreamCommand
+  | DeleteStreamCommand
+  | CreateShardCommand
+  | UpdateShardCommand
+  | DeleteShardCommand
+  | AppendCommand
+  | UpdateProducerCommand
+  | ResetTimeCommand
+  | SetFirstSeqCommand
+  | DropProducersCommand;

@@ -1,0 +1,91 @@
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { refused } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { CreateStreamCommand } from './commands.js';
+import { isSameConfig } from './stream-config.js';
+import { viewOf } from '../state/stream-table.js';
+import type { StreamState } from '../state/stream-table.js';
+import type { Sharding, StreamsResult } from '../common/types.js';
+
+export const createStreamType = 1;
+export const createStreamVersion = 1;
+
+type Creation = Omit<CreateStreamCommand, 'type'>;
+
+export function encodeCreateStream(command: Creation): readonly HeaderField[] {
+  return [
+    command.name,
+    command.epoch,
+    command.config.retentionAgeMs,
+    command.config.retentionBytes,
+    command.fencingToken,
+    command.ifNotExists,
+    command.streamsMax,
+  ];
+}
+
+export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
+  return {
+    type: 'create-stream',
+    name: header.text(),
+    epoch: header.integer(),
+    config: { retentionAgeMs: header.integer(), retentionBytes: header.integer() },
+    fencingToken: header.text(),
+    ifNotExists: header.boolean(),
+    streamsMax: header.integer(),
+  };
+}
+
+/** Idempotent: the same configuration returns the existing stream, so a client can retry after a lost response. */
+export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
+  const existing = context.streams.applyingByName(command.name);
+  if (existing !== undefined) {
+    if (command.ifNotExists || isSame(existing, command)) {
+      return { type: 'stream-created', stream: viewOf(existing), created: false };
+    }
+    return refused(
+      'STREAM_ALREADY_EXISTS',
+      `Stream ${JSON.stringify(command.name)} exists with another configuration or fencing token.`,
+      { stream_epoch: existing.epoch },
+    );
+  }
+  return addStream(command, undefined, context);
+}
+
+/** The name must be free. */
+export function addStream(command: Creation, sharding: Sharding | undefined, context: ApplyContext): StreamsResult {
+  const { streams } = context;
+  if (streams.applyingCount >= command.streamsMax) {
+    return refused('STREAM_LIMIT_REACHED', `The partition holds ${command.streamsMax} streams, which is the limit.`, {
+      streams_max: command.streamsMax,
+    });
+  }
+  const state = newStream(command, sharding, context);
+  streams.add(state);
+  streams.store(state, context.transaction);
+  return { type: 'stream-created', stream: viewOf(state), created: true };
+}
+
+function newStream(command: Creation, sharding: Sharding | undefined, { lsn, timeMs }: ApplyContext): StreamState {
+  return {
+    id: lsn,
+    name: command.name,
+    epoch: command.epoch,
+    createdMs: timeMs,
+    config: command.config,
+    fencingToken: command.fencingToken,
+    firstSeq: 0,
+    nextSeq: 0,
+    bytesBefore: 0,
+    bytesThrough: 0,
+    lastAppendMs: 0,
+    timeResets: [],
+    producerCount: 0,
+    forks: [],
+    sharding,
+  };
+}
+
+function isSame(existing: StreamState, command: CreateStreamCommand): boolean {
+  return isSameConfig(existing.config, command.config) && existing.fencingToken === command.fencingToken;
+}

@@ -1,0 +1,63 @@
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { DropProducersCommand } from './commands.js';
+import type { ProducerValue } from '../format/index-values.js';
+import { encodeNumberValue } from '../format/index-values.js';
+import { droppedCheckpointKey } from '../format/keys.js';
+import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
+import type { StreamsResult } from '../common/types.js';
+
+export const dropProducersType = 6;
+export const dropProducersVersion = 1;
+
+export function encodeDropProducers(command: DropProducersCommand): readonly HeaderField[] {
+  return [command.streamId, command.idleMs, command.producerIds];
+}
+
+export function decodeDropProducers(header: HeaderReader): DropProducersCommand {
+  const streamId = header.integer();
+  const idleMs = header.integer();
+  return { type: 'drop-producers', streamId, idleMs, producerIds: header.texts() };
+}
+
+/** The leader only names candidates. Each is checked again, because it may have been active since. */
+export function applyDropProducers(command: DropProducersCommand, context: ApplyContext): StreamsResult {
+  const { streams, producers, transaction, timeMs } = context;
+  const stream = streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  let count = 0;
+  for (const producerId of command.producerIds) {
+    const producer = producers.get(stream.id, producerId, transaction);
+    if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
+    producers.delete(stream.id, producerId, transaction);
+    if ((producer.checkpoint?.entryCount ?? 0) > 0) {
+      // Constant work, however large the checkpoint: its entries are left to physical deletion.
+      transaction.putIndex(droppedCheckpointKey(stream.id, producer.lsn), encodeNumberValue(context.lsn));
+      context.clearing.checkpointDropped(context.lsn, stream.id, producer.lsn);
+    }
+    count += 1;
+  }
+  if (count > 0) {
+    stream.producerCount -= count;
+    streams.store(stream, transaction);
+  }
+  return { type: 'producers-dropped', count };
+}
+
+/** Whether the producer has no retained record and has been idle for `idleMs` of entry time. */
+export function isExpired(
+  producer: ProducerValue,
+  stream: StreamWithResets & { readonly firstSeq: number },
+  timeMs: number,
+  idleMs: number,
+): boolean {
+  const hasRecords = producer.nextNumber > 0 && producer.lastSeq >= stream.firstSeq;
+  return !hasRecords && isIdle(producer, stream, timeMs - idleMs);
+}
+
+/** Whether the producer has not appended, changed its checkpoint or been fenced since `sinceMs`. */
+export function isIdle(producer: ProducerValue, stream: StreamWithResets, sinceMs: number): boolean {
+  const appendedMs = appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs);
+  return Math.max(appendedMs, producer.checkpoint?.activeMs ?? 0) <= sinceMs;
+}

@@ -1,0 +1,54 @@
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { refused, streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { SetFirstSeqCommand } from './commands.js';
+import { asSeq } from '../../../lib/base/ids.js';
+import { decodeBatchValue } from '../format/index-values.js';
+import { batchKey } from '../format/keys.js';
+import type { StreamState } from '../state/stream-table.js';
+import type { StreamsResult } from '../common/types.js';
+
+export const setFirstSeqType = 5;
+export const setFirstSeqVersion = 1;
+
+export function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
+  return [command.streamId, command.firstSeq];
+}
+
+export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
+  return { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() };
+}
+
+/** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
+export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyContext): StreamsResult {
+  const { streams, transaction } = context;
+  const stream = streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  if (command.firstSeq > stream.firstSeq) {
+    const bytesBefore = bytesBelow(stream, command.firstSeq, context);
+    if (bytesBefore === undefined) {
+      return refused(
+        'INVALID_ARGUMENT',
+        `Seq ${command.firstSeq} is neither the start of a batch nor the end (${stream.nextSeq}) of the stream.`,
+        { seq: command.firstSeq, next_seq: stream.nextSeq },
+      );
+    }
+    stream.firstSeq = command.firstSeq;
+    stream.bytesBefore = bytesBefore;
+    streams.store(stream, transaction);
+    context.clearing.firstSeqSet(context.lsn, stream.id, stream.firstSeq);
+  }
+  return { type: 'first-seq-set', firstSeq: asSeq(stream.firstSeq) };
+}
+
+/**
+ * Stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. Reads only at or above the first seq,
+ * which physical deletion never touches, so the result is the same on all replicas.
+ */
+function bytesBelow(stream: StreamState, seq: number, { transaction }: ApplyContext): number | undefined {
+  if (seq === stream.nextSeq) return stream.bytesThrough;
+  const bytes = transaction.getIndex(batchKey(stream.id, seq));
+  if (bytes === undefined) return undefined;
+  const batch = decodeBatchValue(bytes);
+  return batch.bytesThrough - batch.storedBytes;
+}

@@ -1,0 +1,102 @@
+/**
+ * The commands for the streams of a topic with several shards. Each is conditional on the state that its proposer saw,
+ * so a late command changes nothing. api/topics decides which commands are sent, and in which order.
+ */
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { refused, streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
+import { addStream, decodeCreateStream, encodeCreateStream } from './create-stream.js';
+import { removeStream } from './delete-stream.js';
+import { changedConfig } from './stream-config.js';
+import { viewOf } from '../state/stream-table.js';
+import type { Sharding, StreamsResult } from '../common/types.js';
+
+export const createShardType = 16;
+export const updateShardType = 17;
+export const deleteShardType = 18;
+export const shardCommandVersion = 1;
+
+function encodeSharding({
+  topicId,
+  revision,
+  shardCount,
+  plannedShards,
+  isDeleting,
+}: Sharding): readonly HeaderField[] {
+  return [topicId, revision, shardCount, plannedShards, isDeleting];
+}
+
+function decodeSharding(header: HeaderReader): Sharding {
+  return {
+    topicId: header.integer(),
+    revision: header.integer(),
+    shardCount: header.integer(),
+    plannedShards: header.integer(),
+    isDeleting: header.boolean(),
+  };
+}
+
+export function encodeCreateShard(command: CreateShardCommand): readonly HeaderField[] {
+  return [...encodeCreateStream(command), ...encodeSharding(command.sharding)];
+}
+
+export function decodeCreateShard(header: HeaderReader): CreateShardCommand {
+  return { ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) };
+}
+
+/** If a stream of this name exists, returns it unchanged, whichever topic it belongs to. */
+export function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
+  const existing = context.streams.applyingByName(command.name);
+  if (existing !== undefined) return { type: 'stream-created', stream: viewOf(existing), created: false };
+  return addStream(command, command.sharding, context);
+}
+
+export function encodeUpdateShard(command: UpdateShardCommand): readonly HeaderField[] {
+  return [
+    command.streamId,
+    command.expectedRevision,
+    command.retentionAgeMs ?? null,
+    command.retentionBytes ?? null,
+    ...encodeSharding(command.sharding),
+  ];
+}
+
+export function decodeUpdateShard(header: HeaderReader): UpdateShardCommand {
+  return {
+    type: 'update-shard',
+    streamId: header.integer(),
+    expectedRevision: header.integer(),
+    retentionAgeMs: header.optionalInteger(),
+    retentionBytes: header.optionalInteger(),
+    sharding: decodeSharding(header),
+  };
+}
+
+export function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) {
+    return refused(
+      'TOPIC_CHANGE_INTERRUPTED',
+      `${JSON.stringify(stream.name)} was changed concurrently by another request.`,
+    );
+  }
+  stream.config = changedConfig(stream.config, command);
+  stream.sharding = command.sharding;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+export function encodeDeleteShard(command: DeleteShardCommand): readonly HeaderField[] {
+  return [command.streamId];
+}
+
+export function decodeDeleteShard(header: HeaderReader): DeleteShardCommand {
+  return { type: 'delete-shard', streamId: header.integer() };
+}
+
+export function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  return stream === undefined ? streamGone(command.streamId) : removeStream(stream, context);
+}

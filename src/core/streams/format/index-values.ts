@@ -1,0 +1,289 @@
+/** Values of the index database; the keys are in keys.ts, the drawings in docs/formats/streams.md. */
+import { encodeUtf8 } from '../../../lib/base/bytes.js';
+import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
+import { asSeq } from '../../../lib/base/ids.js';
+import type { StreamFork } from '../common/fork.js';
+import type { Sharding, StreamConfig } from '../common/types.js';
+
+const version = 1;
+/** For a stream that was restored. */
+const forkedVersion = 2;
+/** For a stream whose topic has several shards; since feature level 2. */
+const shardedVersion = 3;
+/** For a stream without a search index; since feature level 2. A flag says whether sharding fields follow. */
+const unindexedVersion = 4;
+/** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
+const checkpointedVersion = 2;
+const withProducer = 1;
+
+/** A batch's entry in the batch index. */
+export interface BatchValue {
+  readonly lsn: number;
+  readonly recordCount: number;
+  /** Payload bytes, as stored. */
+  readonly storedBytes: number;
+  readonly appendTimeMs: number;
+  /** Cumulative stored bytes of all batches that the stream ever had, including this one. */
+  readonly bytesThrough: number;
+  readonly producer: { readonly lsn: number; readonly firstNumber: number } | undefined;
+}
+
+export function encodeBatchValue(value: BatchValue): Uint8Array {
+  const { producer } = value;
+  const writer = new LayoutWriter(version, producer === undefined ? 34 : 50)
+    .uint8(producer === undefined ? 0 : withProducer)
+    .uint64(value.lsn)
+    .uint32(value.recordCount)
+    .uint32(value.storedBytes)
+    .uint64(value.appendTimeMs)
+    .uint64(value.bytesThrough);
+  if (producer !== undefined) writer.uint64(producer.lsn).uint64(producer.firstNumber);
+  return writer.finish();
+}
+
+export function decodeBatchValue(bytes: Uint8Array): BatchValue {
+  const reader = new LayoutReader('batch index entry', bytes, version);
+  const flags = reader.uint8();
+  if ((flags & ~withProducer) !== 0) throw reader.corrupt(`unknown flags ${flags}`);
+  const value = {
+    lsn: reader.uint64(),
+    recordCount: reader.uint32(),
+    storedBytes: reader.uint32(),
+    appendTimeMs: reader.uint64(),
+    bytesThrough: reader.uint64(),
+    producer: flags === withProducer ? { lsn: reader.uint64(), firstNumber: reader.uint64() } : undefined,
+  };
+  reader.end();
+  return value;
+}
+
+/** The summary of a checkpoint, stored in its producer's value. */
+export interface CheckpointHead {
+  /** Counts the changes. */
+  readonly version: number;
+  /** CRC-32 of the latest change, to distinguish a duplicate from a different change with the same version. */
+  readonly changeCrc: number;
+  readonly entryCount: number;
+  /** Total size of keys and values. */
+  readonly bytes: number;
+  /** Entry time of the latest change or fence. */
+  readonly activeMs: number;
+}
+
+/** A producer of a stream. */
+export interface ProducerValue {
+  /** LSN of the entry that created this state. The producer's batches and checkpoint are keyed by it. */
+  readonly lsn: number;
+  readonly epoch: number;
+  /** While this is 0 the producer has no records, and `lastSeq` and `lastAppendMs` are 0. */
+  readonly nextNumber: number;
+  readonly lastSeq: number;
+  readonly lastAppendMs: number;
+  readonly checkpoint?: CheckpointHead | undefined;
+}
+
+export function encodeProducerValue(value: ProducerValue): Uint8Array {
+  const { checkpoint } = value;
+  const writer = (checkpoint === undefined ? new LayoutWriter(version, 41) : new LayoutWriter(checkpointedVersion, 73))
+    .uint64(value.lsn)
+    .uint64(value.epoch)
+    .uint64(value.nextNumber)
+    .uint64(value.lastSeq)
+    .uint64(value.lastAppendMs);
+  if (checkpoint !== undefined) {
+    const { changeCrc, entryCount, bytes, activeMs } = checkpoint;
+    writer.uint64(checkpoint.version).uint32(changeCrc).uint32(entryCount).uint64(bytes).uint64(activeMs);
+  }
+  return writer.finish();
+}
+
+export function decodeProducerValue(bytes: Uint8Array): ProducerValue {
+  const layout = bytes[0] === checkpointedVersion ? checkpointedVersion : version;
+  const reader = new LayoutReader('producer', bytes, layout);
+  const value = {
+    lsn: reader.uint64(),
+    epoch: reader.uint64(),
+    nextNumber: reader.uint64(),
+    lastSeq: reader.uint64(),
+    lastAppendMs: reader.uint64(),
+    checkpoint: layout === checkpointedVersion ? decodeCheckpointHead(reader) : undefined,
+  };
+  reader.end();
+  return value;
+}
+
+function decodeCheckpointHead(reader: LayoutReader): CheckpointHead {
+  return {
+    version: reader.uint64(),
+    changeCrc: reader.uint32(),
+    entryCount: reader.uint32(),
+    bytes: reader.uint64(),
+    activeMs: reader.uint64(),
+  };
+}
+
+/** A piece of the value of a checkpoint's entry. */
+export interface PieceValue {
+  /** The size of the whole value. */
+  readonly valueBytes: number;
+  readonly piece: Uint8Array;
+}
+
+export function encodePieceValue({ valueBytes, piece }: PieceValue): Uint8Array {
+  return new LayoutWriter(version, 5 + piece.length).uint32(valueBytes).raw(piece).finish();
+}
+
+export function decodePieceValue(bytes: Uint8Array): PieceValue {
+  const reader = new LayoutReader("piece of a checkpoint's entry", bytes, version);
+  return { valueBytes: reader.uint32(), piece: reader.rest() };
+}
+
+/** A batch's entry in its producer's index. */
+export interface ProducerBatchValue {
+  readonly firstSeq: number;
+  readonly recordCount: number;
+  readonly contentCrc: number;
+  readonly uncompressedBytes: number;
+  readonly epoch: number;
+  readonly lsn: number;
+}
+
+export function encodeProducerBatchValue(value: ProducerBatchValue): Uint8Array {
+  return new LayoutWriter(version, 37)
+    .uint64(value.firstSeq)
+    .uint32(value.recordCount)
+    .uint32(value.contentCrc)
+    .uint32(value.uncompressedBytes)
+    .uint64(value.epoch)
+    .uint64(value.lsn)
+    .finish();
+}
+
+export function decodeProducerBatchValue(bytes: Uint8Array): ProducerBatchValue {
+  const reader = new LayoutReader("producer's batch entry", bytes, version);
+  const value = {
+    firstSeq: reader.uint64(),
+    recordCount: reader.uint32(),
+    contentCrc: reader.uint32(),
+    uncompressedBytes: reader.uint32(),
+    epoch: reader.uint64(),
+    lsn: reader.uint64(),
+  };
+  reader.end();
+  return value;
+}
+
+/**
+ * A stream's stored value. It is written at creation and when the configuration, first seq or producer count changes,
+ * but not on every append. So `nextSeq`, `bytesThrough` and `lastAppendMs` may be outdated. On load, the newest batch
+ * index entry overrides them if it is newer.
+ */
+export interface StreamValue {
+  readonly name: string;
+  readonly epoch: number;
+  readonly createdMs: number;
+  readonly config: StreamConfig;
+  readonly fencingToken: string;
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  /** Stored bytes of all batches below `firstSeq`. */
+  readonly bytesBefore: number;
+  readonly bytesThrough: number;
+  readonly lastAppendMs: number;
+  readonly producerCount: number;
+  readonly forks: readonly StreamFork[];
+  readonly sharding?: Sharding | undefined;
+}
+
+/** The oldest version that can hold the value. */
+function layoutOf({ config, sharding, forks }: StreamValue): number {
+  if (config.indexDisabled === true) return unindexedVersion;
+  return sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+}
+
+export function encodeStreamValue(value: StreamValue): Uint8Array {
+  const { forks, sharding } = value;
+  const name = encodeUtf8(value.name);
+  const token = encodeUtf8(value.fencingToken);
+  const layout = layoutOf(value);
+  const forkBytes = layout === version ? 0 : 1 + 16 * forks.length;
+  const shardingBytes = Number(layout === unindexedVersion) + (sharding === undefined ? 0 : 25);
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes;
+  const writer = new LayoutWriter(layout, length)
+    .uint64(value.epoch)
+    .uint64(value.createdMs)
+    .uint64(value.config.retentionAgeMs)
+    .uint64(value.config.retentionBytes)
+    .uint64(value.firstSeq)
+    .uint64(value.nextSeq)
+    .uint64(value.bytesBefore)
+    .uint64(value.bytesThrough)
+    .uint64(value.lastAppendMs)
+    .uint32(value.producerCount)
+    .text(name)
+    .text(token);
+  if (layout !== version) writer.uint8(forks.length);
+  for (const { epoch, seq } of forks) writer.uint64(epoch).uint64(seq);
+  if (layout === unindexedVersion) writer.uint8(Number(sharding !== undefined));
+  if (sharding !== undefined) {
+    const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
+    writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
+  }
+  return writer.finish();
+}
+
+export function decodeStreamValue(bytes: Uint8Array): StreamValue {
+  const layout = [forkedVersion, shardedVersion, unindexedVersion].find((known) => known === bytes[0]) ?? version;
+  const reader = new LayoutReader('stream', bytes, layout);
+  const value = {
+    epoch: reader.uint64(),
+    createdMs: reader.uint64(),
+    config: {
+      retentionAgeMs: reader.uint64(),
+      retentionBytes: reader.uint64(),
+      ...(layout === unindexedVersion && { indexDisabled: true }),
+    },
+    firstSeq: reader.uint64(),
+    nextSeq: reader.uint64(),
+    bytesBefore: reader.uint64(),
+    bytesThrough: reader.uint64(),
+    lastAppendMs: reader.uint64(),
+    producerCount: reader.uint32(),
+    name: reader.text(),
+    fencingToken: reader.text(),
+  };
+  const forkCount = layout === version ? 0 : reader.uint8();
+  const forks = Array.from({ length: forkCount }, () => ({ epoch: reader.uint64(), seq: asSeq(reader.uint64()) }));
+  const isSharded = layout === unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
+  const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
+  reader.end();
+  return { ...value, forks, ...sharded };
+}
+
+function decodeSharding(reader: LayoutReader): Sharding {
+  const numbers = {
+    topicId: reader.uint64(),
+    revision: reader.uint64(),
+    shardCount: reader.uint32(),
+    plannedShards: reader.uint32(),
+  };
+  return { ...numbers, isDeleting: decodeFlag(reader) };
+}
+
+function decodeFlag(reader: LayoutReader): boolean {
+  const flags = reader.uint8();
+  if (flags > 1) throw reader.corrupt(`unknown flags ${flags}`);
+  return flags === 1;
+}
+
+/** One number: the LSN of a deletion, or the seq below which all is cleared. */
+export function encodeNumberValue(value: number): Uint8Array {
+  return new LayoutWriter(version, 9).uint64(value).finish();
+}
+
+export function decodeNumberValue(bytes: Uint8Array): number {
+  const reader = new LayoutReader('number', bytes, version);
+  const value = reader.uint64();
+  reader.end();
+  return value;
+}

@@ -1,0 +1,66 @@
+/**
+ * Streams: the state machine of a partition, and the code that reads its state.
+ *
+ * An append, on the leader (apply decides; the leader checks only conditions that no in-flight entry can change):
+ *
+ *     const batch = await verifyBatch(parseRecordBatch(batchBytes), { compressor, crc32, limits });
+ *     const stream = requireStream(machine, name);
+ *     const command = appendCommand(stream, batch, { producer, expectedNextSeq, fencingToken, expectedEpoch }, limits);
+ *     const { lsn, result } = await replica.propose(encodeCommand(command, { timeMs: clock.wallMs() }));
+ *     const appended = expectResult(result, 'appended');
+ *
+ * A read, on any replica that may serve it:
+ *
+ *     const pages = new PageReader({ machine, compressor, crc32 });
+ *     const page = await pages.readPage(replica.reader, name, { start, direction, limit, maxBytes, acceptCodecs });
+ *
+ * A tail: `readPage` once, then `readPageAt` from `page.next` whenever the topic `stream.id` changes.
+ *
+ * In the background, the leader proposes the commands that `retentionCommand` and `expiredProducers` return for each
+ * stream, and every replica runs the `nextPhysicalDeletion` loop.
+ */
+export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/limits.js';
+export type { StreamsLimits } from './common/limits.js';
+export type * from './common/types.js';
+
+export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
+export type { VerifiedBatch } from './format/record-batch.js';
+
+export { encodeCommand, requireCheckpointsLevel, requireIndexSwitchLevel } from './commands/codec.js';
+export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
+export { isSameConfig } from './commands/stream-config.js';
+export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
+
+export {
+  appendCommand,
+  createStreamCommand,
+  deleteStreamCommand,
+  resetTimeCommand,
+  updateProducerCommand,
+  updateStreamCommand,
+} from './admission.js';
+export { verifyCheckpointChange } from './checkpoint-admission.js';
+export type { AppendConditions, CreateStreamRequest } from './admission.js';
+export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
+export { forkSeqOf } from './common/fork.js';
+export type { StreamFork } from './common/fork.js';
+export { clockToleranceMs } from './common/time-reset.js';
+export { slotOf } from '../../lib/base/hash-slot.js';
+export { validateStreamName, validateTopicName } from '../../lib/base/stream-name.js';
+
+export { readBatches } from './read/batch-loader.js';
+export { PageReader } from './read/read-page.js';
+export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
+export { encodePageToken, parsePageToken, requireDirection, requireReadable } from './read/page-token.js';
+export { resolveReadStart } from './read/read-start.js';
+export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
+export type { LoadedBatch } from './read/slice-cutter.js';
+export { pageBytes, pageLimit } from './read/read-options.js';
+export { batchHolding, seqAtTime } from './state/batch-index.js';
+export { listStreams } from './read/list.js';
+export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
+export { getProducer } from './state/producer-table.js';
+
+export { countIdleProducers, expiredProducers, firstSeqHeld, retentionCommand } from './retention/retention.js';
+export type { Hold, OldestBatches } from './retention/retention.js';
+export { nextPhysicalDeletion } from './retention/physical-deletion.js';

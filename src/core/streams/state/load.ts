@@ -1,0 +1,78 @@
+/** Loads the in-memory tables from the state store. */
+import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
+import type { ClearingWork } from './clearing-work.js';
+import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
+import { keyFirstSeq, keyProducerLsn, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
+import { decodeTimeResetsValue } from '../format/time-values.js';
+import type { TimeReset } from '../common/time-reset.js';
+import type { StreamState, StreamTable } from './stream-table.js';
+
+const scanLimit = 1000;
+/** Streams whose newest batch is looked up at the same time. */
+const concurrency = 64;
+
+/** Fills the tables and returns the time of the latest append. */
+export async function loadStreams(reader: StateReader, streams: StreamTable, clearing: ClearingWork): Promise<number> {
+  let lastAppendMs = 0;
+  const resets = new Map<number, TimeReset[]>();
+  await forEachEntry(reader, Keyspace.timeResets, async (entries) => {
+    for (const { key, value } of entries) resets.set(keyStreamId(key), decodeTimeResetsValue(value));
+  });
+  await forEachEntry(reader, Keyspace.cleared, async (entries) => {
+    for (const { key, value } of entries) clearing.clearedBelow(keyStreamId(key), decodeNumberValue(value));
+  });
+  await forEachEntry(reader, Keyspace.stream, async (entries) => {
+    for (let from = 0; from < entries.length; from += concurrency) {
+      const loaded = await Promise.all(
+        entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry, resets)),
+      );
+      for (const stream of loaded) {
+        streams.add(stream);
+        if (stream.firstSeq > 0) clearing.firstSeqSet(0, stream.id, stream.firstSeq);
+        lastAppendMs = Math.max(lastAppendMs, stream.lastAppendMs);
+      }
+    }
+  });
+  await forEachEntry(reader, Keyspace.deletedStream, async (entries) => {
+    for (const { key } of entries) clearing.streamDeleted(0, keyStreamId(key));
+  });
+  await forEachEntry(reader, Keyspace.droppedCheckpoint, async (entries) => {
+    for (const { key } of entries) clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key));
+  });
+  return lastAppendMs;
+}
+
+/** The stored stream, brought up to its newest batch. */
+async function loadStream(
+  reader: StateReader,
+  entry: IndexEntry,
+  resets: ReadonlyMap<number, TimeReset[]>,
+): Promise<StreamState> {
+  const id = keyStreamId(entry.key);
+  const state = { id, timeResets: resets.get(id) ?? [], ...decodeStreamValue(entry.value) };
+  const [newest] = await reader.scanIndex({ ...streamRange(Keyspace.batch, id), reverse: true, limit: 1 });
+  if (newest === undefined) return state;
+  const firstSeq = keyFirstSeq(newest.key);
+  if (firstSeq < state.nextSeq) return state;
+  const batch = decodeBatchValue(newest.value);
+  state.nextSeq = firstSeq + batch.recordCount;
+  state.bytesThrough = batch.bytesThrough;
+  state.lastAppendMs = batch.appendTimeMs;
+  return state;
+}
+
+export async function forEachEntry(
+  reader: StateScan,
+  keyspace: (typeof Keyspace)[keyof typeof Keyspace],
+  visit: (entries: IndexEntry[]) => Promise<void>,
+): Promise<void> {
+  const { from, to } = keyspaceRange(keyspace);
+  for (let start = from; ;) {
+    const entries = await reader.scanIndex({ from: start, to, limit: scanLimit });
+    await visit(entries);
+    const last = entries.at(-1);
+    if (last === undefined || entries.length < scanLimit) return;
+    start = new Uint8Array(last.key.length + 1);
+    start.set(last.key);
+  }
+}

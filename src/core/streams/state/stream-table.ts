@@ -1,0 +1,214 @@
+/**
+ * A partition's streams in memory, in two versions: as applied, and as published to readers. Readers see a stream only
+ * as of the last `publish`, because until then the effects are not in the store.
+ */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { asSeq } from '../../../lib/base/ids.js';
+import type { StateTransaction } from '../../../lib/base/state-machine.js';
+import { forkSeqOf } from '../common/fork.js';
+import { encodeStreamValue } from '../format/index-values.js';
+import type { StreamValue } from '../format/index-values.js';
+import { streamKey } from '../format/keys.js';
+import type { StreamBounds, StreamView } from '../common/types.js';
+
+/** A stream as apply sees and changes it. */
+export type StreamState = { -readonly [Field in keyof StreamValue]: StreamValue[Field] } & {
+  readonly id: number;
+  timeResets: StreamView['timeResets'];
+};
+
+export class StreamTable {
+  readonly #applyingById = new Map<number, StreamState>();
+  readonly #applyingByName = new Map<string, StreamState>();
+  readonly #changed = new Set<number>();
+  readonly #publishedById = new Map<number, StreamView>();
+  readonly #publishedByName = new Map<string, StreamView>();
+  /** Published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
+  #sortedNames: string[] | undefined = [];
+
+  // Apply's side.
+
+  get applyingCount(): number {
+    return this.#applyingById.size;
+  }
+
+  applyingById(id: number): StreamState | undefined {
+    return this.#applyingById.get(id);
+  }
+
+  applyingByName(name: string): StreamState | undefined {
+    return this.#applyingByName.get(name);
+  }
+
+  add(state: StreamState): void {
+    this.#applyingById.set(state.id, state);
+    this.#applyingByName.set(state.name, state);
+    this.#changed.add(state.id);
+  }
+
+  remove(state: StreamState): void {
+    this.#applyingById.delete(state.id);
+    this.#applyingByName.delete(state.name);
+    this.#changed.add(state.id);
+  }
+
+  /** Marks a change that readers will see after the next `publish`. */
+  changed(state: StreamState): void {
+    this.#changed.add(state.id);
+  }
+
+  /** Notes a change and stores the stream. */
+  store(state: StreamState, transaction: StateTransaction): void {
+    this.#changed.add(state.id);
+    transaction.putIndex(streamKey(state.id), encodeStreamValue(state));
+  }
+
+  // Readers' side.
+
+  /** Makes applied changes visible to readers, and returns the ids of the changed streams. */
+  publish(): number[] {
+    const ids = this.#show();
+    this.#changed.clear();
+    return ids;
+  }
+
+  /** After a load: readers see the loaded streams at once, and the next `publish` notifies the watchers. */
+  publishLoaded(): void {
+    this.#show();
+  }
+
+  #show(): number[] {
+    const ids = [...this.#changed];
+    for (const id of ids) {
+      const state = this.#applyingById.get(id);
+      if (state === undefined) this.#unpublish(id);
+      else this.#publish(state);
+    }
+    return ids;
+  }
+
+  byId(id: number): StreamView | undefined {
+    return this.#publishedById.get(id);
+  }
+
+  byName(name: string): StreamView | undefined {
+    return this.#publishedByName.get(name);
+  }
+
+  get count(): number {
+    return this.#publishedById.size;
+  }
+
+  views(): Iterable<StreamView> {
+    return this.#publishedById.values();
+  }
+
+  /** Ascending by UTF-16 code units, the order of `<`. Sorted lazily after streams were added or removed. */
+  sortedNames(): readonly string[] {
+    this.#sortedNames ??= [...this.#publishedByName.keys()].sort();
+    return this.#sortedNames;
+  }
+
+  clear(): void {
+    this.#applyingById.clear();
+    this.#applyingByName.clear();
+    // Mark all published streams as changed, so that readers learn of those that a reopened store lacks (for now).
+    for (const id of this.#publishedById.keys()) this.#changed.add(id);
+  }
+
+  #publish(state: StreamState): void {
+    const view = viewOf(state);
+    if (!this.#publishedByName.has(view.name)) this.#sortedNames = undefined;
+    this.#publishedById.set(view.id, view);
+    this.#publishedByName.set(view.name, view);
+  }
+
+  #unpublish(id: number): void {
+    const view = this.#publishedById.get(id);
+    if (view === undefined) return;
+    this.#publishedById.delete(id);
+    // The name may already belong to a re-created stream, if that one was published first.
+    if (this.#publishedByName.get(view.name) !== view) return;
+    this.#publishedByName.delete(view.name);
+    this.#sortedNames = undefined;
+  }
+}
+
+export function viewOf(state: StreamState): StreamView {
+  return {
+    id: state.id,
+    name: state.name,
+    epoch: state.epoch,
+    forks: state.forks,
+    config: state.config,
+    fencingToken: state.fencingToken,
+    firstSeq: asSeq(state.firstSeq),
+    nextSeq: asSeq(state.nextSeq),
+    storedBytes: state.bytesThrough - state.bytesBefore,
+    createdMs: state.createdMs,
+    lastAppendMs: state.lastAppendMs,
+    timeResets: state.timeResets,
+    producerCount: state.producerCount,
+    sharding: state.sharding,
+  };
+}
+
+/** Looks up published streams. The state machine implements it. */
+export interface StreamLookup {
+  streamByName(name: string): StreamView | undefined;
+  streamById(id: number): StreamView | undefined;
+}
+
+/** The error for the first shard of a topic that is being deleted. It accepts no more records, which would be lost. */
+export function beingDeleted({ name, epoch }: StreamView): LogboomError {
+  return new LogboomError(
+    'STREAM_NOT_FOUND',
+    `Topic ${JSON.stringify(name)} is being deleted. If that was interrupted, \`logboom topic delete ${name}\` finishes it.`,
+    { facts: { stream: name, deleting_epoch: epoch } },
+  );
+}
+
+/** @throws LogboomError STREAM_NOT_FOUND */
+export function requireStream(streams: StreamLookup, name: string): StreamView {
+  const stream = streams.streamByName(name);
+  if (stream?.sharding?.isDeleting === true) throw beingDeleted(stream);
+  if (stream !== undefined) return stream;
+  throw new LogboomError('STREAM_NOT_FOUND', `There is no stream ${JSON.stringify(name)}; create it first.`, {
+    facts: { stream: name },
+  });
+}
+
+/** @throws LogboomError STREAM_EPOCH_MISMATCH */
+export function requireEpoch(stream: StreamBounds, expectedEpoch: number | undefined): void {
+  if (expectedEpoch === undefined || expectedEpoch === stream.epoch) return;
+  throw otherEpoch(stream, `not the expected ${expectedEpoch}`, expectedEpoch);
+}
+
+/** The error for a caller that saw another stream of this name, or this one before it was restored. */
+export function otherEpoch(stream: StreamBounds, problem: string, epoch: number): LogboomError {
+  const forkSeq = forkSeqOf(stream, epoch);
+  const restored =
+    forkSeq === undefined
+      ? ''
+      : ` It was restored from a snapshot: the records of epoch ${epoch} below seq ${forkSeq} were kept, and later ` +
+        'ones were lost.';
+  return new LogboomError(
+    'STREAM_EPOCH_MISMATCH',
+    `Stream ${JSON.stringify(stream.name)} has epoch ${stream.epoch}, ${problem}.${restored}`,
+    {
+      facts: {
+        stream_epoch: stream.epoch,
+        first_seq: stream.firstSeq,
+        next_seq: stream.nextSeq,
+        ...(forkSeq === undefined ? {} : { fork_seq: forkSeq }),
+      },
+    },
+  );
+}
+
+/** @throws LogboomError STREAM_NOT_FOUND */
+export function requireStreamById(streams: StreamLookup, streamId: number): StreamView {
+  const stream = streams.streamById(streamId);
+  if (stream !== undefined) return stream;
+  throw new LogboomError('STREAM_NOT_FOUND', 'The stream was deleted.', { facts: { stream_id: streamId } });
+}

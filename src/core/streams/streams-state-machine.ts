@@ -1,0 +1,187 @@
+/** The state machine of a partition of streams. */
+import { assert } from '../../lib/base/assert.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { asSeq, type Lsn } from '../../lib/base/ids.js';
+import type {
+  LogicalView,
+  StateMachine,
+  StateReader,
+  StateScan,
+  StateTransaction,
+} from '../../lib/base/state-machine.js';
+import { ClearingWork } from './state/clearing-work.js';
+import { applyAppend } from './commands/append.js';
+import type { ApplyContext } from './commands/apply-context.js';
+import { decodeCommand } from './commands/codec.js';
+import type { StreamsCommand } from './commands/commands.js';
+import { applyCreateStream } from './commands/create-stream.js';
+import { applyDeleteStream } from './commands/delete-stream.js';
+import { applyDropProducers } from './commands/drop-producers.js';
+import { applyResetTime } from './commands/reset-time.js';
+import { applySetFirstSeq } from './commands/set-first-seq.js';
+import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
+import { applyUpdateProducer } from './commands/update-producer.js';
+import { applyUpdateStream } from './commands/update-stream.js';
+import { forkedEpoch, forksKept } from './common/fork.js';
+import { EntryTime } from './commands/entry-time.js';
+import { loadStreams } from './state/load.js';
+import { logicalViewOf } from './state/logical-view.js';
+import { ProducerTable } from './state/producer-table.js';
+import { StreamTable } from './state/stream-table.js';
+import type { StreamsResult, StreamView } from './common/types.js';
+
+export interface StreamsStateMachineOptions {
+  /** Producer states kept in memory; others are read from the store. 10,000 (about 2 MB) when not set. */
+  readonly producersCachedMax?: number;
+}
+
+const producersCachedDefault = 10_000;
+
+/**
+ * Keeps all streams of its partition in memory (about 0.5 KB each), and the most recently used producers.
+ *
+ * Invariant: apply reads only in-memory state as of the entries applied so far, or reads through the transaction. No
+ * result depends on data that physical deletion may have removed. So the same entries give the same writes and results,
+ * regardless of how they are grouped, of restarts, and of the progress of physical deletion.
+ */
+export class StreamsStateMachine implements StateMachine<StreamsResult> {
+  /** The pending work of physical deletion; see physical-deletion.ts. */
+  readonly clearing = new ClearingWork();
+  readonly #streams = new StreamTable();
+  readonly #producers: ProducerTable;
+  readonly #time = new EntryTime(this.#streams);
+  #appliedLsn = 0;
+
+  constructor(options: StreamsStateMachineOptions = {}) {
+    this.#producers = new ProducerTable(options.producersCachedMax ?? producersCachedDefault);
+  }
+
+  async load(reader: StateReader): Promise<void> {
+    this.#producers.clear();
+    this.clearing.clear();
+    this.#streams.clear();
+    this.#time.load(reader, await loadStreams(reader, this.#streams, this.clearing));
+    this.#appliedLsn = reader.appliedLsn;
+    this.#streams.publishLoaded();
+  }
+
+  apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): StreamsResult {
+    assert(lsn > this.#appliedLsn, () => `entry ${lsn} is applied after ${this.#appliedLsn}`);
+    const stamped = decodeCommand(command);
+    const timeMs = this.#time.of(stamped);
+    const context = {
+      lsn,
+      timeMs,
+      transaction,
+      streams: this.#streams,
+      producers: this.#producers,
+      clearing: this.clearing,
+    };
+    const result = applyCommand(stamped.command, context);
+    this.#appliedLsn = lsn;
+    const isUnchanged = result.type === 'refused' || ('repeated' in result && result.repeated);
+    if (!isUnchanged) this.#time.keep(stamped, timeMs, transaction);
+    return result;
+  }
+
+  /**
+   * Starts new epochs for the streams that a restore returns to their state in a snapshot. This is not a command. It
+   * runs before the first entry of the new log and takes the place of one entry, with the same effects on every
+   * replica.
+   */
+  fork(lsn: Lsn, streamIds: readonly number[], salt: number, transaction: StateTransaction): void {
+    assert(lsn > this.#appliedLsn, () => `a fork at ${lsn} after ${this.#appliedLsn} was applied`);
+    for (const id of streamIds) {
+      const stream = this.#streams.applyingById(id);
+      assert(stream !== undefined, () => `no stream ${id} to be forked`);
+      const ended = { epoch: stream.epoch, seq: asSeq(stream.nextSeq) };
+      stream.forks = [...stream.forks, ended].slice(-forksKept);
+      stream.epoch = forkedEpoch(stream.epoch, salt);
+      this.#streams.store(stream, transaction);
+    }
+    this.#appliedLsn = lsn;
+  }
+
+  publish(): Iterable<number> {
+    return this.#streams.publish();
+  }
+
+  logicalView(state: StateScan): Promise<LogicalView> {
+    return logicalViewOf(state);
+  }
+
+  streamByName(name: string): StreamView | undefined {
+    return this.#streams.byName(name);
+  }
+
+  streamById(id: number): StreamView | undefined {
+    return this.#streams.byId(id);
+  }
+
+  get streamCount(): number {
+    return this.#streams.count;
+  }
+
+  /** In no particular order; `listStreams` sorts. */
+  streams(): Iterable<StreamView> {
+    return this.#streams.views();
+  }
+
+  /** Ascending by UTF-16 code units. */
+  sortedStreamNames(): readonly string[] {
+    return this.#streams.sortedNames();
+  }
+
+  /** Producer states in memory, for metrics. */
+  get producersCached(): number {
+    return this.#producers.cachedCount;
+  }
+
+  /** The longest gap between appends, from the last one before the load until `nowMs`. It can reveal a wrong clock. */
+  longestGapMs(nowMs: number): number {
+    return this.#time.longestGapMs(nowMs);
+  }
+}
+
+function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsResult {
+  switch (command.type) {
+    case 'create-stream':
+      return applyCreateStream(command, context);
+    case 'update-stream':
+      return applyUpdateStream(command, context);
+    case 'delete-stream':
+      return applyDeleteStream(command, context);
+    case 'create-shard':
+      return applyCreateShard(command, context);
+    case 'update-shard':
+      return applyUpdateShard(command, context);
+    case 'delete-shard':
+      return applyDeleteShard(command, context);
+    case 'append':
+      return applyAppend(command, context);
+    case 'update-producer':
+      return applyUpdateProducer(command, context);
+    case 'reset-time':
+      return applyResetTime(command, context);
+    case 'set-first-seq':
+      return applySetFirstSeq(command, context);
+    case 'drop-producers':
+      return applyDropProducers(command, context);
+  }
+}
+
+type ResultOf<Type extends StreamsResult['type']> = Extract<StreamsResult, { readonly type: Type }>;
+
+/**
+ * Narrows a proposal's result to the type that its command returns.
+ *
+ * @throws LogboomError with the reason for a rejection
+ */
+export function expectResult<Type extends Exclude<StreamsResult['type'], 'refused'>>(
+  result: StreamsResult,
+  type: Type,
+): ResultOf<Type> {
+  if (result.type === 'refused') throw new LogboomError(result.reason, result.message, { facts: result.facts });
+  assert(result.type === type, () => `a command answered ${result.type}, expected ${type}`);
+  return result as ResultOf<Type>;
+}

@@ -1,0 +1,167 @@
+/** The interface between a node and its peer connections. */
+import type { LogboomError } from '../../../lib/base/errors.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { WireMessage } from '../../raft/index.js';
+import type { Delivery } from './frame.js';
+import type { Hello, LinkIdentity, MemberHello } from './identity.js';
+import type { LinkMetrics } from './metrics.js';
+import type { LinkOptions } from './options.js';
+
+/** A host name or IP address (IPv6 without brackets) and a TCP port. */
+export interface NodeAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/**
+ * Mutual TLS: each side presents its certificate and verifies the other's. All values are PEM. Outgoing connections
+ * read them each time they connect; the listener picks up changes at `Links.renewTls`.
+ */
+export interface LinkTls {
+  readonly certificate: Uint8Array;
+  readonly key: Uint8Array;
+  /** The CA that must have signed other nodes' certificates. */
+  readonly certificateAuthority: Uint8Array;
+  /** The name that certificates of other nodes must carry; by default the host that is connected to. */
+  readonly serverName?: string | undefined;
+  /**
+   * The names that identify a node. A client is accepted as that node only if its certificate has one of them. `nodeId`
+   * is undefined for a client that states no node id.
+   */
+  readonly namesOf: (nodeId: NodeId | undefined) => readonly string[];
+}
+
+/** Partitions that may have lost messages to a peer. */
+export type LossScope = readonly PartitionId[] | 'all';
+
+/** The node as its links see it. */
+export interface LinkHost {
+  /** Called for every stream, because a node's identity changes when it joins a cluster. */
+  identity(): LinkIdentity;
+  /**
+   * Whether to admit a member of this node's cluster. Called on both sides of every connection, and for every call to a
+   * `members` method. Undefined admits the peer. An error is sent to the peer, which shows it to its operator.
+   */
+  admit(hello: MemberHello): LogboomError | undefined;
+  /**
+   * Receives messages, in order. The entries' data are views of the received bytes. If this returns a promise, nothing
+   * more is read from the peer until it resolves. It must not reject.
+   */
+  deliver(from: NodeId, deliveries: readonly Delivery[]): void | Promise<void>;
+  /** A node heartbeat arrived from a peer. */
+  onNodeHeartbeat(from: NodeId, epoch: number): void;
+  /**
+   * Messages of these partitions to `nodeId` were, or may have been, lost: their Raft cores should probe. Called once
+   * per episode of losses.
+   */
+  onUnreachable(nodeId: NodeId, partitions: LossScope): void;
+}
+
+export interface CallContext {
+  readonly hello: Hello;
+  /** Aborts when the caller is gone, its deadline has passed or this node stops; `reason` is the LogboomError. */
+  readonly signal: AbortSignal;
+  /** The time left until the caller's deadline when the call arrived; undefined without a deadline. */
+  readonly timeoutMs: number | undefined;
+  /** Whether the caller's certificate is valid for a host; undefined without TLS. */
+  readonly isCertifiedFor: ((host: string) => boolean) | undefined;
+}
+
+interface CallMethodBase {
+  /**
+   * `open`: also callable by nodes that are not members yet; `admit` is not called. `certified`: callable with any
+   * certificate that the CA signed, even one of no known node; the method itself must check the certificate's names.
+   */
+  readonly access: 'members' | 'open' | 'certified';
+  readonly requestBytesMax: number;
+}
+
+/** A handler throws a LogboomError for every expected failure; it must give up when `context.signal` aborts. */
+export type CallMethod =
+  | (CallMethodBase & {
+      readonly kind: 'unary';
+      handle(request: Uint8Array, context: CallContext): Promise<Uint8Array>;
+    })
+  | (CallMethodBase & {
+      /** The next message is pulled when the connection has accepted the previous one. */
+      readonly kind: 'stream';
+      handle(request: Uint8Array, context: CallContext): AsyncIterable<Uint8Array>;
+    });
+
+export interface CallOptions {
+  /** Time until the end of the response. Default: `callDeadlineMs` for a unary call, none for a stream. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+  /** Size limit for the response, or for each message of a stream. */
+  readonly responseBytesMax?: number;
+}
+
+export interface LinkFailure {
+  readonly error: LogboomError;
+  readonly atUnixMs: number;
+}
+
+export interface PeerStatus {
+  readonly nodeId: NodeId;
+  readonly address: NodeAddress;
+  /** State of the connection from this node to the peer. `waiting`: backing off before the next attempt. */
+  readonly state: 'connecting' | 'connected' | 'waiting' | 'stopped';
+  /** The peer's handshake; undefined unless connected. */
+  readonly hello: MemberHello | undefined;
+  /** Why the last connection, or the last attempt at one, ended. */
+  readonly lastFailure: LinkFailure | undefined;
+  /** The last rejection of this node by the peer, or of the peer by this node. */
+  readonly lastRefusal: LinkFailure | undefined;
+  readonly queueMessages: number;
+  readonly queueBytes: number;
+  readonly callsUnderWay: number;
+  readonly sentMessages: number;
+  readonly sentBytes: number;
+  readonly receivedMessages: number;
+  readonly receivedBytes: number;
+  readonly droppedMessages: number;
+  /** Round-trip time of the last ping; undefined unless connected. */
+  readonly roundTripMs: number | undefined;
+}
+
+/** A node's peer connections: `Links` over HTTP/2, or the simulator's implementation over a simulated network. */
+export interface NodeLinks {
+  /** These methods are documented on `Links`. */
+  handle(method: string, implementation: CallMethod): void;
+  run(): Promise<NodeAddress>;
+  renewTls(): void;
+  setPeer(nodeId: NodeId, address: NodeAddress): void;
+  removePeer(nodeId: NodeId): void;
+  send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void;
+  sendNodeHeartbeat(epoch: number): void;
+  call(nodeId: NodeId, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
+  callAt(address: NodeAddress, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
+  readonly status: readonly Pick<PeerStatus, 'nodeId' | 'state' | 'hello'>[];
+  stop(): Promise<void>;
+}
+
+/** Creates one node's peer connections. The implementation decides how to connect and listen. */
+export type MakeLinks = (environment: LinkEnvironment, configuration: LinksConfiguration) => NodeLinks;
+
+export type LinkEnvironment = Pick<Environment, 'clock' | 'random' | 'crc32' | 'logger' | 'metrics'>;
+
+export interface LinksConfiguration {
+  /** Port 0 takes any free one. */
+  readonly listen: NodeAddress;
+  readonly host: LinkHost;
+  /** Undefined: plain text. All nodes of a cluster must agree. */
+  readonly tls?: LinkTls;
+  readonly options?: Partial<LinkOptions>;
+}
+
+/** Dependencies shared by the transport's components. */
+export interface LinkParts {
+  readonly environment: Pick<Environment, 'clock' | 'random' | 'crc32' | 'logger'>;
+  readonly options: LinkOptions;
+  readonly metrics: LinkMetrics;
+  readonly host: LinkHost;
+  readonly tls: LinkTls | undefined;
+  /** Identifies this `Links` instance, and so this process; see `Hello`. */
+  readonly processId: string;
+}

@@ -1,0 +1,359 @@
+import type { X509Certificate } from 'node:crypto';
+import type {
+  Http2SecureServer,
+  Http2Server,
+  IncomingHttpHeaders,
+  ServerHttp2Session,
+  ServerHttp2Stream,
+} from 'node:http2';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import { encodeError } from '../common/error-codec.js';
+import { linkFailure } from '../common/failures.js';
+import { encodeFrame, FrameKind } from '../common/frame.js';
+import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../common/identity.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
+import type { CallMethod, LinkParts, NodeAddress } from '../common/types.js';
+import { certificateRefusal, isCertifiedFor as isNameCertified } from './certified-names.js';
+import { IncomingCall } from './incoming-call.js';
+import { IncomingMessages } from './incoming-messages.js';
+import type { Received } from './peer-link.js';
+import { SessionWatch } from './session-watch.js';
+import {
+  afterThisEvent,
+  callPathPrefix,
+  formatAddress,
+  makeServer,
+  messagesPath,
+  tlsOptions,
+  type ConnectionSocket,
+} from './sessions.js';
+import { writeFrames } from './frame-stream.js';
+
+type TLSSocket = Extract<ConnectionSocket, { getPeerX509Certificate: unknown }>;
+
+interface IncomingSession {
+  /** Whether a cluster member has been admitted on this session. */
+  isAdmitted: boolean;
+  calls: number;
+  /** The peer's certificate, signed by the CA; undefined without TLS. */
+  readonly certificate: X509Certificate | undefined;
+  readonly watch: SessionWatch;
+  handshakeTimer: Timer | undefined;
+}
+
+export interface LinkServerEvents {
+  /** A member has opened its stream of messages to this node. */
+  onPeer(hello: MemberHello): void;
+}
+
+/** The listener for peer connections: authenticates peers, receives their messages and serves their calls. */
+export class LinkServer {
+  readonly #parts: LinkParts;
+  readonly #listenAddress: NodeAddress;
+  readonly #methods: ReadonlyMap<string, CallMethod>;
+  readonly #events: LinkServerEvents;
+  readonly #server: Http2Server | Http2SecureServer;
+  readonly #sessions = new Map<ServerHttp2Session, IncomingSession>();
+  /** All connections, including those without an HTTP/2 session yet. */
+  readonly #sockets = new Set<ConnectionSocket>();
+  /** The newest stream of messages of each peer. */
+  readonly #streams = new Map<NodeId, IncomingMessages>();
+  readonly #received = new Map<NodeId, { messages: number; bytes: number }>();
+  readonly #calls = new Set<IncomingCall>();
+  readonly #refusalLog: LogRate;
+  #isDraining = false;
+  #onCallsDone: (() => void) | undefined;
+
+  constructor(
+    parts: LinkParts,
+    listenAddress: NodeAddress,
+    methods: ReadonlyMap<string, CallMethod>,
+    events: LinkServerEvents,
+  ) {
+    this.#parts = parts;
+    this.#listenAddress = listenAddress;
+    this.#methods = methods;
+    this.#events = events;
+    this.#refusalLog = new LogRate(parts.options.refusalLogIntervalMs);
+    this.#server = makeServer(parts);
+    this.#server.on('connection', (socket: ConnectionSocket) => {
+      this.#sockets.add(socket);
+      socket.once('close', () => this.#sockets.delete(socket));
+    });
+    this.#server.on('session', (session) => this.#onSession(session));
+    this.#server.on('stream', (stream, headers) => this.#onStream(stream, headers));
+    const { logger } = parts.environment;
+    this.#server.on('sessionError', (error) => logger.debug('peer connection lost', { error }));
+    // Without a listener, garbage from an unknown caller would be an uncaught error.
+    this.#server.on('tlsClientError', (error) => logger.debug('a TLS handshake failed', { error }));
+  }
+
+  /**
+   * Starts listening, and returns the bound address.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
+   */
+  run(): Promise<NodeAddress> {
+    const { host, port } = this.#listenAddress;
+    return new Promise((resolve, reject) => {
+      const onError = (error: Error): void => reject(listenError(error, this.#listenAddress));
+      this.#server.once('error', onError);
+      this.#server.listen(port, host, () => {
+        this.#server.off('error', onError);
+        const { logger } = this.#parts.environment;
+        this.#server.on('error', (error) => logger.error('peer listener error', { error }));
+        const address = this.#server.address();
+        resolve({ host, port: typeof address === 'object' && address !== null ? address.port : port });
+      });
+    });
+  }
+
+  renewTls(): void {
+    const { tls } = this.#parts;
+    if (tls !== undefined) (this.#server as Http2SecureServer).setSecureContext(tlsOptions(tls));
+  }
+
+  receivedFrom(nodeId: NodeId): Received {
+    return this.#received.get(nodeId) ?? { messages: 0, bytes: 0 };
+  }
+
+  forget(nodeId: NodeId): void {
+    this.#streams.get(nodeId)?.close();
+    this.#streams.delete(nodeId);
+    this.#received.delete(nodeId);
+  }
+
+  /** Rejects new calls. Resolves when the calls in flight have ended, at the latest when `stop` cancels them. */
+  async drain(): Promise<void> {
+    this.#isDraining = true;
+    if (this.#calls.size === 0) return;
+    await new Promise<void>((resolve) => (this.#onCallsDone = resolve));
+  }
+
+  async stop(): Promise<void> {
+    this.#isDraining = true;
+    for (const call of this.#calls) call.cancel(shuttingDown());
+    const closed = this.#server.listening
+      ? new Promise<void>((resolve) => this.#server.close(() => resolve()))
+      : Promise.resolve();
+    // As `destroySoon`: the caller may be handling a frame.
+    await new Promise<void>((resolve) => afterThisEvent(resolve));
+    for (const session of this.#sessions.keys()) session.destroy();
+    for (const socket of this.#sockets) socket.destroy();
+    await closed;
+    this.#onCallsDone?.();
+  }
+
+  #onSession(session: ServerHttp2Session): void {
+    const { environment, options } = this.#parts;
+    const events = { onRoundTrip: () => {}, onDead: () => session.destroy() };
+    // A destroyed session no longer has a socket.
+    const receivedBytes = (): number => (session.destroyed ? 0 : session.socket.bytesRead);
+    const state: IncomingSession = {
+      isAdmitted: false,
+      calls: 0,
+      certificate: peerCertificate(session),
+      watch: new SessionWatch(session, environment.clock, options, events, { receivedBytes }),
+      handshakeTimer: undefined,
+    };
+    this.#sessions.set(session, state);
+    session.on('close', () => {
+      state.watch.stop();
+      state.handshakeTimer?.cancel();
+      this.#sessions.delete(session);
+    });
+    session.on('error', () => {});
+    state.watch.run();
+    this.#limitUnauthenticated(session, state);
+  }
+
+  /** Closes a session that has not been admitted after the handshake timeout, unless it has a call in flight. */
+  #limitUnauthenticated(session: ServerHttp2Session, state: IncomingSession): void {
+    const { environment, options } = this.#parts;
+    state.handshakeTimer = environment.clock.setTimer(options.handshakeTimeoutMs, () => {
+      if (state.isAdmitted) return;
+      if (state.calls > 0) this.#limitUnauthenticated(session, state);
+      else session.destroy();
+    });
+  }
+
+  #onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    // An error also closes the stream, and the close is handled.
+    stream.on('error', () => {});
+    const state = stream.session === undefined ? undefined : this.#sessions.get(stream.session as ServerHttp2Session);
+    if (state === undefined) return stream.close();
+    try {
+      const path = String(headers[':path']);
+      if (path === messagesPath) this.#offerMessages(stream, state, headers);
+      else this.#acceptCall(stream, state, headers, path);
+    } catch (error) {
+      this.#refuse(stream, linkFailure(error, 'not-sent'));
+    }
+  }
+
+  /** @throws LogboomError why the other node is refused */
+  #admit(headers: IncomingHttpHeaders, { certificate }: IncomingSession, access: CallMethod['access']): Hello {
+    const { host, tls } = this.#parts;
+    const hello = readHello(headers);
+    // Check the certificate before trusting anything that the peer claims about itself.
+    const rejection = access === 'certified' ? undefined : tls && certificateRefusal(tls, certificate, hello);
+    if (rejection !== undefined) throw rejection;
+    const disagreement = hellosDisagree(host.identity(), hello, access === 'members' ? 'members' : 'open');
+    if (disagreement !== undefined) throw disagreement;
+    const refusal = access === 'members' && isMember(hello) ? host.admit(hello) : undefined;
+    if (refusal !== undefined) throw refusal;
+    return hello;
+  }
+
+  /**
+   * A restarted peer replaces its previous process, whose connection may still look open. That process must have exited
+   * before the new one could open the data directory. So if it answers a ping sent now, two copies of the directory are
+   * running, and the new stream is rejected.
+   */
+  #offerMessages(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders): void {
+    const hello = this.#admit(headers, state, 'members');
+    if (!isMember(hello)) return stream.close();
+    const { nodeId } = hello;
+    const before = this.#streams.get(nodeId);
+    if (before?.isOfTwin(hello) !== true) return this.#acceptMessages(stream, state, hello);
+    const decide = (isAlive: boolean): void => {
+      if (stream.closed || stream.destroyed) return;
+      if (isAlive) throw runsTwice(hello);
+      before.close();
+      if (this.#streams.get(nodeId) === before) this.#streams.delete(nodeId);
+      // Check again: another stream may have arrived meanwhile, or the node may have been removed.
+      this.#offerMessages(stream, state, headers);
+    };
+    before
+      .isAlive()
+      .then(decide)
+      .catch((error: unknown) => this.#refuse(stream, linkFailure(error, 'not-sent')));
+  }
+
+  #acceptMessages(stream: ServerHttp2Stream, state: IncomingSession, hello: MemberHello): void {
+    const { nodeId } = hello;
+    state.isAdmitted = true;
+    const counts = this.#received.get(nodeId) ?? { messages: 0, bytes: 0 };
+    this.#received.set(nodeId, counts);
+    const labels = { peer: String(nodeId) };
+    const { metrics } = this.#parts;
+    const incoming = new IncomingMessages(this.#parts, stream, hello, (messages, bytes) => {
+      counts.messages += messages;
+      counts.bytes += bytes;
+      metrics.receivedMessages.add(messages, labels);
+      metrics.receivedBytes.add(bytes, labels);
+    });
+    this.#streams.get(nodeId)?.close();
+    this.#streams.set(nodeId, incoming);
+    stream.once('close', () => {
+      if (this.#streams.get(nodeId) === incoming) this.#streams.delete(nodeId);
+    });
+    this.#greet(stream, hello);
+    incoming.run();
+    this.#events.onPeer(hello);
+  }
+
+  #acceptCall(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders, path: string): void {
+    const name = path.startsWith(callPathPrefix) ? path.slice(callPathPrefix.length) : '';
+    const method = this.#methods.get(name);
+    const hello = this.#admit(headers, state, method?.access ?? 'members');
+    if (method === undefined) throw new LogboomError('UNIMPLEMENTED', `this node has no peer method '${name}'`);
+    if (this.#isDraining) throw shuttingDown();
+    const { callsMax } = this.#parts.options;
+    if (state.calls >= callsMax) {
+      throw new LogboomError(
+        'QUEUE_FULL',
+        `the peer is already serving ${callsMax} calls from this node; retry later`,
+        {
+          facts: { callsMax },
+          retryAfterMs: 50,
+        },
+      );
+    }
+    if (method.access === 'members') state.isAdmitted = true;
+    this.#greet(stream, hello);
+    void this.#serve(new IncomingCall(this.#parts, stream, name, method), state, name, hello, headers);
+  }
+
+  async #serve(
+    call: IncomingCall,
+    state: IncomingSession,
+    method: string,
+    hello: Hello,
+    headers: IncomingHttpHeaders,
+  ): Promise<void> {
+    state.calls += 1;
+    this.#calls.add(call);
+    const { certificate } = state;
+    const isCertifiedFor =
+      this.#parts.tls === undefined
+        ? undefined
+        : (host: string): boolean => certificate !== undefined && isNameCertified(certificate, host);
+    const reason = await call.serve(hello, headers, isCertifiedFor);
+    state.calls -= 1;
+    this.#calls.delete(call);
+    this.#parts.metrics.served.add(1, { method, reason });
+    if (this.#calls.size === 0) this.#onCallsDone?.();
+  }
+
+  #greet(stream: ServerHttp2Stream, hello: Hello): void {
+    stream.respond({ ':status': 200, ...helloHeaders(this.#parts.host.identity(), hello.nodeId) });
+  }
+
+  #refuse(stream: ServerHttp2Stream, error: LogboomError): void {
+    const { environment, metrics, host } = this.#parts;
+    metrics.refused.add(1, { reason: error.reason });
+    const heldBack = this.#refusalLog.take(environment.clock.monotonicMs());
+    if (heldBack !== undefined) {
+      const remote = stream.session?.socket.remoteAddress;
+      environment.logger.warn('peer stream rejected', {
+        remote,
+        reason: error.reason,
+        detail: error.message,
+        heldBack,
+      });
+    }
+    if (stream.closed || stream.destroyed) return;
+    stream.respond({ ':status': 403, ...helloHeaders(host.identity(), undefined) });
+    stream.resume();
+    writeFrames(stream, [encodeFrame(environment.crc32, FrameKind.error, encodeError(error))]);
+    stream.end(() => stream.close());
+  }
+}
+
+function peerCertificate({ socket }: ServerHttp2Session): X509Certificate | undefined {
+  // Not `in`: a session's socket is a proxy that forwards property reads, but not `in` checks.
+  return (socket as Partial<Pick<TLSSocket, 'getPeerX509Certificate'>>).getPeerX509Certificate?.();
+}
+
+function runsTwice({ nodeId, incarnation }: MemberHello): LogboomError {
+  return new LogboomError(
+    'NODE_RUNS_TWICE',
+    `another process runs as node ${nodeId} with a copy of the same data directory (incarnation ${incarnation}): ` +
+      'stop the one that was started with the copy, and delete that copy. It lacks the writes that the node has ' +
+      'acknowledged since it was made',
+    { facts: { node: nodeId, incarnation } },
+  );
+}
+
+function shuttingDown(): LogboomError {
+  return new LogboomError('SHUTTING_DOWN', 'the other node is stopping', { retryAfterMs: 100 });
+}
+
+function listenError(error: Error, address: NodeAddress): LogboomError {
+  const at = formatAddress(address);
+  const options = { facts: { address: at }, cause: error };
+  return 'code' in error && error.code === 'EADDRINUSE'
+    ? new LogboomError(
+        'ADDRESS_IN_USE',
+        `the peer address ${at} is in use by another process: stop it, or set cluster.linkPort to another port`,
+        options,
+      )
+    : new LogboomError(
+        'CONFIGURATION_INVALID',
+        `cannot listen on ${at} for peer connections: ${error.message}`,
+        options,
+      );
+}

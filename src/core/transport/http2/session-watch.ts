@@ -1,0 +1,120 @@
+import type { Http2Session } from 'node:http2';
+import { untilNextRoundMs, type Clock, type Timer } from '../../../lib/base/ports/clock.js';
+import type { LinkOptions } from '../common/options.js';
+
+export interface SessionEvents {
+  onRoundTrip(roundTripMs: number): void;
+  /** Called at most once. */
+  onDead(detail: string): void;
+}
+
+/** Progress of the writes to a session. */
+export interface Outflow {
+  readonly pendingBytes: number;
+  /** Grows whenever the kernel takes some. */
+  readonly writesDone: number;
+}
+
+export interface SessionWatchExtras {
+  readonly outflow?: Outflow;
+  /**
+   * Bytes received on the session. While they grow, the session is alive and needs no ping. Omit this to ping at every
+   * tick, which measures the round-trip time.
+   */
+  readonly receivedBytes?: () => number;
+}
+
+/**
+ * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Counts its own
+ * ticks rather than time, so that a process that was suspended does not declare all its peers dead.
+ */
+export class SessionWatch {
+  readonly #session: Http2Session;
+  readonly #clock: Clock;
+  readonly #options: LinkOptions;
+  readonly #events: SessionEvents;
+  readonly #extras: SessionWatchExtras;
+  #timer: Timer | undefined;
+  /**
+   * Starts at -1 because ticks are aligned with the node's other timers, so the first may come after half an interval.
+   */
+  #ticksUnanswered = -1;
+  #ticksStalled = 0;
+  #writesSeen = 0;
+  #receivedSeen = 0;
+  #isPinging = false;
+
+  constructor(
+    session: Http2Session,
+    clock: Clock,
+    options: LinkOptions,
+    events: SessionEvents,
+    extras: SessionWatchExtras = {},
+  ) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#options = options;
+    this.#events = events;
+    this.#extras = extras;
+  }
+
+  run(): void {
+    this.#ping();
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #schedule(): void {
+    const delayMs = untilNextRoundMs(this.#clock, this.#options.pingIntervalMs);
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#tick());
+  }
+
+  #tick(): void {
+    const { pingIntervalMs, pingTimeoutMs, stallTimeoutMs } = this.#options;
+    this.#ticksUnanswered = this.#isPinging ? this.#ticksUnanswered + 1 : 0;
+    const { pendingBytes, writesDone } = this.#extras.outflow ?? { pendingBytes: 0, writesDone: 0 };
+    const isStalled = pendingBytes > 0 && writesDone === this.#writesSeen;
+    this.#writesSeen = writesDone;
+    this.#ticksStalled = isStalled ? this.#ticksStalled + 1 : 0;
+    if (this.#ticksUnanswered * pingIntervalMs >= pingTimeoutMs) {
+      this.#events.onDead(`no answer to a ping for ${pingTimeoutMs} ms`);
+    } else if (this.#ticksStalled * pingIntervalMs >= stallTimeoutMs) {
+      this.#events.onDead(`the peer has not accepted ${pendingBytes} pending bytes for ${stallTimeoutMs} ms`);
+    } else {
+      if (!this.#hasHeard()) this.#ping();
+      this.#schedule();
+    }
+  }
+
+  /** Whether bytes have arrived since the previous call. */
+  #hasHeard(): boolean {
+    const received = this.#extras.receivedBytes?.() ?? 0;
+    const hasHeard = received > this.#receivedSeen;
+    this.#receivedSeen = received;
+    return hasHeard;
+  }
+
+  #ping(): void {
+    if (this.#isPinging || this.#session.destroyed || this.#session.closed) return;
+    const startMs = this.#clock.monotonicMs();
+    this.#isPinging = this.#session.ping((error) => {
+      this.#isPinging = false;
+      if (error === null) this.#events.onRoundTrip(this.#clock.monotonicMs() - startMs);
+    });
+  }
+}
+
+/** Whether the process at the other end answers a ping that is sent now. */
+export function answersPing(session: Http2Session, clock: Clock, withinMs: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    if (session.destroyed || session.closed) return resolve(false);
+    const timer = clock.setTimer(withinMs, () => resolve(false));
+    session.ping((error) => {
+      timer.cancel();
+      resolve(error === null);
+    });
+  });
+}

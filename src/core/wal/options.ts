@@ -1,0 +1,86 @@
+import { LogboomError } from '../../lib/base/errors.js';
+import { headerBlockBytes } from './segment-format.js';
+
+export interface WalOptions {
+  /** Size of a segment file; may differ from one start to the next. */
+  readonly segmentBytes: number;
+  /** A commit group ends at about this size. */
+  readonly maxGroupBytes: number;
+  /** Limit on bytes submitted and not yet durable, over all partitions. At the limit, `canAccept` is false. */
+  readonly maxPendingBytes: number;
+  /** Newest entries kept in memory, over all partitions. Those not yet durable are kept even beyond this limit. */
+  readonly recentEntriesCacheBytes: number;
+  /** Older entries brought into memory for `entriesInMemory`, over all partitions. */
+  readonly loadedEntriesCacheBytes: number;
+  /** Positions of entries in sealed segments kept in memory, 8 bytes per entry; others are read from the footers. */
+  readonly positionBytesMax: number;
+  /** Dropped segment files kept for reuse; more are deleted. */
+  readonly spareSegments: number;
+  /** A new segment file is made only if this much stays free on the file system. */
+  readonly minFreeBytes: number;
+  /** Interval between attempts to create a segment on a full disk. */
+  readonly spaceRetryMs: number;
+  /**
+   * How long hard states that need no sync, and trim points, wait for another write's commit group before they get
+   * their own.
+   */
+  readonly lazySyncDelayMs: number;
+  /**
+   * Rate at which the next segment is zero-filled, unless appends need it sooner. The fill competes for the disk with
+   * commit groups and state store flushes, so a fast fill delays both.
+   */
+  readonly zeroFillBytesPerSecond: number;
+  /**
+   * Groups below this size should be written to zero-filled blocks, because the first write to a reserved block makes
+   * its sync commit file system metadata too. For larger groups that extra cost is negligible.
+   */
+  readonly zeroedGroupBytes: number;
+  /** Segment files that stay open for reading. */
+  readonly openFilesMax: number;
+}
+
+const mebibyte = 1024 * 1024;
+
+export const defaultWalOptions: WalOptions = {
+  segmentBytes: 64 * mebibyte,
+  maxGroupBytes: 4 * mebibyte,
+  maxPendingBytes: 32 * mebibyte,
+  recentEntriesCacheBytes: 16 * mebibyte,
+  loadedEntriesCacheBytes: 32 * mebibyte,
+  positionBytesMax: 32 * mebibyte,
+  spareSegments: 2,
+  minFreeBytes: 128 * mebibyte,
+  spaceRetryMs: 1000,
+  lazySyncDelayMs: 50,
+  zeroFillBytesPerSecond: 16 * mebibyte,
+  zeroedGroupBytes: 256 * 1024,
+  openFilesMax: 64,
+};
+
+/** The largest entry: with its frame and the state of the partitions it must fit into an empty segment. */
+export function maxEntryBytes(options: WalOptions): number {
+  return Math.floor(options.segmentBytes / 2);
+}
+
+/** Room for the partitions' state at the start of a segment. */
+export function maxStateBytes(options: WalOptions): number {
+  return Math.floor(options.segmentBytes / 4);
+}
+
+/** @throws LogboomError CONFIGURATION_INVALID */
+export function checkWalOptions(options: WalOptions): void {
+  const invalid = (message: string): never => {
+    throw new LogboomError('CONFIGURATION_INVALID', `write-ahead log: ${message}`);
+  };
+  for (const [name, value] of Object.entries(options) as [string, number][]) {
+    if (!Number.isFinite(value) || value < 0) invalid(`${name} is ${value}; it must be a number of 0 or more`);
+  }
+  const { segmentBytes, maxPendingBytes } = options;
+  if (segmentBytes % headerBlockBytes !== 0 || segmentBytes < 4 * headerBlockBytes || segmentBytes > 2 ** 31) {
+    invalid(`segmentBytes is ${segmentBytes}; it must be a multiple of ${headerBlockBytes} in [16 KiB, 2 GiB]`);
+  }
+  if (maxPendingBytes > segmentBytes / 2) {
+    // Writes accepted before the disk is found full must fit into the current segment.
+    invalid(`maxPendingBytes is ${maxPendingBytes}; it must not exceed half of segmentBytes, ${segmentBytes / 2}`);
+  }
+}

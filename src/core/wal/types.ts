@@ -1,0 +1,108 @@
+/** The write-ahead log of a node, shared by its partitions, as the layers above see it. */
+import type { Lsn, PartitionId, ReplicaId, Term } from '../../lib/base/ids.js';
+import type { ConfState, Entry, HardState, LogReader, Persist } from '../raft/types.js';
+
+/** One partition's log within the node's WAL. A write is readable immediately, and durable once it is reported. */
+export interface PartitionLog extends LogReader {
+  readonly partitionId: PartitionId;
+  /** The replica's identity, hard state and log start, as of recovery, creation or the last reset. */
+  readonly recovered: RecoveredPartition;
+  readonly durableLsn: Lsn;
+  /** The trim point last set. `durableTrimPoint` catches up when a later commit group is synced. */
+  readonly trimPoint: Lsn;
+  /** A restart recovers at least this trim point, so this is the one to report to others. */
+  readonly durableTrimPoint: Lsn;
+  /**
+   * The lowest LSN that `read` can return. At or below `firstLsn` as long as entries at or below the trim point are
+   * kept for this replica's own replay, because it has not persisted them (safety rule
+   * "A replica keeps what it must replay").
+   */
+  readonly oldestLsn: Lsn;
+  /**
+   * Queues hard state and entries for the next commit group. `onDurable` is called, in order of the calls, when the
+   * group is synced; never after a failure of the WAL. With `mustSync` false and nothing else pending, it may wait for
+   * the next group.
+   *
+   * @throws LogboomError WAL_FAILED, SHUTTING_DOWN, PARTITION_NOT_FOUND (removed)
+   */
+  append(persist: Persist, onDurable: () => void): void;
+  /** Bytes submitted and not yet durable. The caller uses it for backpressure. */
+  readonly pendingBytes: number;
+  /**
+   * Entries of [from, to), from memory or disk: at least one, and up to `maxBytes` of data. May return fewer to save
+   * disk reads. Empty when `from` is beyond the last LSN. Checks each frame's checksum.
+   *
+   * @throws LogboomError DATA_CORRUPT naming file and offset; RECORD_TRIMMED below `oldestLsn`
+   */
+  read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly Entry[]>;
+  /** Brings entries into memory for `entriesInMemory`; bounded. */
+  load(from: Lsn, to: Lsn, maxBytes: number): Promise<void>;
+  /**
+   * The log now begins at `lsn + 1`, with this configuration in force at `lsn`. Durable with the next group. Never
+   * decreases.
+   */
+  setTrimPoint(lsn: Lsn, confState: ConfState): void;
+  /**
+   * The replica's persisted LSN: entries above it are never dropped (safety rule
+   * "A replica keeps what it must replay").
+   */
+  setPersistedLsn(lsn: Lsn): void;
+  /**
+   * Discards all entries and restarts the log at an imported snapshot. Resolves when that is durable. All earlier
+   * appends must already be durable, because their callbacks would otherwise run against the new log.
+   *
+   * @throws LogboomError WAL_FAILED, SHUTTING_DOWN if the WAL fails or stops before the reset is durable
+   */
+  resetTo(start: { lsn: Lsn; term: Term; confState: ConfState; hardState: HardState }): Promise<void>;
+}
+
+export interface RecoveredPartition {
+  readonly replicaId: ReplicaId;
+  readonly hardState: HardState;
+  readonly trimPoint: Lsn;
+  readonly trimTerm: Term;
+  readonly confState: ConfState;
+}
+
+export interface WalStats {
+  readonly segments: number;
+  readonly bytes: number;
+  /** The partition whose entries hold the oldest segment: it should flush (and later snapshot) first. */
+  readonly oldestSegmentHeldBy: PartitionId | undefined;
+  /** Bytes of segments that could be dropped if that partition persisted everything. */
+  readonly reclaimableBytes: number;
+}
+
+export interface WriteAheadLog {
+  /** The log of a partition that was recovered at startup or created since. */
+  partition(id: PartitionId): PartitionLog | undefined;
+  createPartition(id: PartitionId, replicaId: ReplicaId, confState: ConfState): Promise<PartitionLog>;
+  /** Removes a partition, so that its frames no longer keep segments from being dropped. Durable when resolved. */
+  removePartition(id: PartitionId): Promise<void>;
+  readonly partitionIds: readonly PartitionId[];
+  readonly stats: WalStats;
+  /**
+   * 'low' while the disk is too full for another segment. Appends should then be rejected with DISK_FULL. Writes that
+   * were already accepted still fit, and there is room for many votes and configuration changes. Returns to 'ok' by
+   * itself when space is freed or a segment is dropped.
+   */
+  readonly space: 'ok' | 'low';
+  /** False while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */
+  readonly canAccept: boolean;
+  /** Bytes submitted and not yet durable, over all partitions. */
+  readonly pendingBytes: number;
+  /** Bytes of the entries in memory, including those that are not durable yet. */
+  readonly cacheBytes: number;
+  /**
+   * Age of the disk write, including its sync, that commit groups are waiting for; 0 when there is none. Time spent
+   * waiting for disk space does not count; see `space`.
+   */
+  readonly writeAgeMs: number;
+  /**
+   * Resolves when the WAL has failed permanently: the node must stop (safety rule
+   * "A failed write is not retried in place").
+   */
+  readonly failed: Promise<Error>;
+  /** Writes and syncs pending operations, then closes. Operations that are waiting for disk space are abandoned. */
+  stop(): Promise<void>;
+}

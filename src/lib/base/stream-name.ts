@@ -1,0 +1,58 @@
+/** Validation of stream and topic names. */
+import { LogboomError } from './errors.js';
+import { encodeUtf8 } from './bytes.js';
+import { shardName, topicOfStream } from './shards.js';
+
+export const streamNameBytesMax: number = 255;
+
+/** Letters of every script (with the marks that some need), decimal digits and `. _ - / :`, a letter or digit first. */
+const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
+
+/**
+ * For the leader and clients only. Apply does not validate names, because the set of letters depends on the Unicode
+ * version of the JavaScript engine.
+ *
+ * @throws LogboomError STREAM_NAME_INVALID
+ */
+export function validateStreamName(name: string, bytesMax = streamNameBytesMax): void {
+  const bytes = encodeUtf8(name).length;
+  if (bytes < 1 || bytes > bytesMax) {
+    throw new LogboomError(
+      'STREAM_NAME_INVALID',
+      `A stream name has 1 to ${bytesMax} bytes of UTF-8; this one has ${bytes}.`,
+      {
+        facts: { bytes, bytes_max: bytesMax },
+      },
+    );
+  }
+  const topic = topicOfStream(name);
+  if (topic !== name && allowedName.test(topic)) {
+    throw new LogboomError(
+      'STREAM_NAME_INVALID',
+      `${JSON.stringify(name)} is the name of a shard. Shards are created and deleted with their topic, ` +
+        `${JSON.stringify(topic)}: see \`logboom topic\`.`,
+      { facts: { name, topic } },
+    );
+  }
+  if (!allowedName.test(name)) {
+    throw new LogboomError(
+      'STREAM_NAME_INVALID',
+      `A stream name consists of letters, digits and . _ - / : and begins with a letter or digit; ${JSON.stringify(name)} does not.`,
+      { facts: { name } },
+    );
+  }
+}
+
+/** @throws LogboomError STREAM_NAME_INVALID, also when the name of the last shard would be too long */
+export function validateTopicName(name: string, shards: number): void {
+  validateStreamName(name);
+  const suffix = shardName('', shards - 1);
+  const bytes = encodeUtf8(name).length;
+  const bytesMax = streamNameBytesMax - suffix.length;
+  if (bytes <= bytesMax) return;
+  throw new LogboomError(
+    'STREAM_NAME_INVALID',
+    `The name of a topic of ${shards} shards has at most ${bytesMax} bytes, to leave room for ${suffix}; this one has ${bytes}.`,
+    { facts: { bytes, bytes_max: bytesMax } },
+  );
+}

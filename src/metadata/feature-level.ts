@@ -1,4 +1,0 @@
-import { secondFeatureLevel } from '../base/feature-level.js';
-
-/** The highest level that this build supports; it reads all levels from 1. */
-export const supportedFeatureLevel: number = secondFeatureLevel;

@@ -1,0 +1,391 @@
+/** ClusterService: the node and its partitions, as operators and clients see them. */
+import { isSystemStream } from '../../../lib/base/shards.js';
+import { userStreamCount } from '../streams/list-streams.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
+import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
+import { formatStateHash } from '../../../core/state-store/index.js';
+import type { StateStoreVerification } from '../../../core/state-store/common/types.js';
+import type { ReplicaStatus } from '../../../core/partition/index.js';
+import type { WalStats } from '../../../core/wal/types.js';
+import type { Configuration } from '../../config/index.js';
+import type { NodeIdentity } from '../../cluster/common/data-directory.js';
+import type { Leaders } from '../../cluster/leadership/leaders.js';
+import { metadataPartition } from '../../cluster/common/replicas.js';
+import { encodeClusterDescription } from '../wire/cluster-description.js';
+import type { NodeView } from '../../../core/metadata/index.js';
+import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext, MessageSink } from '../common/context.js';
+import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/common/partitions.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { StreamsLimits } from '../../../core/streams/index.js';
+import { methods } from '../../../lib/proto/methods.js';
+
+/** What the node says of itself, at the moment of the question. */
+export interface NodeFacts {
+  readonly identity: NodeIdentity;
+  readonly clusterId: string;
+  readonly name: string;
+  readonly version: string;
+  readonly startedUnixMs: number;
+  readonly clockUnixMs: number;
+  readonly retentionPausedMs: number;
+  readonly dataDirectory: string;
+  readonly advertisedAddresses: readonly string[];
+  readonly diskFreeBytes: number;
+  readonly walStats: WalStats;
+  readonly memoryRssBytes: number;
+  /** What keeps the node from accepting appends; undefined: nothing. */
+  readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
+  readonly repositoryProblem: messages.Cause | undefined;
+  readonly certificateProblems: readonly messages.Cause[];
+  readonly disconnectedPeers: readonly number[];
+}
+
+export interface ClusterParts {
+  readonly configuration: Configuration;
+  readonly partitions: Partitions;
+  readonly router: Router;
+  readonly nodeFacts: () => NodeFacts;
+  readonly featureLevel: () => number;
+  readonly limits: StreamsLimits;
+  readonly others: ClusterNodes;
+  readonly leaders: Pick<Leaders, 'routeOf'>;
+}
+
+type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
+type NodeMessage = Known<messages.Node, 'id'>;
+type ReplicaAnswer = Known<messages.Replica, 'replicaId'>;
+type PartitionAnswer = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaAnswer[] };
+type Description = Omit<Init<messages.DescribeClusterResponse>, 'nodes'> & { readonly nodes: readonly NodeMessage[] };
+
+/** Damaged values that one message names. */
+const damagedMax = 1000;
+
+export class ClusterMethods {
+  readonly #parts: ClusterParts;
+
+  constructor(parts: ClusterParts) {
+    this.#parts = parts;
+  }
+
+  /** All nodes; asked by one of them, this one alone. */
+  async describeCluster({ ownView }: messages.DescribeClusterRequest, context: CallContext): Promise<Buffer> {
+    // Now, as the version of the table that they are from.
+    const { slotPartitions } = this.#parts.partitions;
+    return encodeClusterDescription(await this.#describe(ownView, context), slotPartitions);
+  }
+
+  async #describe(ownView: boolean, context: CallContext): Promise<Description> {
+    const { caller } = context;
+    // What clients need to find leaders and to cut batches, everybody is told.
+    const isForClients = ownView && !caller.mayOnCluster(['read', 'admin']);
+    if (!ownView) caller.require({ on: 'cluster', anyOf: ['read', 'admin'] }, '');
+    const own = this.#describeSelf(isForClients);
+    const { others } = this.#parts;
+    if (context.isForwarded) return own;
+    if (ownView) return { ...own, nodes: [...own.nodes, ...others.known.map(knownNode)].toSorted(byId) };
+    const answers = await others.ask(methods.DescribeCluster, context);
+    const nodes = answers.map((asked) =>
+      'answer' in asked
+        ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'its answer is empty'))
+        : unreachableNode(asked.node, asked.failure, asked.details),
+    );
+    return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };
+  }
+
+  #describeSelf(isForClients: boolean): Description {
+    const { configuration, router, nodeFacts, others } = this.#parts;
+    const facts = nodeFacts();
+    let streamCount = 0;
+    for (const replica of router.replicas()) streamCount += streamCountOf(replica);
+    const { limits } = configuration;
+    const { identity, name, version, advertisedAddresses } = facts;
+    const { nodeId: id, incarnation } = identity;
+    const { zone } = configuration;
+    return {
+      clusterId: facts.clusterId,
+      nodes: [
+        isForClients
+          ? { id, name, zone, version, advertisedAddresses, incarnation }
+          : {
+              id: facts.identity.nodeId,
+              name: facts.name,
+              zone: configuration.zone,
+              version: facts.version,
+              advertisedAddresses: facts.advertisedAddresses,
+              incarnation: facts.identity.incarnation,
+              startedUnixMs: facts.startedUnixMs,
+              clockUnixMs: facts.clockUnixMs,
+              retentionPausedMs: facts.retentionPausedMs,
+              dataDirectory: facts.dataDirectory,
+              diskFreeBytes: facts.diskFreeBytes,
+              walBytes: facts.walStats.bytes,
+              walSegments: facts.walStats.segments,
+              streamCount,
+              state: facts.problem?.message ?? 'ok',
+              problem: facts.problem,
+              repositoryProblem: facts.repositoryProblem,
+              certificateProblems: facts.certificateProblems,
+              disconnectedPeers: facts.disconnectedPeers,
+              memoryRssBytes: facts.memoryRssBytes,
+            },
+      ],
+      tableVersion: others.tableVersion,
+      answeredBy: facts.identity.nodeId,
+      leaders: this.#partitionIds.flatMap((partitionId) => this.#leaderOf(partitionId)),
+      limits: {
+        recordBytes: limits.recordBytes,
+        batchBytes: limits.batchBytes,
+        batchRecords: limits.batchRecords,
+        pageRecords: Math.min(limits.pageRecords, readLimits.recordsMax),
+        attributesPerRecord: limits.attributesPerRecord,
+        attributeBytesPerRecord: limits.attributeBytesPerRecord,
+        labels: this.#labelLimits(),
+        checkpoints: this.#checkpointLimits(),
+      },
+    };
+  }
+
+  #checkpointLimits(): messages.CheckpointLimits | undefined {
+    const { featureLevel, limits } = this.#parts;
+    return featureLevel() < secondFeatureLevel ? undefined : checkpointLimitsOf(limits);
+  }
+
+  #labelLimits(): messages.LabelLimits | undefined {
+    const { featureLevel, limits } = this.#parts;
+    if (featureLevel() < secondFeatureLevel) return undefined;
+    return {
+      labelsPerSet: limits.labelsPerSetMax,
+      labelBytesPerSet: limits.labelBytesPerSetMax,
+      attributesPerRecord: limits.labelledAttributesPerRecordMax,
+    };
+  }
+
+  /** Of the whole cluster. */
+  get #partitionIds(): readonly PartitionId[] {
+    return this.#parts.others.partitions.map(({ id }) => id);
+  }
+
+  /** Of a partition without a known leader nothing is said. */
+  #leaderOf(partitionId: PartitionId): readonly messages.PartitionLeader[] {
+    const { leaders, nodeFacts, partitions, others } = this.#parts;
+    const replica = partitions.replicaOf(partitionId);
+    const route = leaders.routeOf(partitionId);
+    const node = route?.type === 'local' ? nodeFacts().identity.nodeId : route?.nodeId;
+    const term = replica?.status.term ?? others.termOf(partitionId) ?? 0;
+    return node === undefined ? [] : [{ partition: partitionId, node, term }];
+  }
+
+  /** All replicas of all nodes; asked by one of them, those of this one alone. */
+  async listPartitions(context: CallContext): Promise<Init<messages.ListPartitionsResponse>> {
+    const own = await this.#ownPartitions();
+    const { others } = this.#parts;
+    if (context.isForwarded) return metadataApart(own);
+    const found = new Map(
+      [metadataPartition, ...this.#partitionIds].map((id) => [id as number, own.find((one) => one.id === id)]),
+    );
+    const partitions = new Map([...found].map(([id, one]) => [id, one ?? this.#partitionWithout(id)]));
+    const answers = await others.ask(methods.ListPartitions, context);
+    for (const asked of answers) {
+      for (const { id, replicas, streamCount } of partitionsOf(asked, others)) {
+        const known = partitions.get(id);
+        if (known === undefined) continue;
+        const all = [...known.replicas, ...replicas].toSorted(byReplicaId);
+        partitions.set(id, { ...known, replicas: all, streamCount: Math.max(known.streamCount, streamCount) });
+      }
+    }
+    const answer = metadataApart([...partitions.values()].map((partition) => this.#withLearners(partition)));
+    // Without the replicas of nodes that do not tell of them, it would look like a group that has lost its majority.
+    const isWhole = answers.every((asked) => !('answer' in asked) || asked.answer.metadata !== undefined);
+    return isWhole ? answer : { partitions: answer.partitions };
+  }
+
+  #withLearners(partition: PartitionAnswer): PartitionAnswer {
+    const learners = this.#parts.others.replicas.filter(
+      ({ partitionId, isLearner }) => isLearner && partitionId === partition.id,
+    );
+    const isLearner = (id: number): boolean => learners.some(({ replicaId }) => replicaId === id);
+    const replicas = partition.replicas.map((replica) => ({ ...replica, learner: isLearner(replica.replicaId) }));
+    return { ...partition, replicas };
+  }
+
+  /** Of a partition that has no replica here. */
+  #partitionWithout(id: number): PartitionAnswer {
+    return { id, replicas: [], slotCount: this.#slotCounts.get(id) ?? 0, streamCount: 0 };
+  }
+
+  get #slotCounts(): ReadonlyMap<number, number> {
+    const slots = new Map<number, number>();
+    for (const partitionId of this.#parts.partitions.slotPartitions) {
+      slots.set(partitionId, (slots.get(partitionId) ?? 0) + 1);
+    }
+    return slots;
+  }
+
+  /** That of the metadata as well, also where this node has no replica of it. */
+  async #ownPartitions(): Promise<PartitionAnswer[]> {
+    const { router, partitions, nodeFacts } = this.#parts;
+    const slots = this.#slotCounts;
+    const { metadata } = partitions;
+    const replicas = metadata === undefined ? [] : [await replicaMessage(metadata)];
+    const { clockUnixMs } = nodeFacts();
+    const messages = [...router.replicas()].map(async (replica) => ({
+      id: replica.partitionId,
+      replicas: [{ ...(await replicaMessage(replica)), streamsAhead: streamsAheadOf(replica, clockUnixMs) }],
+      slotCount: slots.get(replica.partitionId) ?? 0,
+      streamCount: streamCountOf(replica),
+    }));
+    return [{ ...this.#partitionWithout(metadataPartition), replicas }, ...(await Promise.all(messages))];
+  }
+
+  async verifyPartition(
+    { partition }: messages.VerifyPartitionRequest,
+    sink: MessageSink<Init<messages.VerifyPartitionResponse>>,
+    { signal }: CallContext,
+  ): Promise<void> {
+    const id = asPartitionId(partition);
+    const { partitions, router } = this.#parts;
+    const replica = (id === metadataPartition ? partitions.metadata : undefined) ?? router.replica(id);
+    const totalBytes = await replica.storeBytes();
+    // Progress is a courtesy: while one message is on its way, the next ones are left out.
+    let writing: Promise<void> | undefined;
+    let failure: unknown;
+    const onProgress = (done: { values: number; bytes: number }): void => {
+      writing ??= sink
+        .write({ ...done, totalBytes, done: false })
+        .catch((error: unknown) => void (failure = error))
+        .finally(() => (writing = undefined));
+    };
+    const outcome = await replica.verify(onProgress, signal);
+    await writing;
+    if (signal.aborted || failure !== undefined) throw signal.reason ?? failure;
+    await sink.write({ ...outcomeMessage(outcome), totalBytes: outcome.bytes, appliedLsn: outcome.appliedLsn });
+  }
+}
+
+/** Clients look for streams in what is listed: the partition that holds none stands beside it. */
+function metadataApart(all: readonly PartitionAnswer[]): {
+  readonly partitions: readonly PartitionAnswer[];
+  readonly metadata: PartitionAnswer | undefined;
+} {
+  return {
+    partitions: all.filter(({ id }) => id !== metadataPartition),
+    metadata: all.find(({ id }) => id === metadataPartition),
+  };
+}
+
+type FoundPartition = Pick<PartitionAnswer, 'id' | 'replicas' | 'streamCount'>;
+
+function partitionsOf(
+  asked: NodeAnswer<messages.ListPartitionsResponse>,
+  nodes: ClusterNodes,
+): readonly FoundPartition[] {
+  if ('answer' in asked) return [...asked.answer.partitions, ...(asked.answer.metadata ? [asked.answer.metadata] : [])];
+  const nodeId = asked.node.id;
+  const placed = nodes.replicas.filter((replica) => replica.nodeId === nodeId);
+  return placed.map(({ partitionId, replicaId }) => {
+    const replica = { replicaId, nodeId, role: 'unreachable', fault: `node ${nodeId}: ${asked.failure}` };
+    return { id: partitionId, replicas: [replica], streamCount: 0 };
+  });
+}
+
+/** What is known of a node without it. */
+function knownNode({
+  id,
+  name,
+  zone,
+  softwareVersion: version,
+  advertisedAddresses,
+  incarnation,
+}: NodeView): NodeMessage {
+  return { id, name, zone, version, advertisedAddresses, incarnation };
+}
+
+function unreachableNode(node: NodeView, failure: string, details: messages.Cause['details'] = {}): NodeMessage {
+  return {
+    ...knownNode(node),
+    state: `unreachable: ${failure}`,
+    problem: { code: 'UNREACHABLE', message: failure, details },
+  };
+}
+
+const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
+const byReplicaId = (left: ReplicaAnswer, right: ReplicaAnswer): number => left.replicaId - right.replicaId;
+
+const streamCountOf = (replica: StreamsReplica): number => countOrZero(() => userStreamCount(replica.machine));
+
+const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
+  countOrZero(
+    () =>
+      [...replica.machine.streams()].filter(
+        (one) => one.lastAppendMs > nowMs + clockToleranceMs && !isSystemStream(one.name),
+      ).length,
+  );
+
+/** Operators look at partitions above all when one of them does not serve. */
+function countOrZero(count: () => number): number {
+  try {
+    return count();
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    return 0;
+  }
+}
+
+function outcomeMessage({
+  values,
+  bytes,
+  digest,
+  damaged,
+}: StateStoreVerification): Init<messages.VerifyPartitionResponse> {
+  return { values, bytes, done: true, digest, damaged: damaged.slice(0, damagedMax) };
+}
+
+async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
+  const { status } = replica;
+  return {
+    replicaId: status.replicaId,
+    nodeId: status.nodeId,
+    role: status.role,
+    term: status.term,
+    firstLsn: status.firstLsn,
+    durableLsn: status.durableLsn,
+    commitLsn: status.commitLsn,
+    appliedLsn: status.appliedLsn,
+    persistedLsn: status.persistedLsn,
+    ...(status.archivedLsn === undefined ? {} : { archivedLsn: status.archivedLsn }),
+    trimPoint: status.trimPoint,
+    trimMode: status.trimMode,
+    trimHeldBecause: status.trimHeldBecause,
+    trimHolds: status.trimHolds,
+    stateHash: formatStateHash(status.stateHash),
+    dirtyBytes: status.dirtyBytes,
+    // A replica whose store is closed or being reopened has no size to tell, and status must show it all the same.
+    storeBytes: await replica.storeBytes().catch(() => 0),
+    fault: status.fault ?? '',
+    groupTrimPoint: status.groupTrimPoint,
+    archivedManifest: status.archivedManifest,
+    snapshotFailure: status.snapshotFailure,
+    snapshot: status.snapshot && progressMessage(status.snapshot.lsn, status.snapshot.progress),
+    bootstrap: status.bootstrap && {
+      neededLsn: status.bootstrap.neededLsn,
+      progress: progressMessage(status.bootstrap.snapshotLsn, status.bootstrap.progress),
+      problem: status.bootstrap.problem,
+      problemCode: status.bootstrap.problemCode,
+      fromReplica: status.bootstrap.fromReplica ?? 0,
+      preparing: status.bootstrap.isPreparing,
+      waiting: status.bootstrap.isWaiting,
+    },
+  };
+}
+
+function progressMessage(
+  lsn: number | undefined,
+  progress: NonNullable<ReplicaStatus['snapshot']>['progress'],
+): messages.SnapshotProgress {
+  return { lsn: lsn ?? 0, bytesDone: progress?.bytesDone ?? 0, bytesTotal: progress?.bytesTotal ?? 0 };
+}

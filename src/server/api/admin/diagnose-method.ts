@@ -1,0 +1,69 @@
+/** Diagnose: this node asks the others for their reports, as a client would, and concludes the findings. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import { metadataPartition } from '../../cluster/common/replicas.js';
+import type {
+  DescribeMembershipResponse,
+  DiagnoseResponse,
+  Partition,
+} from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../../lib/proto/methods.js';
+import type { CallContext } from '../common/context.js';
+import { withTimeout } from '../common/timeout.js';
+import { diagnose } from '../diagnosis/diagnose.js';
+import { worstFirst, type Finding } from '../diagnosis/finding.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { ClusterMethods } from './cluster-service.js';
+import type { MembershipMethods } from './membership-methods.js';
+
+export interface DiagnoseParts {
+  readonly clock: Clock;
+  readonly cluster: ClusterMethods;
+  readonly membership: MembershipMethods;
+  readonly forwarding: Forwarding;
+  readonly exportFindings: (context: CallContext) => Promise<readonly Finding[]>;
+}
+
+export class DiagnoseMethod {
+  readonly #parts: DiagnoseParts;
+
+  constructor(parts: DiagnoseParts) {
+    this.#parts = parts;
+  }
+
+  async diagnose(call: CallContext): Promise<DiagnoseResponse> {
+    // No node forwards this method. A caller that claims so would get the view of one node, judged as if it were all.
+    const context = { ...call, isForwarded: false };
+    const described = (): Promise<Buffer> => this.#parts.cluster.describeCluster({ ownView: false }, context);
+    const diagnosing = diagnose(
+      {
+        describe: async () => ({ ...methods.DescribeCluster.response.decode(await described()), slotPartitions: [] }),
+        partitions: () => this.#partitions(context),
+        membership: () => this.#membership(context),
+      },
+      context.signal,
+    );
+    const [diagnosed, ofExports] = await Promise.all([diagnosing, this.#parts.exportFindings(context)]);
+    return { ...diagnosed, findings: [...diagnosed.findings, ...ofExports].toSorted(worstFirst) };
+  }
+
+  async #partitions(context: CallContext): Promise<readonly Partition[]> {
+    const { response } = methods.ListPartitions;
+    // The codec fills in the fields that are left out for a replica that does not answer.
+    const { metadata, partitions } = response.decode(
+      response.encode(await this.#parts.cluster.listPartitions(context)),
+    );
+    return metadata === undefined ? partitions : [metadata, ...partitions];
+  }
+
+  async #membership(context: CallContext): Promise<DescribeMembershipResponse> {
+    const { clock, forwarding, membership } = this.#parts;
+    const { name, request, response } = methods.DescribeMembership;
+    const local = async (): Promise<Buffer> => response.encode(await membership.describe());
+    const atLeader = forwarding.ofPartition({ name, isIdempotent: true }, metadataPartition, local);
+    const late = (waitedMs: number): LogboomError =>
+      new LogboomError('DEADLINE_EXCEEDED', `the metadata leader did not answer within ${waitedMs} ms`);
+    const ask = (signal: AbortSignal): Promise<Buffer> => atLeader(request.encode({}), { ...context, signal });
+    return response.decode(await withTimeout(clock, context, late, ask));
+  }
+}

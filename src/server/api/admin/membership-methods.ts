@@ -1,0 +1,164 @@
+/** The methods of ClusterService that change who belongs to the cluster and where replicas are; carried out where the metadata is led. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { clusterSettings, isMissedWithout, settingRules } from '../../../core/metadata/index.js';
+import { metadataPartition } from '../../cluster/common/replicas.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { Random } from '../../../lib/base/ports/random.js';
+import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../../core/metadata/index.js';
+import { decodeWait } from '../diagnosis/membership-findings.js';
+import type { Membership } from '../../cluster/membership/membership.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../../lib/proto/codec.js';
+
+export class MembershipMethods {
+  readonly #membership: Membership;
+  readonly #random: Random;
+
+  constructor(membership: Membership, random: Random) {
+    this.#membership = membership;
+    this.#random = random;
+  }
+
+  async describe(): Promise<messages.DescribeMembershipResponse> {
+    const state = this.#membership.state();
+    return {
+      clusterId: state.clusterId,
+      tableVersion: state.tableVersion,
+      featureLevel: state.featureLevel,
+      members: [...state.nodes.values()].map((node) => memberMessage(state, node)),
+      pending: this.#membership.pending().map(({ node, kind, because }) => ({
+        id: node.id,
+        name: node.name,
+        kind,
+        linkAddress: node.linkAddress,
+        incarnation: node.incarnation,
+        because,
+      })),
+      placements: [...state.partitions.values()].map((partition) => this.#placementMessage(partition)),
+      settings: settingRules.map(({ name }) => settingMessage(state, name)),
+    };
+  }
+
+  async add({ node }: messages.AddNodeRequest): Promise<Init<messages.Member>> {
+    await this.#settled(this.#membership.approve(node as NodeId));
+    return this.#member(node);
+  }
+
+  async drain({ node, cancel }: messages.DrainNodeRequest): Promise<Init<messages.Member>> {
+    await this.#propose({ type: 'drain-node', nodeId: node, drain: !cancel, expectedVersion: undefined });
+    return this.#member(node);
+  }
+
+  async remove({ node }: messages.RemoveNodeRequest): Promise<Init<messages.Member>> {
+    await this.#propose({ type: 'remove-node', nodeId: node, expectedVersion: undefined });
+    return this.#member(node);
+  }
+
+  async replace({ node }: messages.ReplaceNodeRequest): Promise<Init<messages.Member>> {
+    await this.#settled(this.#membership.replace(node as NodeId));
+    return this.#member(node);
+  }
+
+  async move({
+    partition: partitionId,
+    fromNode,
+    toNode,
+  }: messages.MovePartitionRequest): Promise<messages.PartitionPlacement> {
+    const partition = this.#partition(partitionId);
+    const current = partition.replicas.filter(({ state }) => state === 'joining' || state === 'settled');
+    const isMoving = current.some(({ nodeId, state }) => nodeId === toNode && state === 'joining');
+    const hasLeft = !current.some(({ nodeId }) => nodeId === fromNode);
+    if (isMoving && hasLeft) return this.#placementMessage(partition);
+    if (hasLeft) {
+      throw invalid('from_node', `node ${fromNode} has no replica of partition ${partitionId} that could move`);
+    }
+    if (current.some(({ nodeId }) => nodeId === toNode)) {
+      throw invalid('to_node', `node ${toNode} has a replica of partition ${partitionId} already`);
+    }
+    await this.#propose({
+      type: 'set-placement',
+      partitionId,
+      requestId: nextIdentity(this.#random),
+      expectedVersion: partition.version,
+      desired: current.map(({ nodeId, role }) => ({ nodeId: nodeId === fromNode ? toNode : nodeId, role })),
+    });
+    return this.#placementMessage(this.#partition(partitionId));
+  }
+
+  async set({ name, value }: messages.SetClusterSettingRequest): Promise<messages.ClusterSetting> {
+    await this.#propose({ type: 'set-setting', name, value, expectedVersion: undefined });
+    return settingMessage(this.#membership.state(), name);
+  }
+
+  async #propose(command: MetadataCommand): Promise<void> {
+    await this.#settled(this.#membership.propose(command));
+  }
+
+  /** Each of these changes is the same when it is made twice: when it is not known whether it was, the next leader makes it. */
+  async #settled(change: Promise<unknown>): Promise<void> {
+    try {
+      await change;
+    } catch (error) {
+      if (!isLogboomError(error, 'LEADERSHIP_LOST')) throw error;
+      throw new LogboomError('NOT_LEADER', 'another node is the metadata leader now', {
+        facts: { partition: metadataPartition },
+        retryAfterMs: 100,
+        cause: error,
+      });
+    }
+  }
+
+  #partition(id: number): PartitionView {
+    if (id === metadataPartition) throw invalid('partition', 'partition 0 is the metadata, which is on every node');
+    const partition = this.#membership.state().partitions.get(id as PartitionId);
+    if (partition !== undefined) return partition;
+    throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`, { facts: { partition: id } });
+  }
+
+  #member(nodeId: number): Init<messages.Member> {
+    const state = this.#membership.state();
+    const node = state.nodes.get(nodeId as NodeId);
+    return node === undefined ? { id: nodeId } : memberMessage(state, node);
+  }
+
+  #placementMessage({ id, replicas }: PartitionView): messages.PartitionPlacement {
+    const waitsFor = this.#membership.waitReason(id);
+    return {
+      partition: id,
+      replicas: replicas.map(({ replicaId, nodeId: node, role, state }) => ({ replicaId, node, role, state })),
+      waitsFor,
+      wait: decodeWait(waitsFor),
+    };
+  }
+}
+
+function memberMessage({ partitions }: ClusterState, node: NodeView): messages.Member {
+  const { id, name, zone, state, stateSinceMs, linkAddress, incarnation, featureLevel } = node;
+  const held = [...partitions.values()].filter((partition) => {
+    // The metadata is on every node; one that is to be emptied is rid of it first where it could not be removed with it.
+    if (partition.id === metadataPartition) return state === 'draining' && isMissedWithout(partition, id);
+    return partition.replicas.some(({ nodeId }) => nodeId === id);
+  });
+  return {
+    id,
+    name,
+    zone,
+    state,
+    stateSinceUnixMs: stateSinceMs,
+    linkAddress,
+    incarnation,
+    replicas: held.length,
+    featureLevel,
+  };
+}
+
+function settingMessage({ settings }: ClusterState, name: string): messages.ClusterSetting {
+  const field = settingRules.find((rule) => rule.name === name)?.field;
+  const value = field === undefined ? '' : String(clusterSettings(settings)[field]);
+  return { name, value, isDefault: !settings.has(name) };
+}
+
+function invalid(field: string, problem: string): LogboomError {
+  return new LogboomError('INVALID_ARGUMENT', problem, { facts: { field } });
+}

@@ -1,0 +1,65 @@
+/** The methods of ClusterService that have to do with snapshots and trimming. */
+import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
+import { noRepository } from '../../../core/partition/index.js';
+import type { PartitionReplica, RepositoryAccess } from '../../../core/partition/index.js';
+import type { CallContext } from '../common/context.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../../lib/proto/codec.js';
+
+type SnapshotHost = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
+
+type CallEnd = Pick<CallContext, 'signal'>;
+
+export interface SnapshotParts {
+  /** Any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  readonly replicaOf: (id: PartitionId) => SnapshotHost;
+  /** Undefined: no repository is configured. */
+  readonly repository: RepositoryAccess | undefined;
+}
+
+/**
+ * A snapshot may take hours, and a repository that is away may not answer at all: neither is waited for longer than its caller
+ * does, or the node runs.
+ */
+export class SnapshotMethods {
+  readonly #parts: SnapshotParts;
+
+  constructor(parts: SnapshotParts) {
+    this.#parts = parts;
+  }
+
+  async create(
+    { partition }: messages.CreateSnapshotRequest,
+    { signal }: CallEnd,
+  ): Promise<messages.CreateSnapshotResponse> {
+    const replica = this.#parts.replicaOf(asPartitionId(partition));
+    const { archivedLsn, manifest } = await orAborted(replica.snapshot(), signal);
+    return { archivedLsn, manifest };
+  }
+
+  /** Any node that sees the repository can tell. */
+  async list(
+    { partition }: messages.ListSnapshotsRequest,
+    { signal }: CallEnd,
+  ): Promise<messages.ListSnapshotsResponse> {
+    const { repository, replicaOf } = this.#parts;
+    const id = asPartitionId(partition);
+    const { archivedManifest } = replicaOf(id).status;
+    if (repository === undefined) throw noRepository(id);
+    const manifests = await orAborted(repository.archive(id).manifests(), signal);
+    return {
+      repositoryId: repository.verifiedId,
+      snapshots: manifests.map(({ name, lsn, term }) => ({
+        manifest: name,
+        lsn,
+        term,
+        archived: name === archivedManifest,
+      })),
+    };
+  }
+
+  async trim({ partition, dryRun }: messages.TrimRequest, { signal }: CallEnd): Promise<Init<messages.TrimResponse>> {
+    return orAborted(this.#parts.replicaOf(asPartitionId(partition)).trim({ dryRun }), signal);
+  }
+}

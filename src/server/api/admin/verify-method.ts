@@ -1,0 +1,106 @@
+/** VerifyPartition: on the node that is named; without a name on this one, or on the leader's where this one has no replica. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
+import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
+import type { ClusterNodes } from './cluster-nodes.js';
+import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import type {
+  VerifyPartitionRequest as VerifyRequest,
+  VerifyPartitionResponse,
+} from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../../lib/proto/methods.js';
+
+/** A Buffer is a message of another node, passed on as it came. */
+type VerifyMessage = Init<VerifyPartitionResponse> | Buffer;
+
+export interface VerifyParts {
+  readonly nodeId: () => NodeId;
+  readonly leaders: Leaders;
+  readonly remote: RemoteCalls;
+  readonly nodes: ClusterNodes;
+  /** Whether this node has one of the partition, that of the metadata too. */
+  readonly hasReplica: (partitionId: PartitionId) => boolean;
+  /** Reads the replica here. @throws LogboomError PARTITION_NOT_FOUND */
+  readonly local: StreamMethod<VerifyRequest, VerifyMessage>;
+}
+
+export class VerifyMethod {
+  readonly #parts: VerifyParts;
+
+  constructor(parts: VerifyParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * @throws LogboomError NODE_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_NOT_ANSWERING; without a name PARTITION_NOT_FOUND,
+   * NOT_LEADER
+   */
+  async verify(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
+    const { nodeId, hasReplica, local } = this.#parts;
+    const isNamed = request.node !== 0;
+    if (isNamed && request.node !== nodeId()) return this.#onNode(request, sink, context);
+    if (hasReplica(asPartitionId(request.partition))) return local(request, sink, context);
+    if (isNamed) throw noReplica(request);
+    return this.#atLeader(request, sink, context);
+  }
+
+  async #onNode(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
+    // Sent on, it could circle: whoever sent it here took this node for another one.
+    if (context.isForwarded) throw noReplica(request);
+    const { partition, node } = request;
+    const known = this.#parts.nodes.known.find(({ id }) => id === node);
+    const address = known?.advertisedAddresses[0];
+    if (known === undefined || address === undefined)
+      throw new LogboomError('NODE_NOT_FOUND', `no address of node ${node} is known`, { facts: { node } });
+    try {
+      await this.#send({ nodeId: known.id, address }, request, sink, context);
+    } catch (error) {
+      // So a lost connection is called, which is right for a leader: the caller would look for another one.
+      if (!isLogboomError(error, 'NOT_LEADER')) throw error;
+      throw new LogboomError('REPLICA_NOT_ANSWERING', `node ${node} (${address}) does not answer`, {
+        facts: { partition, node },
+        cause: error,
+      });
+    }
+  }
+
+  #atLeader(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
+    const { leaders, nodes, local } = this.#parts;
+    const partitionId = asPartitionId(request.partition);
+    const here = async (): Promise<void> => local(request, sink, context);
+    // Of a partition that the cluster does not have, nobody would ever lead it.
+    if (context.isForwarded || !nodes.partitions.some(({ id }) => id === partitionId)) return here();
+    const remote = (node: RemoteNode): Promise<void> => this.#send(node, request, sink, context);
+    return leaders.run(partitionId, { signal: context.signal, isForwarded: false }, { local: here, remote });
+  }
+
+  #send(
+    node: RemoteNode,
+    request: VerifyRequest,
+    sink: MessageSink<VerifyMessage>,
+    context: CallContext,
+  ): Promise<void> {
+    const { signal, deadlineUnixMs } = context;
+    const call: ForwardedCall = {
+      path: methods.VerifyPartition.path,
+      partitionId: asPartitionId(request.partition),
+      isIdempotent: true,
+      // A replica that is named is read whoever leads meanwhile.
+      outlivesLeadership: request.node !== 0,
+      signal,
+      deadlineUnixMs,
+      authorization: context.authorization,
+    };
+    return this.#parts.remote.stream(node, call, methods.VerifyPartition.request.encode(request), sink);
+  }
+}
+
+function noReplica({ partition, node }: VerifyRequest): LogboomError {
+  return new LogboomError(
+    'NODE_HAS_NO_REPLICA',
+    `this is not node ${node}, or it has no replica of partition ${partition}`,
+    { facts: { partition, node } },
+  );
+}

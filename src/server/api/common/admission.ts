@@ -1,0 +1,97 @@
+/** What bounds the memory of appends in flight. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { assert } from '../../../lib/base/assert.js';
+
+export interface AppendAdmissionOptions {
+  readonly inFlightBytesMax: number;
+  readonly inFlightItemsMax: number;
+  /** Hint of a refusal; about the time that a full window takes to drain. */
+  readonly retryAfterMs?: number;
+}
+
+/**
+ * Appends that were taken and are not yet answered, of the whole node. A full window refuses at once: a queue in front
+ * of it would only hold more memory and make every answer late.
+ */
+export class AppendAdmission {
+  readonly #bytesMax: number;
+  readonly #itemsMax: number;
+  readonly #retryAfterMs: number;
+  #bytes = 0;
+  #items = 0;
+  #closed = false;
+  #diskFull: { freeBytes: number; lowWaterMarkBytes: number } | undefined;
+  #idle: (() => void)[] = [];
+
+  constructor(options: AppendAdmissionOptions) {
+    this.#bytesMax = options.inFlightBytesMax;
+    this.#itemsMax = options.inFlightItemsMax;
+    this.#retryAfterMs = options.retryAfterMs ?? 20;
+  }
+
+  get inFlight(): { readonly bytes: number; readonly items: number } {
+    return { bytes: this.#bytes, items: this.#items };
+  }
+
+  /**
+   * Takes in an append; the answered function, called once it is answered, gives its share back.
+   *
+   * @throws LogboomError SHUTTING_DOWN, DISK_FULL, QUEUE_FULL
+   */
+  admit(bytes: number): () => void {
+    if (this.#closed) throw shuttingDown();
+    this.assertDiskHasRoom();
+    if (this.#items >= this.#itemsMax) throw this.#full('append.inFlightItems', this.#items, this.#itemsMax);
+    if (this.#bytes + bytes > this.#bytesMax) throw this.#full('append.inFlightBytes', this.#bytes, this.#bytesMax);
+    this.#bytes += bytes;
+    this.#items++;
+    let released = false;
+    return () => {
+      assert(!released, () => 'an append was released twice');
+      released = true;
+      this.#bytes -= bytes;
+      this.#items--;
+      if (this.#items === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    };
+  }
+
+  /** For what takes space without being an append. @throws LogboomError DISK_FULL */
+  assertDiskHasRoom(): void {
+    if (this.#diskFull) throw diskFull(this.#diskFull);
+  }
+
+  /** Refuses appends with DISK_FULL until called with undefined. */
+  setDiskFull(state: { freeBytes: number; lowWaterMarkBytes: number } | undefined): void {
+    this.#diskFull = state;
+  }
+
+  /** Refuses every further append; resolves when those in flight are answered. */
+  close(): Promise<void> {
+    this.#closed = true;
+    if (this.#items === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#idle.push(resolve));
+  }
+
+  #full(setting: string, used: number, limit: number): LogboomError {
+    return new LogboomError(
+      'QUEUE_FULL',
+      `the node has reached its limit of appends in flight (${setting}: ${used} of ${limit}); retry after the suggested delay`,
+      { facts: { limit: setting, used, max: limit }, retryAfterMs: this.#retryAfterMs },
+    );
+  }
+}
+
+export function shuttingDown(): LogboomError {
+  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; retry on another node, or after it has restarted', {
+    retryAfterMs: 500,
+  });
+}
+
+function diskFull({ freeBytes, lowWaterMarkBytes }: { freeBytes: number; lowWaterMarkBytes: number }): LogboomError {
+  return new LogboomError(
+    'DISK_FULL',
+    `free disk space fell below disk.lowWaterMarkBytes (${lowWaterMarkBytes}) and is now ${freeBytes} bytes: appends are ` +
+      'refused until it is a quarter above that mark; reads still work',
+    { facts: { free_bytes: freeBytes, low_water_mark_bytes: lowWaterMarkBytes }, retryAfterMs: 5000 },
+  );
+}

@@ -1,0 +1,105 @@
+/** What every call goes through, whatever its protocol: the gate of a stopping node, authentication, and error masking. */
+import type { Authenticator } from '../../auth/authenticator.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import { shuttingDown } from './admission.js';
+import type { CallContext } from './context.js';
+import type { ErrorReporter } from './error-reporter.js';
+
+/** A call as its adapter sees it. */
+export interface IncomingCall extends Pick<CallContext, 'authorization' | 'isForwarded' | 'deadlineUnixMs'> {
+  /** Calls back once, when the answer has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
+  onEnded(callback: (reason: LogboomError) => void): void;
+  /** Cuts off a caller that does not take its answer. */
+  disconnect(): void;
+}
+
+// Made once: every call ends with one of them, also one that was answered, and their stacks would tell nothing.
+export const deadlinePassed = new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
+export const callerGaveUp = new LogboomError('CANCELLED', 'the caller gave up');
+
+export interface CallsParts {
+  readonly errors: ErrorReporter;
+  readonly clock: Clock;
+  readonly authenticator: Authenticator;
+  /** How long an answer that holds memory may be on its way while others wait for memory. */
+  readonly sendTimeoutMs: number;
+  readonly isMemoryAwaited: () => boolean;
+}
+
+/** The calls in progress on a node. */
+export class Calls {
+  readonly #parts: CallsParts;
+  readonly #active = new Set<AbortController>();
+  readonly #idle: (() => void)[] = [];
+  #closed = false;
+
+  constructor(parts: CallsParts) {
+    this.#parts = parts;
+  }
+
+  /** Refuses further calls with SHUTTING_DOWN; resolves when those in progress have ended. */
+  close(): Promise<void> {
+    this.#closed = true;
+    if (this.#active.size === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#idle.push(resolve));
+  }
+
+  /** Aborts the calls in progress. What they asked for may be done all the same, and their callers are told so. */
+  abortAll(): void {
+    for (const controller of this.#active) controller.abort(abortedByStop());
+  }
+
+  /** Runs `method` for an authenticated caller. Rejects with nothing but LogboomErrors that a caller may see. */
+  async run<Result>(
+    name: string,
+    call: IncomingCall,
+    method: (context: CallContext) => Promise<Result>,
+  ): Promise<Result> {
+    const controller = new AbortController();
+    const finished: (() => void)[] = [];
+    let hasEnded = false;
+    call.onEnded((reason) => {
+      hasEnded = true;
+      controller.abort(reason);
+      for (const callback of finished.splice(0)) callback();
+    });
+    const onFinished = (callback: () => void): void => {
+      if (hasEnded) callback();
+      else finished.push(callback, this.#limitSending(call));
+    };
+    this.#active.add(controller);
+    let caller: CallContext['caller'] | undefined;
+    try {
+      if (this.#closed) throw shuttingDown();
+      const { authorization, isForwarded, deadlineUnixMs } = call;
+      caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
+      const { signal } = controller;
+      const limitSending = (): (() => void) => this.#limitSending(call);
+      return await method({ signal, onFinished, limitSending, caller, authorization, isForwarded, deadlineUnixMs });
+    } catch (error) {
+      throw this.#parts.errors.publicError(error, name);
+    } finally {
+      caller?.leave();
+      this.#active.delete(controller);
+      if (this.#active.size === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    }
+  }
+
+  /** Neither a deadline nor a keepalive ends a call whose caller leaves no window for its answer. */
+  #limitSending(call: IncomingCall): () => void {
+    const { clock, sendTimeoutMs, isMemoryAwaited } = this.#parts;
+    const onTimeout = (): void => {
+      if (isMemoryAwaited()) call.disconnect();
+      else timer = clock.setTimer(sendTimeoutMs, onTimeout);
+    };
+    let timer = clock.setTimer(sendTimeoutMs, onTimeout);
+    return () => timer.cancel();
+  }
+}
+
+function abortedByStop(): LogboomError {
+  const { message, retryAfterMs } = shuttingDown();
+  const options = { facts: { outcome: 'unknown' }, ...(retryAfterMs === undefined ? {} : { retryAfterMs }) };
+  return new LogboomError('SHUTTING_DOWN', message, options);
+}

@@ -1,0 +1,35 @@
+/** What a failed call tells its caller: known errors as they are, everything else as INTERNAL without details. */
+import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
+import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
+import { ForwardedError } from './forwarded-error.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+
+export class ErrorReporter {
+  readonly #logger: Logger;
+  readonly #random: Random;
+  readonly #explain: (error: LogboomError) => LogboomError;
+
+  /** @param explain puts errors of inner layers in the terms of callers */
+  constructor(
+    parts: { readonly logger: Logger; readonly random: Random },
+    explain: (error: LogboomError) => LogboomError = (error) => error,
+  ) {
+    this.#logger = parts.logger;
+    this.#random = parts.random;
+    this.#explain = explain;
+  }
+
+  /**
+   * The error as the caller may see it. An unexpected one is logged, and the caller gets the number under which it was
+   * logged: messages and stacks of bugs may hold what is none of the caller's business.
+   */
+  publicError(error: unknown, method: string): LogboomError {
+    if (error instanceof ForwardedError) return error;
+    if (isLogboomError(error) && error.reason !== 'INTERNAL') return this.#explain(error);
+    const errorId = nextIdentity(this.#random).toString(16).padStart(14, '0');
+    this.#logger.error('request failed with an unexpected error', { method, errorId, error });
+    return new LogboomError('INTERNAL', `unexpected error on the node; search its log for ${errorId}`, {
+      facts: { error_id: errorId },
+    });
+  }
+}

@@ -1,0 +1,57 @@
+/** From a stream's name to the replica that serves it. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import { slotOf } from '../../../core/streams/index.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { Crc32 } from '../../../lib/base/ports/environment.js';
+import type { StreamsReplica, Partitions } from '../../cluster/common/partitions.js';
+
+export class Router {
+  readonly #partitions: Partitions;
+  readonly #crc32: Crc32;
+
+  constructor(partitions: Partitions, crc32: Crc32) {
+    this.#partitions = partitions;
+    this.#crc32 = crc32;
+  }
+
+  partitionOf(stream: string): PartitionId {
+    const { slotPartitions } = this.#partitions;
+    const partitionId = slotPartitions[slotOf(stream, slotPartitions.length, this.#crc32)];
+    if (partitionId === undefined) throw new LogboomError('INTERNAL', 'the table of hash slots is empty');
+    return partitionId;
+  }
+
+  /**
+   * The replica that holds a stream, whether the stream exists or not. Every call on a stream comes through here, whatever its
+   * protocol and token, so this is where system streams are hidden.
+   *
+   * @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND; STREAM_NOT_FOUND for the name of a system stream
+   */
+  replicaOfStream(stream: string): StreamsReplica {
+    if (isSystemStream(stream)) {
+      const message = `There is no stream ${JSON.stringify(stream.slice(0, 255))}; names that begin with @ are reserved.`;
+      throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: stream.slice(0, 255) } });
+    }
+    return this.replica(this.partitionOf(stream));
+  }
+
+  /** @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND */
+  replica(partitionId: PartitionId): StreamsReplica {
+    const replica = this.#partitions.replicaOf(partitionId);
+    if (!replica) {
+      throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partitionId} on this node`, {
+        facts: { partition: partitionId },
+      });
+    }
+    return replica;
+  }
+
+  /** All replicas of streams, by partition. */
+  *replicas(): Iterable<StreamsReplica> {
+    for (const partitionId of this.#partitions.partitionIds) {
+      const replica = this.#partitions.replicaOf(partitionId);
+      if (replica) yield replica;
+    }
+  }
+}

@@ -1,0 +1,120 @@
+/** Snapshots that fail or are taken, and logs that are not trimmed. */
+import { formatBytes } from '../../../lib/base/format.js';
+import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { progressText } from './progress-text.js';
+import { idsOf, leaderOf, partitionsText } from './reports.js';
+import { explainHolds, naming, withoutRepository } from './trim-advice.js';
+
+/** A log that is trimmed stays about below this size. */
+const logBytesMin = 2 ** 30;
+
+export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
+  const failures = ofLeaders(partitions, ({ snapshotFailure: cause }) => {
+    if (cause === '') return [];
+    const action =
+      'Fix the cause. The snapshot is retried automatically; `logboom snapshot create --all` retries now. The Raft logs of all ' +
+      'nodes grow until one succeeds.';
+    const what = `the last snapshot failed: ${cause}`;
+    return [finding({ code: 'SNAPSHOT_FAILED', severity: 'degraded', what, action, details: { cause } })];
+  });
+  const underWay = ofLeaders(partitions, ({ snapshot }) => {
+    if (snapshot === undefined) return [];
+    const { lsn, bytesDone, bytesTotal } = snapshot;
+    const details = { lsn: `${lsn}`, bytes_done: `${bytesDone}`, bytes_total: `${bytesTotal}` };
+    const what = `taking a snapshot${progressText(snapshot)}`;
+    return [finding({ code: 'SNAPSHOT_UNDER_WAY', severity: 'note', what, details })];
+  });
+  return [...failures, ...underWay];
+}
+
+/** The log of a node grows as far as something holds it, and then its disk is full. */
+export function logFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  const isHeld = partitions.some((partition) => (leaderOf(partition)?.trimHeldBecause ?? '') !== '');
+  return nodes
+    .filter(({ walBytes, diskFreeBytes }) => walBytes >= logBytesMin && walBytes >= diskFreeBytes)
+    .map(({ id, name, walBytes, diskFreeBytes }) =>
+      finding({
+        code: 'LOG_FILLS_DISK',
+        severity: 'degraded',
+        what: `node ${id} (${name}): its write-ahead log takes ${formatBytes(walBytes)}, and only ${formatBytes(diskFreeBytes)} of its disk is free`,
+        action: isHeld
+          ? 'Trimming is blocked, see below; `logboom trim explain` says what to do.'
+          : '`logboom partition list` shows which partition is trimmed the least; take snapshots more often (snapshots.logBytes).',
+        nodes: [id],
+        details: { wal_bytes: `${walBytes}`, disk_free_bytes: `${diskFreeBytes}` },
+      }),
+    );
+}
+
+/** These last until an operator acts. A failed snapshot has its own finding, and `trim.mode` none is a choice. */
+const lastingHolds = new Set([
+  'NO_REPOSITORY',
+  'SECOND_NODE',
+  'REPOSITORY_PROBLEM',
+  'REPOSITORY_NOT_PROVED',
+  'SNAPSHOT_NOT_READABLE',
+]);
+
+/** A log that nothing will trim, once its size matters: a cluster that is only being tried out needs no repository. */
+export function growthFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return nodes.flatMap((node) => {
+    const { id, name, walBytes, diskFreeBytes } = node;
+    const matters = walBytes >= logBytesMin || walBytes > diskFreeBytes || node.problem?.code === 'DISK_FULL';
+    const held = partitions.filter(
+      (partition) => partition.replicas.some(({ nodeId }) => nodeId === id) && lastingHoldOf(partition) !== undefined,
+    );
+    const hold = held[0] && lastingHoldOf(held[0]);
+    if (!matters || hold === undefined) return [];
+    return finding({
+      code: 'LOG_GROWS_UNBOUNDED',
+      severity: 'degraded',
+      what: `node ${id} (${name}): its write-ahead log takes ${formatBytes(walBytes)} and will grow until the disk is full: ${hold.message}`,
+      action:
+        '`logboom trim explain` says what to do. Deleting streams or records does not shrink the write-ahead log.',
+      nodes: [id],
+      partitions: idsOf(held),
+      details: { wal_bytes: `${walBytes}`, hold: hold.code },
+    });
+  });
+}
+
+const lastingHoldOf = (partition: Partition): Cause | undefined =>
+  leaderOf(partition)?.trimHolds.find(({ code }) => lastingHolds.has(code));
+
+/** Snapshots have findings of their own, and the other two holds pass by themselves. */
+const unreportedHolds = new Set(['SNAPSHOT_FAILED', 'SNAPSHOT_UNDER_WAY', 'REPLICA_BEHIND', 'DELAY']);
+
+export function trimFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  const lacking = withoutRepository(nodes, partitions.map(leaderOf));
+  return ofLeaders(partitions, ({ nodeId, trimHolds, trimHeldBecause }) =>
+    explainHolds(trimHolds, trimHeldBecause)
+      .filter(({ kind }) => !unreportedHolds.has(kind))
+      .map((held) => naming(held, lacking?.get(nodeId)))
+      .map(({ kind, reason, action, details }) => {
+        const what = `the Raft log is not trimmed: ${reason}`;
+        return finding({ code: 'TRIM_HELD', severity: 'note', what, action, details: { ...details, hold: kind } });
+      }),
+  );
+}
+
+/** One finding for all partitions whose leaders say the same; its nodes are those leaders. */
+function ofLeaders(partitions: readonly Partition[], findingsOf: (leader: Replica) => readonly Finding[]): Finding[] {
+  const groups = new Map<string, { first: Finding; some: Partition[]; leaders: Set<number> }>();
+  for (const partition of partitions) {
+    const leader = leaderOf(partition);
+    if (leader === undefined) continue;
+    for (const found of findingsOf(leader)) {
+      const group = groups.get(found.what) ?? { first: found, some: [], leaders: new Set<number>() };
+      group.some.push(partition);
+      group.leaders.add(leader.nodeId);
+      groups.set(found.what, group);
+    }
+  }
+  return [...groups.values()].map(({ first, some, leaders }) => ({
+    ...first,
+    what: `${partitionsText(some, partitions)}: ${first.what}`,
+    nodes: [...leaders].toSorted((left, right) => left - right),
+    partitions: idsOf(some),
+  }));
+}

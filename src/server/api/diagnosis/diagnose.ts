@@ -1,0 +1,82 @@
+/**
+ * Collects the reports of a cluster and concludes its findings. A node runs this for Diagnose; the CLI runs it itself
+ * against a server of the first release, which has no such method.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type {
+  DescribeMembershipResponse as Membership,
+  Node,
+  Partition,
+} from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { clusterFindings } from './cluster-findings.js';
+import { finding, worstFirst, type Finding } from './finding.js';
+import { membershipFindings } from './membership-findings.js';
+import { metadataBlock } from './quorum-findings.js';
+
+export interface ReportSource<Cluster> {
+  describe(): Promise<Cluster>;
+  /** That of the metadata among them. */
+  partitions(): Promise<readonly Partition[]>;
+  membership(): Promise<Membership>;
+}
+
+export interface Diagnosed<Cluster> {
+  readonly cluster: Cluster;
+  readonly partitions: readonly Partition[];
+  readonly membership: Membership | undefined;
+  /** The worst first. */
+  readonly findings: readonly Finding[];
+}
+
+export async function diagnose<Cluster extends { readonly nodes: readonly Node[] }>(
+  source: ReportSource<Cluster>,
+  signal: AbortSignal,
+): Promise<Diagnosed<Cluster>> {
+  const [cluster, partitions] = await Promise.all([source.describe(), source.partitions()]);
+  const { nodes } = cluster;
+  let membership: Membership | undefined;
+  let unknown: Finding[] = [];
+  try {
+    // Without a leader of the metadata the answer would not come for seconds, just when the rest is needed most.
+    if (metadataBlock(nodes, partitions) === undefined) membership = await source.membership();
+  } catch (error) {
+    signal.throwIfAborted();
+    unknown = membershipUnknown(error);
+  }
+  const findings = [...findingsOf(nodes, partitions, membership), ...unknown].toSorted(worstFirst);
+  return { cluster, partitions, membership, findings };
+}
+
+function findingsOf(
+  nodes: readonly Node[],
+  partitions: readonly Partition[],
+  membership: Membership | undefined,
+): Finding[] {
+  if (membership === undefined) return clusterFindings(nodes, partitions);
+  const replaceable = membership.pending.filter(({ kind }) => kind === 'replace').map(({ id }) => id);
+  return [...clusterFindings(nodes, partitions, new Set(replaceable)), ...membershipFindings(membership)];
+}
+
+const callerReasons: ReadonlySet<string> = new Set([
+  'PERMISSION_DENIED',
+  'TOKEN_MISSING',
+  'TOKEN_INVALID',
+  'TOKEN_EXPIRED',
+]);
+
+/** A check that could not be made is a finding, so that its silence is not taken for health. */
+function membershipUnknown(error: unknown): Finding[] {
+  const reason = isLogboomError(error) ? error.reason : 'INTERNAL';
+  if (callerReasons.has(reason)) throw error;
+  if (reason === 'CLUSTER_NOT_FORMED') return [];
+  return [
+    finding({
+      code: 'MEMBERSHIP_UNKNOWN',
+      severity: 'degraded',
+      what: `joining nodes and moving replicas cannot be shown: the metadata leader did not answer (${reason})`,
+      action: 'Try again. If this persists, see the log of the node that leads partition 0.',
+      partitions: [0],
+      details: { reason },
+    }),
+  ];
+}

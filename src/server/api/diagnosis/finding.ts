@@ -1,0 +1,55 @@
+/** One thing that keeps a cluster from working as it should. docs/reference/api.md describes every code. */
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+
+export type FindingCode =
+  | 'NODE_UNREACHABLE'
+  | 'NODE_REFUSES_APPENDS'
+  | 'PEER_DISCONNECTED'
+  | 'CERTIFICATE_USAGE_MISSING'
+  | 'LOG_FILLS_DISK'
+  | 'LOG_GROWS_UNBOUNDED'
+  | 'APPEND_TIME_AHEAD'
+  | 'CLOCKS_DIFFER'
+  | 'RETENTION_PAUSED'
+  | 'NO_MAJORITY'
+  | 'NO_LEADER'
+  | 'NO_RESERVE'
+  | 'REPLICA_FAULT'
+  | 'REPLICA_BOOTSTRAPPING'
+  | 'REPLICA_DIVERGED'
+  | 'REPLICA_LAGGING'
+  | 'REPOSITORY_UNUSABLE'
+  | 'REPOSITORY_SHARED'
+  | 'SNAPSHOT_FAILED'
+  | 'SNAPSHOT_UNDER_WAY'
+  | 'TRIM_HELD'
+  | 'NODE_AWAITS_APPROVAL'
+  | 'NODE_AWAITS_REPLACEMENT'
+  | 'NODE_REFUSED'
+  | 'NODE_DRAINING'
+  | 'NODE_DRAINED'
+  | 'FEATURE_LEVEL_CAPPED'
+  | 'UPGRADE_INCOMPLETE'
+  | 'REPLICAS_MOVING'
+  | 'MEMBERSHIP_UNKNOWN'
+  | 'EXPORT_FAILING'
+  | 'EXPORT_LAGGING'
+  | 'EXPORT_GAP'
+  | 'EXPORT_PAUSED';
+
+const severities = ['blocked', 'degraded', 'note'] as const;
+
+export interface Finding extends messages.Finding {
+  readonly code: FindingCode;
+  /** `blocked`: something is refused or waits. `degraded`: all works, with less in reserve. */
+  readonly severity: (typeof severities)[number];
+}
+
+export function finding(fields: Pick<Finding, 'code' | 'severity' | 'what'> & Partial<Finding>): Finding {
+  const { code, severity, what, action = '', nodes = [], partitions = [], details = {} } = fields;
+  return { code, severity, what, action, nodes, partitions, details };
+}
+
+export function worstFirst(left: Finding, right: Finding): number {
+  return severities.indexOf(left.severity) - severities.indexOf(right.severity);
+}

@@ -1,0 +1,109 @@
+/** Partitions without a majority, without a leader, or without a voter to spare. */
+import type { Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText, runsUnseen } from './reports.js';
+
+const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
+
+const isUnseen = (nodes: readonly Node[], { nodeId }: Replica): boolean =>
+  nodes.some((node) => node.id === nodeId && runsUnseen(node));
+
+const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[] =>
+  votersOf(partition).filter((voter) => isSilent(voter) && !isUnseen(nodes, voter));
+
+const mayHaveLeader = (nodes: readonly Node[], partition: Partition): boolean =>
+  leaderOf(partition) !== undefined || votersOf(partition).some((voter) => isUnseen(nodes, voter));
+
+/** What waits where nobody leads. */
+const waitingOf = {
+  streams: 'so appends and reads wait',
+  metadata: 'so nodes cannot join or leave, and replicas cannot move',
+};
+
+/** Partitions by what they have in common, so that the loss of a node does not fill the screen. */
+export function quorumFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  const withoutReserve = partitions.filter(
+    (partition) => missingVotersOf(nodes, partition).length > 0 && reserveOf(nodes, partition) === 0,
+  );
+  const findings = [
+    ...leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata),
+    ...leaderFindings(
+      nodes,
+      partitions.filter((partition) => !isMetadata(partition)),
+      waitingOf.streams,
+    ),
+  ];
+  if (withoutReserve.length === 0) return findings;
+  const noReserve = finding({
+    code: 'NO_RESERVE',
+    severity: 'degraded',
+    what: `${partitionsText(withoutReserve, partitions)}: one more node failure would lose the quorum`,
+    action: `Bring ${silentNames(nodes, withoutReserve)} back.`,
+    nodes: silentVoters(nodes, withoutReserve),
+    partitions: idsOf(withoutReserve),
+  });
+  return [...findings, noReserve];
+}
+
+/** Why nobody leads some of the partitions, all of which hold up the same. */
+function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[], waiting: string): Finding[] {
+  const withoutQuorum = partitions.filter((partition) => reserveOf(nodes, partition) < 0);
+  const withoutLeader = partitions.filter(
+    (partition) => !withoutQuorum.includes(partition) && !mayHaveLeader(nodes, partition),
+  );
+  const findings: Finding[] = [];
+  if (withoutQuorum.length > 0) {
+    findings.push(
+      finding({
+        code: 'NO_MAJORITY',
+        severity: 'blocked',
+        what: `${partitionsText(withoutQuorum, partitions)}: a majority of the replicas does not answer, ${waiting}`,
+        action:
+          `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
+          'if their data is permanently lost, see docs/operate/recovery.md.',
+        nodes: silentVoters(nodes, withoutQuorum),
+        partitions: idsOf(withoutQuorum),
+      }),
+    );
+  }
+  if (withoutLeader.length > 0) {
+    findings.push(
+      finding({
+        code: 'NO_LEADER',
+        severity: 'blocked',
+        what: `${partitionsText(withoutLeader, partitions)}: no leader now, ${waiting}`,
+        action:
+          'An election takes about a second. If this persists, check that the nodes can reach each other’s peer ports, and see their logs.',
+        partitions: idsOf(withoutLeader),
+      }),
+    );
+  }
+  return findings;
+}
+
+/**
+ * Why the metadata cannot change now; undefined when it can.
+ *
+ * @param partitions that of the metadata among them
+ */
+export function metadataBlock(nodes: readonly Node[], partitions: readonly Partition[]): Finding | undefined {
+  return leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata)[0];
+}
+
+/** Nodes with voters that do not answer. */
+function silentVoters(nodes: readonly Node[], partitions: readonly Partition[]): number[] {
+  const silent = partitions.flatMap((partition) => missingVotersOf(nodes, partition).map(({ nodeId }) => nodeId));
+  return [...new Set(silent)].toSorted((left, right) => left - right);
+}
+
+function silentNames(nodes: readonly Node[], partitions: readonly Partition[]): string {
+  return silentVoters(nodes, partitions)
+    .map((id) => nameOf(nodes, id))
+    .join(', ');
+}
+
+/** How many more voters may fall silent; below 0, no majority is left. */
+function reserveOf(nodes: readonly Node[], partition: Partition): number {
+  const voters = votersOf(partition);
+  return voters.length - missingVotersOf(nodes, partition).length - (Math.floor(voters.length / 2) + 1);
+}

@@ -1,0 +1,86 @@
+/** Single replicas that have a fault, fetch a snapshot, differ from their leader or are far behind it. */
+import { formatCount } from '../../../lib/base/format.js';
+import type { BootstrapProblemCode } from '../../../core/partition/index.js';
+import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { bootstrapText } from './progress-text.js';
+import { isSilent, leaderOf, nameOf, partitionsText, replicaLag } from './reports.js';
+
+/** Entries by which a replica may be behind for a moment under load. */
+const lagMax = 10_000;
+
+/** A finding whose `what` follows the name of the replica. */
+type Trouble = Pick<Finding, 'code' | 'severity' | 'what' | 'action' | 'details'>;
+
+export function replicaFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return partitions.flatMap((partition) =>
+    partition.replicas.flatMap((replica) => {
+      const node = nameOf(nodes, replica.nodeId);
+      const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node);
+      if (trouble === undefined) return [];
+      const what = `${partitionsText([partition], partitions)} on ${node}${trouble.what}`;
+      return [finding({ ...trouble, what, nodes: [replica.nodeId], partitions: [partition.id] })];
+    }),
+  );
+}
+
+function troubleOf(replica: Replica, partition: Partition, node: string): Trouble | undefined {
+  const leader = leaderOf(partition);
+  const { fault, bootstrap, appliedLsn } = replica;
+  if (fault !== '') {
+    return {
+      code: 'REPLICA_FAULT',
+      severity: replica === leader ? 'blocked' : 'degraded',
+      what: `: ${fault}`,
+      action: `See the log of ${node}, and look up the error in docs/operate/recovery.md.`,
+      details: { cause: fault },
+    };
+  }
+  if (bootstrap) return bootstrapTrouble(bootstrap, partition.id, replica.learner);
+  if (leader?.appliedLsn === appliedLsn && leader.stateHash !== replica.stateHash) {
+    return {
+      code: 'REPLICA_DIVERGED',
+      severity: 'blocked',
+      what: `: at LSN ${appliedLsn} its content differs from the leader's`,
+      action: 'Trust neither replica until `logboom partition verify` has checked both. Keep the data directories.',
+      details: { applied_lsn: `${appliedLsn}` },
+    };
+  }
+  const lag = replicaLag(replica, leader) ?? 0;
+  if (lag <= lagMax) return undefined;
+  return {
+    code: 'REPLICA_LAGGING',
+    severity: 'degraded',
+    what: ` is ${formatCount(lag)} entries behind`,
+    action:
+      'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
+    details: { lag_entries: `${lag}` },
+  };
+}
+
+/** A replica that was away for longer than the log goes back, or is new and missed by nobody while it begins. */
+function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolean): Trouble {
+  const about = { code: 'REPLICA_BOOTSTRAPPING', what: ` ${bootstrapText(bootstrap)}` } as const;
+  const details = { needed_lsn: `${bootstrap.neededLsn}` };
+  if (bootstrap.problem === '') {
+    const action =
+      'Nothing to do: the replica installs the snapshot, catches up from the Raft log, and then serves again.';
+    return { ...about, severity: isNew ? 'note' : 'degraded', action, details };
+  }
+  // A server of the first release sends no code.
+  const problem = bootstrap.problemCode || 'OTHER';
+  const actions = bootstrapActions(partition);
+  const action = Object.hasOwn(actions, problem) ? actions[problem as BootstrapProblemCode] : actions.OTHER;
+  return { ...about, severity: 'degraded', action, details: { ...details, problem, cause: bootstrap.problem } };
+}
+
+const bootstrapActions = (partition: number): Record<BootstrapProblemCode, string> => ({
+  DISK_FULL: 'Free space on that node’s disk. The install is retried automatically.',
+  LEADER_DAMAGED:
+    'The leader’s data is corrupt. Stop its node, so that another replica becomes leader and sends its state.',
+  NO_MAJORITY: 'Bring back nodes until that partition has a quorum. Its leader then sends its state.',
+  NO_REPOSITORY: 'Set snapshots.repository on that node to the location that the other nodes use, and restart it.',
+  NO_SNAPSHOT: `Take a snapshot with \`logboom snapshot create ${partition}\`, and check that all nodes use the same repository.`,
+  OTHER:
+    'The install is retried automatically. If this persists, see docs/operate/recovery.md and the log of that node.',
+});

@@ -1,0 +1,50 @@
+/** Reads what nodes report of themselves and of their replicas. */
+import { plural } from '../../../lib/base/format.js';
+import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { isCertificateFailure } from '../common/certificate-failure.js';
+
+export const isSilent = (replica: Replica): boolean => replica.role === 'unreachable';
+
+/** Partition 0 holds no streams. */
+export const isMetadata = ({ id }: Partition): boolean => id === 0;
+
+/** The replica that leads; of several that believe so, the one that was elected last. */
+export function leaderOf({ replicas }: Partition): Replica | undefined {
+  const leaders = replicas.filter(({ role }) => role === 'leader');
+  return leaders.toSorted((left, right) => right.term - left.term)[0];
+}
+
+/** Entries that the replica has yet to apply of what is committed; undefined when that is not known. */
+export function replicaLag(replica: Replica, leader: Replica | undefined): number | undefined {
+  if (!leader || isSilent(replica)) return undefined;
+  return Math.max(0, leader.commitLsn - replica.appliedLsn);
+}
+
+/** Why a node is not well; undefined when it is. */
+export function problemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
+  if (problem !== undefined || state === 'ok') return problem;
+  // A server of the first release sends no code. Only a node that answers tells when it started.
+  if (startedUnixMs !== 0) return { code: 'OTHER', message: state, details: {} };
+  return {
+    code: 'UNREACHABLE',
+    message: state,
+    details: isCertificateFailure(state) ? { failure: 'CERTIFICATE' } : {},
+  };
+}
+
+/** The node cannot be asked for its report, but its peer connection is up, so its replicas still vote. */
+export const runsUnseen = ({ problem }: Node): boolean => problem?.details['linked'] === 'true';
+
+export const nameOf = (nodes: readonly Node[], id: number): string =>
+  nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
+
+export const idsOf = (partitions: readonly Partition[]): number[] => partitions.map(({ id }) => id);
+
+/** `partitions 1, 2`, `all partitions` */
+export function partitionsText(some: readonly Partition[], all: readonly Partition[]): string {
+  if (some.length === all.length && all.length > 1) return 'all partitions';
+  const ids = some.map((partition) => (isMetadata(partition) ? '0 (metadata)' : partition.id));
+  return ids.length > 12
+    ? plural(ids.length, 'partition')
+    : `partition${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`;
+}

@@ -1,0 +1,80 @@
+/** Where the log of a partition begins, and who holds it there: from what its replicas say of themselves. */
+import type { Cause, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { isSilent, leaderOf } from './reports.js';
+import { explainHolds, naming, type HeldReason } from './trim-advice.js';
+
+export interface TrimExplanation {
+  readonly partition: number;
+  /** Undefined without a leader: nobody decides then. */
+  readonly leaderNode: number | undefined;
+  readonly mode: string;
+  /** Of the group; the logs of single replicas may begin earlier. */
+  readonly trimPoint: number;
+  /** 0: none. */
+  readonly archivedLsn: number;
+  readonly commitLsn: number;
+  readonly held: readonly HeldReason[];
+  /** Replicas whose own log goes further back than it need. */
+  readonly behind: readonly ReplicaBehind[];
+}
+
+export interface ReplicaBehind {
+  readonly node: number;
+  readonly trimPoint: number;
+  readonly why: string;
+}
+
+/** @param lacking nodes that lead without a repository, where others have one */
+export function explainTrim(partition: Partition, lacking?: ReadonlyMap<number, string>): TrimExplanation {
+  const leader = leaderOf(partition);
+  const archived = leader?.trimMode === 'archived';
+  const trimPoint = (archived ? leader?.groupTrimPoint : leader?.trimPoint) ?? 0;
+  const behind = partition.replicas
+    .filter((replica) => isSilent(replica) || (archived && replica.trimPoint < trimPoint))
+    .map((replica) => behindOf(replica, trimPoint));
+  return {
+    partition: partition.id,
+    leaderNode: leader?.nodeId,
+    mode: leader?.trimMode ?? '',
+    trimPoint,
+    archivedLsn: leader?.archivedLsn ?? 0,
+    commitLsn: leader?.commitLsn ?? 0,
+    held: heldOf(leader).map((held) => naming(held, lacking?.get(leader?.nodeId ?? 0))),
+    behind,
+  };
+}
+
+/** Replicas that cannot follow the group's trim point there now. */
+export function cannotFollow({ replicas }: Partition, trimPoint: number): ReplicaBehind[] {
+  return replicas
+    .filter((replica) => isSilent(replica) || replica.persistedLsn < trimPoint)
+    .map((replica) => behindOf(replica, trimPoint));
+}
+
+const behindOf = (replica: Replica, trimPoint: number): ReplicaBehind => ({
+  node: replica.nodeId,
+  trimPoint: replica.trimPoint,
+  why: whyBehind(replica, trimPoint),
+});
+
+/** What holds the group; what only a replica itself waits for stands with the replicas. */
+export const heldInGroup = (holds: readonly Cause[], heldBecause: string): HeldReason[] =>
+  explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
+
+function heldOf(leader: Replica | undefined): HeldReason[] {
+  if (leader === undefined) {
+    const action = 'See `logboom cluster status` for what is missing.';
+    return [{ kind: 'OTHER', reason: 'the partition has no leader now, and only a leader trims', action, details: {} }];
+  }
+  return heldInGroup(leader.trimHolds, leader.trimHeldBecause);
+}
+
+function whyBehind(replica: Replica, trimPoint: number): string {
+  const { fault, bootstrap, persistedLsn } = replica;
+  if (isSilent(replica)) return 'it does not answer, and keeps its log until it is back';
+  if (fault !== '') return fault;
+  if (bootstrap) return 'it is fetching a snapshot, which replaces its old log';
+  if (persistedLsn < trimPoint)
+    return `it has persisted LSN ${persistedLsn} only, and drops the rest as its store flushes`;
+  return 'it has not received the new trim point yet';
+}

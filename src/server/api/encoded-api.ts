@@ -1,0 +1,94 @@
+/**
+ * The API in encoded messages: checks the caller's right, and carries a call out as its row of the method table says. gRPC
+ * hands its bytes over as they came; api.ts has the typed form.
+ */
+import type { Caller } from '../auth/authenticator.js';
+import type { Requirement } from '../auth/permissions.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import type { Method } from '../../lib/proto/methods.js';
+import type { IncomingCall } from './common/calls.js';
+import type { MessageSink, MessageWriter } from './common/context.js';
+import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
+import type { Services } from './services.js';
+import type { SessionChannel } from './streams/append-session.js';
+import { decodeColdRequest } from './wire/cold-requests.js';
+import { encodeColdResponse } from './wire/cold-responses.js';
+import { streamNameOf } from './wire/stream-name.js';
+
+/** Every method rejects with nothing but LogboomErrors that the caller may see. */
+export class EncodedApi {
+  readonly #services: Services;
+
+  constructor(services: Services) {
+    this.#services = services;
+  }
+
+  /** Of the largest request; adapters refuse more. */
+  get requestBytesMax(): number {
+    return this.#services.requestBytesMax;
+  }
+
+  unary(method: Method, bytes: Buffer, call: IncomingCall): Promise<Buffer> {
+    const services = this.#services;
+    const { requires, route, handle } = methodTable[method.name] as UnaryRow<unknown, unknown>;
+    return services.calls.run(method.name, call, (context) => {
+      const request = admitted(method, requires, context.caller, bytes);
+      const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, context));
+      return route(services, method.name, local, request)(bytes, context);
+    });
+  }
+
+  serverStream(method: Method, bytes: Buffer, writer: MessageWriter, call: IncomingCall): Promise<void> {
+    const services = this.#services;
+    const { requires, handle } = methodTable[method.name] as StreamRow<unknown, unknown>;
+    return services.calls.run(method.name, call, (context) => {
+      const request = admitted(method, requires, context.caller, bytes);
+      return handle(services, request, sinkOf(method, writer, context.signal), context);
+    });
+  }
+
+  /** A right on streams is for the implementation to check, message by message. */
+  session(method: Method, channel: SessionChannel, call: IncomingCall): Promise<void> {
+    const services = this.#services;
+    const { requires, handle } = methodTable[method.name] as SessionRow;
+    return services.calls.run(method.name, call, (context) => {
+      if (requires.on !== 'each-message') context.caller.require(requires, '');
+      return handle(services, channel, context);
+    });
+  }
+}
+
+/** The request as its implementation takes it. @throws LogboomError PERMISSION_DENIED, INVALID_ARGUMENT */
+function admitted(method: Method, requirement: Requirement, caller: Caller, bytes: Buffer): unknown {
+  // A request names its group where others name their stream.
+  const onStream = requirement.on !== 'token' && requirement.on !== 'cluster';
+  if (!onStream) caller.require(requirement, '');
+  const request = method.isHot ? bytes : decodeColdRequest(method, bytes);
+  if (onStream && !caller.isUnlimited) {
+    // From the bytes that the method, or another node, will read it from too.
+    const stream = streamNameOf(bytes);
+    if (stream === undefined) throw new LogboomError('INVALID_ARGUMENT', 'the request is malformed or names no stream');
+    caller.require(requirement, stream);
+  }
+  return request;
+}
+
+const encoded = (method: Method, message: unknown): Buffer =>
+  Buffer.isBuffer(message) ? message : encodeColdResponse(method, message as never);
+
+/** At most one message of a call is in memory here: a write resolves when the caller has taken it. */
+function sinkOf(method: Method, writer: MessageWriter, signal: AbortSignal): MessageSink<unknown> {
+  return {
+    write: (message) =>
+      new Promise((resolve, reject) => {
+        if (signal.aborted) return reject(signal.reason as Error);
+        const bytes = encoded(method, message);
+        const onAbort = (): void => reject(signal.reason as Error);
+        signal.addEventListener('abort', onAbort, { once: true });
+        writer.write(bytes, () => {
+          signal.removeEventListener('abort', onAbort);
+          resolve();
+        });
+      }),
+  };
+}

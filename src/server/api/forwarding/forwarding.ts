@@ -1,0 +1,219 @@
+/**
+ * Methods of StreamService that are carried out on the node that leads the partition of their stream; reads with a bound, which
+ * any replica may answer, on this one where it can.
+ */
+import { ArrivedAppends } from './arrived-appends.js';
+import { RoutedAppends } from './routed-appends.js';
+import { streamNameOf } from '../wire/stream-name.js';
+import { withTimeout } from '../common/timeout.js';
+import { readBoundOf } from '../wire/read-bound.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { AppendAdmission } from '../common/admission.js';
+import type { SessionAppends } from '../common/session-appends.js';
+import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
+import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
+import { methods, type MethodName } from '../../../lib/proto/methods.js';
+import { withAnySignal } from '../../../lib/async/abort.js';
+
+export interface ForwardingParts {
+  readonly leaders: Leaders;
+  readonly remote: RemoteCalls;
+  readonly clock: Clock;
+  readonly admission: AppendAdmission;
+  readonly partitionOf: (stream: string) => PartitionId;
+  /** Whether this node has one of the partition, of any role. */
+  readonly hasReplica: (partitionId: PartitionId) => boolean;
+  readonly publicError: (error: unknown) => LogboomError;
+  /** Aborts when the node drains. */
+  readonly drain: AbortSignal;
+}
+
+export interface ForwardedMethod {
+  readonly name: MethodName;
+  readonly isIdempotent: boolean;
+  /** Its requests may have a ReadBound. */
+  readonly takesBound?: boolean;
+  /** It is about the leadership itself: that another node has come to lead is no sign that no answer will come. */
+  readonly outlivesLeadership?: boolean;
+  /** It waits at the leader for long, as a tail does. */
+  readonly isLasting?: boolean;
+  /** It answers pages: what it reserved is given back when the answer has left this node, and not as soon as it is here. */
+  readonly answersPages?: boolean;
+  /** Takes a share of what the node may hold in memory. */
+  readonly reserve?: (request: Buffer, context: CallContext) => Promise<() => void> | (() => void);
+}
+
+/** Its first message says where the tail begins, and waits for no append. */
+const tailBeginsWithinMs = 10_000;
+
+/** What keeps a replica from answering says nothing of the others. */
+const replicaIsUnfit = (error: unknown): boolean =>
+  isLogboomError(error, 'REPLICA_LAGGING') ||
+  isLogboomError(error, 'STATE_STORE_FAILED') ||
+  isLogboomError(error, 'PARTITION_STOPPED');
+
+/** Each method wraps `local`, which carries a request out on this node, in the way to the node that is to do so. */
+export class Forwarding {
+  readonly #parts: ForwardingParts;
+
+  constructor(parts: ForwardingParts) {
+    this.#parts = parts;
+  }
+
+  /** For a request that names a stream. */
+  bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer> {
+    return (bytes, context) => this.#unary(method, streamNameOf(bytes), bytes, context, () => local(bytes, context));
+  }
+
+  /** For a method that the leader of a partition carries out. */
+  ofPartition(
+    method: ForwardedMethod,
+    partitionId: PartitionId,
+    local: UnaryMethod<Buffer, Buffer>,
+  ): UnaryMethod<Buffer, Buffer> {
+    return (bytes, context) => this.#toLeader(method, partitionId, bytes, context, () => local(bytes, context));
+  }
+
+  tail(local: StreamMethod<Buffer, Buffer>): StreamMethod<Buffer, Buffer> {
+    return async (bytes, sink, context) => {
+      const { leaders, remote, partitionOf } = this.#parts;
+      const stream = streamNameOf(bytes);
+      if (stream === undefined) return local(bytes, sink, context);
+      const partitionId = partitionOf(stream);
+      let hasWritten = false;
+      const counting = {
+        write: (message: Buffer): Promise<void> => {
+          hasWritten = true;
+          return sink.write(message);
+        },
+      };
+      await withAnySignal([context.signal, this.#parts.drain], async (signal) => {
+        const method = { name: 'Tail', isIdempotent: true } as const;
+        const forwarded = {
+          ...forwardedCall(method, partitionId, context, signal),
+          beginsWithinMs: tailBeginsWithinMs,
+        };
+        // What was written cannot be taken back: the caller resumes behind it.
+        const once = async <Answer>(carry: () => Promise<Answer>): Promise<Answer> => {
+          if (hasWritten) throw leaders.notLeader(partitionId);
+          return carry();
+        };
+        const here = (): Promise<void> => once(() => local(bytes, counting, context));
+        const call = { signal, isForwarded: context.isForwarded };
+        const there = (node: RemoteNode): Promise<void> => once(() => remote.stream(node, forwarded, bytes, counting));
+        // Not waited for when it would be in vain.
+        const atLeader = (): Promise<void> =>
+          once(() => leaders.run(partitionId, call, { local: here, remote: there }));
+        await (this.#isForAnyReplica(bytes, partitionId)
+          ? // Without the signal: a tail at the leader lasts.
+            this.#nearest(partitionId, context, here, () => atLeader())
+          : atLeader());
+      });
+    };
+  }
+
+  session(local: SessionAppends, context: CallContext): SessionAppends {
+    if (context.isForwarded) return new ArrivedAppends(this.#parts, local);
+    const { leaders, remote, admission, clock, partitionOf, publicError } = this.#parts;
+    const { authorization } = context;
+    // Field by field: every append looks at them, and what a spread makes takes V8 longer.
+    return new RoutedAppends({ local, leaders, remote, admission, clock, partitionOf, publicError, authorization });
+  }
+
+  #unary(
+    method: ForwardedMethod,
+    stream: string | undefined,
+    bytes: Buffer,
+    context: CallContext,
+    local: () => Promise<Buffer>,
+  ): Promise<Buffer> {
+    if (stream === undefined) return local();
+    const partitionId = this.#parts.partitionOf(stream);
+    const atLeader = (signal = context.signal): Promise<Buffer> =>
+      this.#toLeader(method, partitionId, bytes, { ...context, signal }, local);
+    return method.takesBound === true && this.#isForAnyReplica(bytes, partitionId)
+      ? this.#nearest(partitionId, context, local, atLeader)
+      : atLeader();
+  }
+
+  #isForAnyReplica(bytes: Buffer, partitionId: PartitionId): boolean {
+    return readBoundOf(bytes) !== undefined && this.#parts.hasReplica(partitionId);
+  }
+
+  /**
+   * The replica here answers; what it cannot show, the leader is asked for. Where none is known, or it does not answer in time,
+   * the caller is told what keeps the replica here.
+   */
+  async #nearest<Answer>(
+    partitionId: PartitionId,
+    context: CallContext,
+    here: () => Promise<Answer>,
+    atLeader: (signal?: AbortSignal) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { leaders, clock } = this.#parts;
+    try {
+      return await here();
+    } catch (error) {
+      const isLast = context.isForwarded || leaders.routeOf(partitionId)?.type !== 'remote';
+      if (isLast || !replicaIsUnfit(error)) throw error;
+      try {
+        return await withTimeout(clock, context, () => error, atLeader);
+      } catch (refusal) {
+        throw isLogboomError(refusal, 'NOT_LEADER') ? error : refusal;
+      }
+    }
+  }
+
+  #toLeader(
+    method: ForwardedMethod,
+    partitionId: PartitionId,
+    bytes: Buffer,
+    context: CallContext,
+    local: () => Promise<Buffer>,
+  ): Promise<Buffer> {
+    const { leaders, remote } = this.#parts;
+    const { signal } = context;
+    return leaders.run(
+      partitionId,
+      { signal, isForwarded: context.isForwarded },
+      {
+        local,
+        remote: async (node) => {
+          const release = await method.reserve?.(bytes, context);
+          try {
+            const answer = await remote.unary(node, forwardedCall(method, partitionId, context, signal), bytes);
+            if (release !== undefined && method.answersPages === true) context.onFinished(release);
+            else release?.();
+            return answer;
+          } catch (error) {
+            // Who carries it out next may be this node, which asks for a share of its own.
+            release?.();
+            throw error;
+          }
+        },
+      },
+    );
+  }
+}
+
+function forwardedCall(
+  { name, isIdempotent, outlivesLeadership = false, isLasting = false }: ForwardedMethod,
+  partitionId: PartitionId,
+  context: CallContext,
+  signal: AbortSignal,
+): ForwardedCall {
+  const { deadlineUnixMs, authorization } = context;
+  return {
+    path: methods[name].path,
+    partitionId,
+    isIdempotent,
+    outlivesLeadership,
+    isLasting,
+    signal,
+    deadlineUnixMs,
+    authorization,
+  };
+}

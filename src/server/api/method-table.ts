@@ -1,0 +1,451 @@
+/**
+ * Every method of the API: the right that it requires, the node that carries it out, and its implementation. The compiler
+ * demands a row for each method of proto/, and every adapter serves what is here.
+ */
+import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type {
+  HotMethodName,
+  MethodName,
+  RequestOf,
+  ResponseOf,
+  ServerStreamMethodName,
+  UnaryMethodName,
+} from '../../lib/proto/methods.js';
+import type { CallContext, MessageSink } from './common/context.js';
+import * as routes from './routes.js';
+import type { Services } from './services.js';
+import type { SessionChannel } from './streams/append-session.js';
+import { sessionRequirement } from './streams/authorized-appends.js';
+import { decodeGetContextRequest, decodeReadRequest } from './wire/requests.js';
+import { streamNameOf } from './wire/stream-name.js';
+
+export interface UnaryRow<Request, Response> {
+  readonly requires: Requirement;
+  readonly route: routes.Route<Request>;
+  readonly handle: (services: Services, request: Request, context: CallContext) => Promise<Response>;
+}
+
+/** A stream finds its own way to another node. */
+export interface StreamRow<Request, Response> {
+  readonly requires: Requirement;
+  readonly handle: (
+    services: Services,
+    request: Request,
+    sink: MessageSink<Response>,
+    context: CallContext,
+  ) => Promise<void>;
+}
+
+export interface SessionRow {
+  readonly requires: Requirement;
+  readonly handle: (services: Services, channel: SessionChannel, context: CallContext) => Promise<void>;
+}
+
+/** Methods that carry records take and give bytes: objects were measured to cost a quarter of the throughput. */
+type Input<Name extends MethodName> = Name extends HotMethodName ? Buffer : RequestOf<Name>;
+/** A Buffer is a message that is encoded already. */
+type Output<Name extends MethodName> = Name extends HotMethodName ? Buffer : Init<ResponseOf<Name>> | Buffer;
+
+type MethodTable = {
+  readonly [Name in MethodName]: Name extends UnaryMethodName
+    ? UnaryRow<Input<Name>, Output<Name>>
+    : Name extends ServerStreamMethodName
+      ? StreamRow<Input<Name>, Output<Name>>
+      : SessionRow;
+};
+
+const anyToken: Requirement = { on: 'token' };
+const onStream = (...anyOf: StreamPermission[]): Requirement => ({ on: 'stream', anyOf });
+const onCluster = (...anyOf: ClusterPermission[]): Requirement => ({ on: 'cluster', anyOf });
+
+/** Waits for a read of the stream or topic that `bytes` name. When retention has deleted its records, an export may have them. */
+async function pointingToExports<Answer>(
+  { archives }: Services,
+  bytes: Buffer,
+  context: CallContext,
+  read: Promise<Answer>,
+): Promise<Answer> {
+  try {
+    return await read;
+  } catch (error) {
+    if (!isLogboomError(error, 'RECORD_TRIMMED') || 'archive' in error.facts) throw error;
+    throw await archives().pointToExport(error, streamNameOf(bytes) ?? '', context);
+  }
+}
+
+export const methodTable: MethodTable = {
+  CreateStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ streams }, request) => streams.createStream(request),
+  },
+  GetStream: {
+    // Whoever may do anything with a stream may know where it stands.
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true, takesBound: true }),
+    handle: ({ streams }, request, context) => streams.getStream(request, context),
+  },
+  ListStreams: {
+    // Lists the streams on which the token has any right.
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ listStreams }, request, context) => listStreams(request, context),
+  },
+  UpdateStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ streams }, request, context) => streams.updateStream(request, context),
+  },
+  DeleteStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ shards }, request, context) => shards.deleteStream(request, context),
+  },
+  GetProducer: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ streams }, request, context) => streams.getProducer(request, context),
+  },
+  FenceProducer: {
+    requires: onStream('append'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ appender }, request, { signal }) => appender.fenceProducer(request, signal),
+  },
+  ReadCheckpoint: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.checkpointLeader,
+    handle: ({ reads }, request, context) => reads.readCheckpoint(request, context),
+  },
+  Append: {
+    requires: onStream('append'),
+    route: routes.appendLeader,
+    handle: ({ appender }, bytes, { signal }) => appender.appendUnary(bytes, signal),
+  },
+  AppendSession: {
+    requires: sessionRequirement,
+    handle: ({ runSession }, channel, context) => runSession(channel, context),
+  },
+  Read: {
+    requires: onStream('read'),
+    route: routes.pageSource(decodeReadRequest),
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.reads.read(bytes, context)),
+  },
+  Tail: {
+    requires: onStream('read'),
+    handle: (services, bytes, sink, context) => {
+      const tail = services.forwarding.tail((...local) => services.tails.tail(...local));
+      return pointingToExports(services, bytes, context, tail(bytes, sink, context));
+    },
+  },
+  GetContext: {
+    requires: onStream('read'),
+    route: routes.pageSource(decodeGetContextRequest),
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.reads.getContext(bytes, context)),
+  },
+
+  CreateTopic: {
+    requires: onStream('admin'),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
+    handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
+  },
+  EnsureTopic: {
+    requires: onStream('append', 'admin'),
+    route: routes.topicLeader({ isIdempotent: true }, ({ releasedLeader, newTopics }, ...call) =>
+      newTopics.ensure(...call, releasedLeader),
+    ),
+    handle: ({ newTopics }, request, context) => newTopics.ensure(request, context),
+  },
+  GetTopic: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.topicLeader({ isIdempotent: true }, ({ releasedLeader }, ...call) => releasedLeader.get(...call)),
+    handle: ({ topicCatalog }, request, context) => topicCatalog.get(request, context),
+  },
+  ListTopics: {
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ topicCatalog }, request, context) => topicCatalog.list(request, context),
+  },
+  UpdateTopic: {
+    requires: onStream('admin'),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
+    handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
+  },
+  DeleteTopic: {
+    requires: onStream('admin'),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.delete(...call)),
+    handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
+  },
+  ReadTopic: {
+    requires: onStream('read'),
+    route: routes.thisNode,
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.topicReads.read(bytes, context)),
+  },
+  TailTopic: {
+    requires: onStream('read'),
+    handle: (services, bytes, sink, context) =>
+      pointingToExports(services, bytes, context, services.topicReads.tail(bytes, sink, context)),
+  },
+  ReadArchive: {
+    requires: onStream('read'),
+    route: routes.thisNode,
+    handle: ({ archives }, bytes, context) => archives().read(bytes, context),
+  },
+  GetShardPlan: {
+    // This and the next are steps of EnsureTopic too.
+    requires: onStream('append', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ shards }, { name }, context) => shards.plan(name, context),
+  },
+  SyncShard: {
+    requires: onStream('append', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: async ({ shards, newTopics }, { name }, context) => {
+      // It deletes a shard that a restore has left without its topic, so `append` counts only where it creates topics.
+      context.caller.require(onStream(...newTopics.rightsToCreate), name);
+      await shards.sync(name, context);
+      return {};
+    },
+  },
+
+  GroupHeartbeat: {
+    // A group has no rights of its own. This and the next rows check those on its topics.
+    requires: anyToken,
+    route: routes.heartbeatTo(routes.groupCoordinator),
+    handle: ({ groups }, ...call) => groups().heartbeat(...call),
+  },
+  LeaveGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().leave(...call),
+  },
+  CommitCheckpoints: {
+    requires: anyToken,
+    // Not idempotent: a commit without a member, sent again, could undo a later one.
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().commit(...call),
+  },
+  GetCheckpoints: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().getCheckpoints(...call),
+  },
+  ListGroups: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().list(...call),
+  },
+  DescribeGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().describe(...call),
+  },
+  UpdateGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().update(...call),
+  },
+  ResetGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().reset(...call),
+  },
+  DeleteGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().delete(...call),
+  },
+
+  CreateExport: {
+    // An export has no rights of its own. This and the next rows check those on its topic.
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ exports }, ...call) => exports().create(...call),
+  },
+  ListExports: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().list(...call),
+  },
+  DescribeExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().describe(...call),
+  },
+  PauseExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().pause(...call),
+  },
+  ResumeExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().resume(...call),
+  },
+  FlushExport: {
+    requires: anyToken,
+    route: routes.heartbeatTo(routes.groupCoordinator),
+    handle: ({ exports }, ...call) => exports().flush(...call),
+  },
+  DeleteExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ exports }, ...call) => exports().delete(...call),
+  },
+
+  Query: {
+    // This and the next two leave out the topics that the token may not read.
+    requires: anyToken,
+    handle: ({ queries }, ...call) => queries().query(...call),
+  },
+  TailQuery: {
+    requires: anyToken,
+    handle: ({ queries }, ...call) => queries().tailQuery(...call),
+  },
+  ListSources: {
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ queries }, ...call) => queries().listSources(...call),
+  },
+  GetSourceContext: {
+    requires: onStream('read'),
+    handle: ({ queries }, ...call) => queries().getSourceContext(...call),
+  },
+  SearchShard: {
+    requires: onStream('read'),
+    handle: ({ queries }, ...call) => queries().searchShard(...call),
+  },
+
+  ExecuteSql: {
+    // It checks the right to read on each table.
+    requires: anyToken,
+    handle: ({ sql }, ...call) => sql().execute(...call),
+  },
+  SelectShardRanges: {
+    requires: onStream('read'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ sql }, ...call) => sql().selectRanges(...call),
+  },
+  LoadShardRange: {
+    requires: onStream('read'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ sql }, ...call) => sql().loadRange(...call),
+  },
+
+  ApplyPipelines: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.apply(...call),
+  },
+  ListPipelines: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.list(...call),
+  },
+  GetPipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.get(...call),
+  },
+  DeletePipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: false }),
+    handle: ({ agents }, ...call) => agents.delete(...call),
+  },
+  RollbackPipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: false }),
+    handle: ({ agents }, ...call) => agents.rollback(...call),
+  },
+  Heartbeat: {
+    requires: { on: 'group' },
+    route: routes.heartbeatTo(routes.pipelinesLeader),
+    handle: ({ agents }, ...call) => agents.heartbeat(...call),
+  },
+  ListAgents: {
+    requires: onCluster('pipelines', 'read', 'admin'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.listAgents(...call),
+  },
+
+  DescribeCluster: {
+    // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ cluster }, request, context) => cluster.describeCluster(request, context),
+  },
+  ListPartitions: {
+    requires: onCluster('read', 'admin'),
+    route: routes.thisNode,
+    handle: ({ cluster }, _request, context) => cluster.listPartitions(context),
+  },
+  Diagnose: {
+    requires: onCluster('read', 'admin'),
+    route: routes.thisNode,
+    handle: ({ diagnosis }, _request, context) => diagnosis.diagnose(context),
+  },
+  VerifyPartition: {
+    requires: onCluster('admin'),
+    handle: ({ verification }, request, sink, context) => verification.verify(request, sink, context),
+  },
+  CreateSnapshot: {
+    requires: onCluster('admin'),
+    route: routes.partitionLeader({ isIdempotent: true }),
+    handle: ({ snapshots }, request, context) => snapshots.create(request, context),
+  },
+  ListSnapshots: {
+    requires: onCluster('read', 'admin'),
+    route: routes.anyReplica,
+    handle: ({ snapshots }, request, context) => snapshots.list(request, context),
+  },
+  Trim: {
+    requires: onCluster('admin'),
+    route: routes.partitionLeader({ isIdempotent: true }),
+    handle: ({ snapshots }, request, context) => snapshots.trim(request, context),
+  },
+  TransferLeadership: {
+    requires: onCluster('admin'),
+    // Not idempotent: a second attempt may meet another leader, which would transfer once more.
+    route: routes.partitionLeader({ isIdempotent: false, outlivesLeadership: true }),
+    handle: ({ transfers }, request, context) => transfers.transfer(request, context),
+  },
+  DescribeMembership: {
+    requires: onCluster('read', 'admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }) => membership.describe(),
+  },
+  AddNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.add(request),
+  },
+  DrainNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.drain(request),
+  },
+  RemoveNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.remove(request),
+  },
+  ReplaceNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.replace(request),
+  },
+  MovePartition: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.move(request),
+  },
+  SetClusterSetting: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.set(request),
+  },
+};

@@ -1,0 +1,103 @@
+/** Which node carries out a unary method. */
+import { withAnySignal } from '../../lib/async/abort.js';
+import { asPartitionId } from '../../lib/base/ids.js';
+import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
+import { metadataPartition } from '../cluster/common/replicas.js';
+import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
+import { checkpointPageBytesMax } from '../../core/streams/index.js';
+import type { CallContext, UnaryMethod } from './common/context.js';
+import type { ForwardedMethod } from './forwarding/forwarding.js';
+import type { Services } from './services.js';
+import { isUnknownMethod } from './topics/released-leader.js';
+import { encodeColdResponse } from './wire/cold-responses.js';
+
+type Encoded = UnaryMethod<Buffer, Buffer>;
+
+/** Wraps `local`, which carries the request out on this node, in the way to the node that is to do so. */
+export type Route<Request> = (services: Services, name: MethodName, local: Encoded, request: Request) => Encoded;
+
+type Forwarded = Omit<ForwardedMethod, 'name'>;
+
+interface OfPartition {
+  readonly partition: number;
+}
+
+/** The node that was asked; the method may ask others itself. */
+export const thisNode: Route<unknown> = (_services, _name, local) => local;
+
+/** The leader of the partition of the stream that the request names in field 1. */
+export const streamLeader =
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding }, name, local) =>
+    forwarding.bytes({ name, ...how }, local);
+
+/** The same for a topic. `instead` serves when that leader knows no topics. */
+export const topicLeader =
+  <Request>(
+    how: Forwarded,
+    instead: (services: Services, request: Request, context: CallContext) => Promise<object>,
+  ): Route<Request> =>
+  (services, name, local, request) =>
+  async (bytes, context) => {
+    try {
+      return await services.forwarding.bytes({ name, ...how }, local)(bytes, context);
+    } catch (error) {
+      if (!isUnknownMethod(error)) throw error;
+      return encodeColdResponse(methods[name] as Method<unknown, object>, await instead(services, request, context));
+    }
+  };
+
+/** The same for an append, which counts against this node's limits while it is passed on. */
+export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>
+  forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admit(bytes.length) }, local);
+
+/** The same for a page, which counts against this node's read budget. With a bound, the replica here answers if it can. */
+export const pageSource =
+  (decode: (bytes: Buffer) => { readonly maxBytes: number | undefined }): Route<Buffer> =>
+  ({ forwarding, reads }, name, local) => {
+    const reserve: Forwarded['reserve'] = (bytes, { signal }) => reads.reserve(decode(bytes).maxBytes, signal);
+    return forwarding.bytes({ name, isIdempotent: true, takesBound: true, answersPages: true, reserve }, local);
+  };
+
+/** The same for a page of a checkpoint, which only the leader answers. */
+export const checkpointLeader: Route<unknown> = ({ forwarding, reads }, name, local) => {
+  const reserve: Forwarded['reserve'] = (_bytes, { signal }) => reads.reserve(checkpointPageBytesMax, signal);
+  return forwarding.bytes({ name, isIdempotent: true, answersPages: true, reserve }, local);
+};
+
+export const partitionLeader =
+  (how: Forwarded): Route<OfPartition> =>
+  ({ forwarding }, name, local, { partition }) =>
+    forwarding.ofPartition({ name, ...how }, asPartitionId(partition), local);
+
+/** This node if it has a replica of the partition, otherwise the leader. For methods that change nothing. */
+export const anyReplica: Route<OfPartition> = (services, name, local, request) =>
+  services.hasReplica(asPartitionId(request.partition))
+    ? local
+    : partitionLeader({ isIdempotent: true })(services, name, local, request);
+
+export const metadataLeader =
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding }, name, local) =>
+    forwarding.ofPartition({ name, ...how }, metadataPartition, local);
+
+const systemLeader =
+  (stream: SystemStream) =>
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding, router }, name, local) =>
+    forwarding.ofPartition({ name, ...how }, router.partitionOf(stream), local);
+
+/** The leader of the system stream that holds the pipelines. */
+export const pipelinesLeader = systemLeader(systemStreams.pipelines);
+
+/** The leader of the system stream that holds the consumer groups. */
+export const groupCoordinator = systemLeader(systemStreams.groups);
+
+/** One of these two for a heartbeat or a flush, whose wait must not hold up a node that drains. */
+export const heartbeatTo =
+  (leader: (how: Forwarded) => Route<unknown>): Route<unknown> =>
+  (services, name, local, request) =>
+  (bytes, context) => {
+    const send = leader({ isIdempotent: true, isLasting: true })(services, name, local, request);
+    return withAnySignal([context.signal, services.drain], (signal) => send(bytes, { ...context, signal }));
+  };

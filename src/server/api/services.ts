@@ -1,0 +1,281 @@
+/** The objects that implement the methods of a node, wired together. */
+import type { Authenticator } from '../auth/authenticator.js';
+import type { LogboomError } from '../../lib/base/errors.js';
+import type { NodeId, PartitionId } from '../../lib/base/ids.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import { Semaphore, waitingReads } from '../../lib/async/semaphore.js';
+import { streamsLimitsOf } from '../cluster/common/partition-options.js';
+import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
+import { metadataPartition } from '../cluster/common/replicas.js';
+import type { Leaders } from '../cluster/leadership/leaders.js';
+import type { Membership } from '../cluster/membership/membership.js';
+import type { Configuration } from '../config/index.js';
+import type { ClusterNodes } from './admin/cluster-nodes.js';
+import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
+import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
+import { MembershipMethods } from './admin/membership-methods.js';
+import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
+import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
+import { VerifyMethod } from './admin/verify-method.js';
+import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
+import { AppendAdmission } from './common/admission.js';
+import type { ArchiveMethods } from './common/archive-methods.js';
+import { Calls } from './common/calls.js';
+import { ErrorReporter } from './common/error-reporter.js';
+import type { ExportMethods } from './common/export-methods.js';
+import type { GroupMethods } from './common/group-methods.js';
+import type { QueryMethods } from './common/query-methods.js';
+import { Router } from './common/routing.js';
+import type { SqlMethods } from './common/sql-methods.js';
+import { Forwarding } from './forwarding/forwarding.js';
+import type { RemoteCalls } from './forwarding/remote-calls.js';
+import { allStreams, type ListStreams } from './streams/all-streams.js';
+import { runAppendSession, type RunSession } from './streams/append-session.js';
+import { Appender, LocalAppends } from './streams/appends.js';
+import { authorizedAppends } from './streams/authorized-appends.js';
+import { ReadBounds } from './streams/read-bounds.js';
+import { Pages, Reads } from './streams/reads.js';
+import { StreamMethods } from './streams/stream-service.js';
+import { Tails } from './streams/tails.js';
+import { streamCalls } from './topic-reads/stream-calls.js';
+import { TopicReads } from './topic-reads/topic-reads.js';
+import { NewTopics } from './topics/new-topics.js';
+import { ReleasedLeader } from './topics/released-leader.js';
+import { ShardSync } from './topics/shard-sync.js';
+import { TopicCatalog } from './topics/topic-catalog.js';
+import { TopicChanges } from './topics/topic-changes.js';
+
+/** What a request has around its batch: names, tokens, tags. */
+const requestOverheadBytes = 64 * 1024;
+
+export interface ServicesParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly partitions: Partitions;
+  /** Aborts when the node drains: sessions and tails end. */
+  readonly drain: AbortSignal;
+  readonly nodeFacts: () => NodeFacts;
+  /** Of any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
+  readonly repository: SnapshotParts['repository'];
+  readonly cluster: ClusterAccess;
+  readonly authenticator: Authenticator;
+  /** This and the next are functions, because they are built on these services. */
+  readonly queries: () => QueryMethods;
+  readonly sql: () => SqlMethods;
+  readonly groups: () => GroupMethods;
+  readonly exports: () => ExportMethods;
+  readonly archives: () => ArchiveMethods;
+  readonly checkPipelines: CheckPipelines;
+  readonly exportFindings: DiagnoseParts['exportFindings'];
+}
+
+export interface ClusterAccess {
+  readonly leaders: Leaders;
+  readonly remote: RemoteCalls;
+  readonly nodes: ClusterNodes;
+  readonly membership: Membership;
+  readonly featureLevel: () => number;
+}
+
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'drain'> {
+  readonly calls: Calls;
+  readonly router: Router;
+  readonly admission: AppendAdmission;
+  readonly readBudget: Semaphore;
+  readonly forwarding: Forwarding;
+  /** Whether this node has a replica of a partition, that of the metadata too. */
+  readonly hasReplica: (partitionId: PartitionId) => boolean;
+  /** An error of one append of a session, as its caller may see it. */
+  readonly sessionError: (error: unknown) => LogboomError;
+  /** Of the largest encoded request. */
+  readonly requestBytesMax: number;
+}
+
+interface StreamServices {
+  readonly streams: StreamMethods;
+  readonly listStreams: ListStreams;
+  readonly appender: Appender;
+  readonly runSession: RunSession;
+  readonly reads: Reads;
+  readonly tails: Tails;
+}
+
+interface TopicServices {
+  readonly topicReads: TopicReads;
+  readonly topicCatalog: TopicCatalog;
+  readonly topicChanges: TopicChanges;
+  readonly newTopics: NewTopics;
+  readonly shards: ShardSync;
+  readonly releasedLeader: ReleasedLeader;
+}
+
+interface AdminServices {
+  readonly cluster: ClusterMethods;
+  readonly diagnosis: DiagnoseMethod;
+  readonly snapshots: SnapshotMethods;
+  readonly transfers: TransferMethod;
+  readonly verification: VerifyMethod;
+  readonly membership: MembershipMethods;
+}
+
+export type Services = SharedServices &
+  StreamServices &
+  TopicServices &
+  AdminServices & { readonly agents: AgentMethods };
+
+export function makeServices(parts: ServicesParts): Services {
+  const shared = sharedServices(parts);
+  const streams = streamServices(parts, shared);
+  const limits = streamsLimitsOf(parts.configuration);
+  const agents = new AgentMethods({ ...parts, ...shared, limits, featureLevel: parts.cluster.featureLevel });
+  return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared), agents };
+}
+
+function sharedServices(parts: ServicesParts): SharedServices {
+  const { environment, configuration, partitions, cluster, drain, authenticator } = parts;
+  const { append, read, limits } = configuration;
+  const { clock } = environment;
+  const errors = new ErrorReporter(environment, (error) => cluster.leaders.explained(error));
+  const sessionError = (error: unknown): LogboomError => errors.publicError(error, 'AppendSession');
+  const router = new Router(partitions, environment.crc32);
+  const admission = new AppendAdmission({
+    // The largest batch must pass alone.
+    inFlightBytesMax: append.inFlightBytes + requestOverheadBytes,
+    inFlightItemsMax: append.inFlightItems,
+  });
+  const readBudget = new Semaphore(read.inFlightBytes, waitingReads(read.waitingItems));
+  const isMemoryAwaited = (): boolean => readBudget.isAwaited;
+  const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
+  return {
+    calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
+    queries: parts.queries,
+    sql: parts.sql,
+    groups: parts.groups,
+    exports: parts.exports,
+    archives: parts.archives,
+    drain,
+    router,
+    admission,
+    readBudget,
+    forwarding: new Forwarding({
+      ...cluster,
+      clock,
+      admission,
+      partitionOf: (stream) => router.partitionOf(stream),
+      hasReplica: hasStreamsReplica,
+      publicError: sessionError,
+      drain,
+    }),
+    hasReplica: (id) => id === metadataPartition || hasStreamsReplica(id),
+    sessionError,
+    requestBytesMax: limits.batchBytes + requestOverheadBytes,
+  };
+}
+
+function streamServices(parts: ServicesParts, shared: SharedServices): StreamServices {
+  const { environment, configuration, cluster, drain } = parts;
+  const { router, admission, readBudget: budget, forwarding, sessionError, hasReplica } = shared;
+  const { append, read, limits } = configuration;
+  const { clock, metrics, crc32 } = environment;
+  // Whoever leads confirms; the wait for a leader is the same as that of requests that are forwarded to it.
+  const confirm = (replica: StreamsReplica, signal: AbortSignal): Promise<void> => {
+    const ask = (): Promise<void> => replica.awaitLinearizable(signal);
+    return cluster.leaders.run(replica.partitionId, { signal, isForwarded: false }, { local: ask, remote: ask });
+  };
+  const bounds = new ReadBounds({ clock, confirm });
+  const { featureLevel } = cluster;
+  const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
+  const streams = new StreamMethods({ ...writing, streamsMax: limits.streams, bounds, confirm });
+  const appender = new Appender(writing);
+  const localAppends = new LocalAppends(appender, sessionError);
+  const sessionOptions = {
+    inFlightBytesMax: append.sessionInFlightBytes,
+    inFlightItemsMax: append.sessionInFlightItems,
+    drain,
+  };
+  const pages = new Pages(environment, Math.max(1, Math.floor(read.inFlightBytes / limits.batchBytes)));
+  const pageLimits = { pageRecordsMax: limits.pageRecords, recordBytesMax: limits.recordBytes };
+  const tailLimits = { tailsMax: read.tails, messageBytesMax: read.tailBytes, keepaliveMs: read.tailKeepaliveMs };
+  return {
+    streams,
+    listStreams: allStreams({
+      ...cluster,
+      crc32,
+      elsewhere: () => cluster.nodes.partitions.map(({ id }) => id).filter((id) => !hasReplica(id)),
+      local: (request, context) => streams.listStreams(request, context),
+    }),
+    appender,
+    runSession: (channel, context) => {
+      const appends = authorizedAppends(context.caller, forwarding.session(localAppends, context), sessionError);
+      return runAppendSession(channel, context, appends, sessionOptions);
+    },
+    reads: new Reads({ environment, router, budget, bounds, ...pageLimits }, pages),
+    tails: new Tails({ clock, metrics, router, pages, budget, bounds, drain, ...tailLimits }),
+  };
+}
+
+function topicServices(parts: ServicesParts, shared: SharedServices, local: StreamServices): TopicServices {
+  const { forwarding, readBudget } = shared;
+  const { streams, listStreams } = local;
+  const { clock, crc32 } = parts.environment;
+  const shards = new ShardSync(streams, forwarding);
+  const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
+  const changes = new TopicChanges({ streams, shards, catalog, forwarding });
+  return {
+    shards,
+    releasedLeader: new ReleasedLeader(streams, forwarding),
+    topicCatalog: catalog,
+    topicChanges: changes,
+    newTopics: new NewTopics(
+      { get: catalog.get.bind(catalog), create: changes.create.bind(changes) },
+      parts.configuration.newTopics,
+    ),
+    topicReads: new TopicReads({
+      ...streamCalls(forwarding, local),
+      clock,
+      crc32,
+      explain: (error) => parts.cluster.leaders.explained(error),
+      budget: readBudget,
+      settings: parts.configuration.read,
+      pageRecordsMax: parts.configuration.limits.pageRecords,
+    }),
+  };
+}
+
+function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {
+  const { environment, configuration, partitions, nodeFacts, replicaOf, exportFindings } = parts;
+  const { leaders, remote, nodes } = parts.cluster;
+  const membership = new MembershipMethods(parts.cluster.membership, environment.random);
+  const nodeId = (): NodeId => nodeFacts().identity.nodeId;
+  const accepted = { featureLevel: parts.cluster.featureLevel, limits: streamsLimitsOf(configuration) };
+  const cluster = new ClusterMethods({
+    configuration,
+    partitions,
+    router,
+    nodeFacts,
+    others: nodes,
+    leaders,
+    ...accepted,
+  });
+  return {
+    cluster,
+    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, exportFindings }),
+    snapshots: new SnapshotMethods(parts),
+    transfers: new TransferMethod({
+      clock: environment.clock,
+      nodeId,
+      replicaOf,
+      nodeOf: (partitionId, replicaId) => leaders.nodeOf(partitionId, replicaId),
+    }),
+    verification: new VerifyMethod({
+      leaders,
+      remote,
+      nodes,
+      nodeId,
+      hasReplica,
+      local: (request, sink, context) => cluster.verifyPartition(request, sink, context),
+    }),
+    membership,
+  };
+}

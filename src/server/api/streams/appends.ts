@@ -1,0 +1,222 @@
+/** The path of an append on this node: parse in place, check, verify, route, propose. */
+import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
+import { asSeq } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
+import {
+  appendCommand,
+  encodeCommand,
+  expectResult,
+  parseRecordBatch,
+  requireStream,
+  requireCheckpointsLevel,
+  updateProducerCommand,
+  verifyBatch,
+  verifyCheckpointChange,
+} from '../../../core/streams/index.js';
+import { decodeAppendRequest } from '../wire/requests.js';
+import { fromNewestState } from './newest-state.js';
+import { ProducerLimit } from './producer-limit.js';
+import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { Counter, Histogram } from '../../../lib/base/ports/metrics.js';
+import type {
+  AppendCommand,
+  AppendedResult,
+  StreamsLimits,
+  StreamsResult,
+  StreamView,
+  UpdateProducerCommand,
+} from '../../../core/streams/index.js';
+import type { AppendAdmission } from '../common/admission.js';
+import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { Router } from '../common/routing.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
+import { orAborted } from '../../../lib/async/abort.js';
+
+export interface AppenderParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly admission: AppendAdmission;
+  readonly limits: StreamsLimits;
+  /** The cluster's: what may be written to the log. */
+  readonly featureLevel: () => number;
+}
+
+type ProducerCommand = AppendCommand | UpdateProducerCommand;
+
+/** Of checkpoints' changes that are verified in one turn of the event loop: a few milliseconds if all their keys are short. */
+const turnChangeBytes = 64 * 1024;
+
+export class Appender {
+  readonly #environment: Environment;
+  readonly #router: Router;
+  readonly #admission: AppendAdmission;
+  readonly #limits: StreamsLimits;
+  readonly #featureLevel: () => number;
+  readonly #producerLimit: ProducerLimit;
+  readonly #records: Counter;
+  readonly #bytes: Counter;
+  readonly #refused: Counter;
+  readonly #seconds: Histogram;
+  #changeTurn = { begun: Promise.resolve(), bytes: 0 };
+
+  constructor(parts: AppenderParts) {
+    this.#environment = parts.environment;
+    this.#router = parts.router;
+    this.#admission = parts.admission;
+    this.#limits = parts.limits;
+    this.#featureLevel = parts.featureLevel;
+    this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
+    const { metrics } = parts.environment;
+    this.#records = metrics.counter('logboom_append_records_total', 'Records appended through this node.');
+    this.#bytes = metrics.counter(
+      'logboom_append_bytes_total',
+      'Bytes of the batches appended through this node, as sent.',
+    );
+    this.#refused = metrics.counter('logboom_append_refused_total', 'Appends that failed, by reason.');
+    this.#seconds = metrics.histogram(
+      'logboom_append_seconds',
+      'Time from receiving an append to acknowledging it, for successful appends.',
+      latencyBoundsSeconds,
+    );
+  }
+
+  /**
+   * Appends what an encoded AppendRequest says. Answers when the batch is durable on a quorum and applied here; a caller
+   * that gives up before the proposal keeps it from being made.
+   *
+   * @param bytes not changed as long as the append is in flight
+   * @throws LogboomError
+   */
+  async append(bytes: Uint8Array, signal: AbortSignal, turn?: AppendTurn): Promise<AppendedResult> {
+    const { clock } = this.#environment;
+    const startedMs = clock.monotonicMs();
+    let release: (() => void) | undefined;
+    try {
+      release = this.#admission.admit(bytes.length);
+      const { recordCount, payloadBytes, result } = await this.#append(bytes, signal, turn);
+      this.#records.add(result.repeated ? 0 : recordCount);
+      this.#bytes.add(result.repeated ? 0 : payloadBytes);
+      this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
+      return result;
+    } catch (error) {
+      this.#refused.add(1, { reason: isLogboomError(error) ? error.reason : 'INTERNAL' });
+      throw error;
+    } finally {
+      release?.();
+      turn?.done();
+    }
+  }
+
+  /** The same as a unary call. The append goes on when its caller is gone, and gives back its share when it ends. */
+  async appendUnary(bytes: Uint8Array, signal: AbortSignal): Promise<Buffer> {
+    return encodeAppendResponse(await orAborted(this.append(bytes, signal), signal));
+  }
+
+  async fenceProducer(
+    request: messages.FenceProducerRequest,
+    signal: AbortSignal,
+  ): Promise<messages.FenceProducerResponse> {
+    requireCheckpointsLevel(this.#featureLevel());
+    this.#admission.assertDiskHasRoom();
+    const { producerId: id, epoch, fencingToken, expectedEpoch } = request;
+    const conditions = { producer: { id, epoch, firstRecordNumber: 0 }, fencingToken, expectedEpoch };
+    const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
+    const { streamEpoch } = expectResult(await this.#propose(request.stream, commandOf, signal), 'producer-updated');
+    return { streamEpoch };
+  }
+
+  async #append(
+    bytes: Uint8Array,
+    signal: AbortSignal,
+    turn: AppendTurn | undefined,
+  ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
+    const request = decodeAppendRequest(bytes);
+    const { compressor, crc32 } = this.#environment;
+    const limits = this.#limits;
+    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
+    else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
+    const batch = request.batch && (await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits }));
+    const payloadBytes = batch?.payload.length ?? 0;
+    if (request.checkpoint !== undefined) await this.#turnToVerify(request.checkpoint.length);
+    const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
+    const commandOf = (stream: StreamView): ProducerCommand =>
+      batch
+        ? appendCommand(stream, batch, request, limits, change)
+        : updateProducerCommand(stream, request, limits, change);
+    const result = await this.#propose(request.stream, commandOf, signal, turn);
+    return {
+      recordCount: batch?.recordCount ?? 0,
+      payloadBytes,
+      result: batch ? expectResult(result, 'appended') : withoutRecords(result),
+    };
+  }
+
+  /** A session delivers hundreds of changes at once, and to verify them in one go would keep the leader from its heartbeats. */
+  #turnToVerify(bytes: number): Promise<void> {
+    const last = this.#changeTurn;
+    if (last.bytes >= turnChangeBytes) {
+      this.#changeTurn = { begun: last.begun.then(() => sleep(this.#environment.clock, 0)), bytes: 0 };
+    }
+    this.#changeTurn.bytes += bytes;
+    return this.#changeTurn.begun;
+  }
+
+  async #propose(
+    name: string,
+    commandOf: (stream: StreamView) => ProducerCommand,
+    signal: AbortSignal,
+    turn?: AppendTurn,
+  ): Promise<StreamsResult> {
+    const replica = this.#router.replicaOfStream(name);
+    // Asked for before its turn, so that all appends of a session to a stream that is gone share a round.
+    const confirmed = replica.machine.streamByName(name) ? undefined : replica.awaitLinearizable(signal);
+    confirmed?.catch(() => {});
+    // Verified side by side, proposed one after another: the order of a session is the order of its messages.
+    if (turn) await turn.previous;
+    if (signal.aborted) throw signal.reason;
+    const make = (): ProducerCommand => commandOf(requireStream(replica.machine, name));
+    const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
+    let command = made instanceof Promise ? await made : made;
+    // Only a first record can be that of a new producer.
+    const stream = command.producer?.firstRecordNumber === 0 ? replica.machine.streamById(command.streamId) : undefined;
+    if (stream !== undefined && this.#producerLimit.isNear(stream.producerCount)) {
+      command = {
+        ...command,
+        producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
+      };
+    }
+    const stamp = { timeMs: this.#environment.clock.wallMs(), featureLevel: this.#featureLevel() };
+    const proposed = replica.propose(encodeCommand(command, stamp));
+    turn?.done();
+    return (await proposed).result;
+  }
+}
+
+function withoutRecords(result: StreamsResult): AppendedResult {
+  const { streamEpoch, lsn, timeMs, repeated } = expectResult(result, 'producer-updated');
+  return { type: 'appended', streamEpoch, firstSeq: asSeq(0), lastSeq: asSeq(0), lsn, appendTimeMs: timeMs, repeated };
+}
+
+/** Appends of sessions, carried out on this node. */
+export class LocalAppends implements SessionAppends {
+  readonly #appender: Appender;
+  readonly #publicError: (error: unknown) => LogboomError;
+
+  /** @param publicError the error as the client may see it */
+  constructor(appender: Appender, publicError: (error: unknown) => LogboomError) {
+    this.#appender = appender;
+    this.#publicError = publicError;
+  }
+
+  async answer({ append, requestId }: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
+    try {
+      return encodeAppendSessionOk(requestId, await this.#appender.append(append, signal, turn));
+    } catch (error) {
+      return encodeAppendSessionError(requestId, this.#publicError(error));
+    }
+  }
+
+  close(): void {}
+}

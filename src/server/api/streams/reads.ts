@@ -1,0 +1,227 @@
+/** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import {
+  checkpointPageBytesMax,
+  PageReader,
+  readCheckpointPage,
+  readLimits,
+  requireEpoch,
+  requireStream,
+} from '../../../core/streams/index.js';
+import { decodeGetContextRequest, decodeReadRequest } from '../wire/requests.js';
+import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { Counter } from '../../../lib/base/ports/metrics.js';
+import type { PageSlice } from '../../../core/streams/index.js';
+import type { MinLsn } from '../wire/read-bound.js';
+import type { ReadBounds } from './read-bounds.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext } from '../common/context.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+
+export interface ReaderParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly budget: Semaphore;
+  readonly bounds: ReadBounds;
+  /** Records of a page, at most what the API allows. */
+  readonly pageRecordsMax: number;
+  /** What one record may have: a page holds one at least. */
+  readonly recordBytesMax: number;
+}
+
+export interface PageSize {
+  readonly records: number;
+  /** Of payloads. */
+  readonly bytes: number;
+}
+
+export function sizeOf(slices: readonly PageSlice[]): PageSize {
+  let records = 0;
+  let bytes = 0;
+  for (const slice of slices) {
+    records += slice.windowCount;
+    bytes += slice.payload.length;
+  }
+  return { records, bytes };
+}
+
+/** Pages of a node: one reader a replica, and the counters that reads and tails share. */
+export class Pages {
+  readonly #environment: Environment;
+  /** Weak, so that a replica that was removed can be freed, with its table of streams. */
+  readonly #readers = new WeakMap<StreamsReplica, PageReader>();
+  readonly #records: Counter;
+  readonly #bytes: Counter;
+  readonly #loads: Semaphore;
+
+  /** @param loadsMax pages that are read from stores at a time */
+  constructor(environment: Environment, loadsMax: number) {
+    // Whoever waits here has a share of the read budget or is a tail, and both are limited.
+    this.#loads = new Semaphore(loadsMax);
+    this.#environment = environment;
+    const { metrics } = environment;
+    this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');
+    this.#bytes = metrics.counter('logboom_read_bytes_total', 'Payload bytes sent to readers, as stored.');
+  }
+
+  /**
+   * Runs `load` when it is its turn. However small a page is, it holds whole stored batches until it is encoded, so `load` must
+   * answer the encoded message and keep no page. It must not wait for a client: turns are few.
+   */
+  async load<Message>(signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
+    const release = await this.#loads.acquire(1, signal);
+    try {
+      return await load();
+    } finally {
+      release();
+    }
+  }
+
+  readerOf(replica: StreamsReplica): PageReader {
+    let reader = this.#readers.get(replica);
+    if (!reader) {
+      const { compressor, crc32 } = this.#environment;
+      reader = new PageReader({ machine: replica.machine, compressor, crc32 });
+      this.#readers.set(replica, reader);
+    }
+    return reader;
+  }
+
+  count(replica: StreamsReplica, { records, bytes }: PageSize): void {
+    this.#records.add(records);
+    this.#bytes.add(bytes);
+    replica.served(bytes);
+  }
+}
+
+/**
+ * The bytes that a page may take, for the budget; the reader refuses what is out of range.
+ *
+ * @param recordBytesMax what a page may have in any case, since it holds one record at least
+ */
+export function pageBytes(maxBytes: number | undefined, recordBytesMax: number): number {
+  return Math.min(Math.max(maxBytes ?? readLimits.bytesDefault, recordBytesMax), readLimits.bytesMax);
+}
+
+interface Bounded {
+  readonly stream: string;
+  readonly minLsn: MinLsn;
+  readonly maxBytes: number | undefined;
+}
+
+/** A whole batch exceeds the page's share of the budget. The page is read again, so that it holds no memory while it waits for more. */
+class ShareTooSmall extends Error {
+  readonly bytes: number;
+
+  constructor(bytes: number) {
+    super(`the page has ${bytes} bytes`);
+    this.bytes = bytes;
+  }
+}
+
+export class Reads {
+  readonly #parts: ReaderParts;
+  readonly #pages: Pages;
+
+  constructor(parts: ReaderParts, pages: Pages) {
+    this.#parts = parts;
+    this.#pages = pages;
+  }
+
+  async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
+    const request = decodeReadRequest(bytes);
+    const { limit = readLimits.recordsDefault } = request;
+    const { pageRecordsMax, recordBytesMax } = this.#parts;
+    const replica = await this.#replicaFor(request, context);
+    const wanted = {
+      ...request,
+      // What no node would take is refused as such; what this one is set not to give comes in more pages.
+      limit: limit > readLimits.recordsMax ? limit : Math.min(limit, pageRecordsMax),
+      mayLag: request.minLsn !== undefined,
+    };
+    const answer = (maxBytes: number | undefined, bytesMax: number): Promise<Buffer> =>
+      this.#answer(replica, { ...request, maxBytes }, context, async (appliedLsn) => {
+        const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
+        const size = sizeOf(page.slices);
+        if (size.bytes > bytesMax) throw new ShareTooSmall(size.bytes);
+        this.#pages.count(replica, size);
+        return encodeReadResponse(page, appliedLsn);
+      });
+    const { maxBytes, wholeBatches } = request;
+    try {
+      return await answer(maxBytes, wholeBatches ? pageBytes(maxBytes, recordBytesMax) : Infinity);
+    } catch (error) {
+      if (!(error instanceof ShareTooSmall)) throw error;
+      return answer(error.bytes, Infinity);
+    }
+  }
+
+  async getContext(bytes: Buffer, context: CallContext): Promise<Buffer> {
+    const request = decodeGetContextRequest(bytes);
+    const replica = await this.#replicaFor(request, context);
+    return this.#answer(replica, request, context, async (appliedLsn) => {
+      const page = await this.#pages.readerOf(replica).getContext(replica.reader, request.stream, request);
+      this.#pages.count(replica, sizeOf(page.slices));
+      return encodeGetContextResponse(page, appliedLsn);
+    });
+  }
+
+  async readCheckpoint(request: ReadCheckpointRequest, context: CallContext): Promise<Init<ReadCheckpointResponse>> {
+    const replica = this.#parts.router.replicaOfStream(request.stream);
+    await replica.awaitLinearizable(context.signal);
+    return this.#withBudget(checkpointPageBytesMax, context, async () => {
+      const stream = requireStream(replica.machine, request.stream);
+      requireEpoch(stream, request.expectedEpoch);
+      const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
+      if (page === undefined) return { streamEpoch: stream.epoch };
+      const { next, ...rest } = page;
+      const entries = page.entries.map(({ key, value }) => ({ key, value: asBuffer(value) }));
+      return { ...rest, entries, nextPageToken: next && asBuffer(next), known: true, streamEpoch: stream.epoch };
+    });
+  }
+
+  /** Takes the share of the read budget that a page of `maxBytes` needs; resolves with the function that gives it back. */
+  reserve(maxBytes: number | undefined, signal: AbortSignal): Promise<() => void> {
+    return this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
+  }
+
+  /** The replica of a stream once it shows what the read must see. */
+  async #replicaFor({ stream, minLsn }: Bounded, context: CallContext): Promise<StreamsReplica> {
+    const { router, bounds } = this.#parts;
+    const replica = router.replicaOfStream(stream);
+    await bounds.reached(replica, minLsn, context);
+    // Before the budget: a stream that is not there must not wait for pages of others.
+    await bounds.look(replica, minLsn, context, () => requireStream(replica.machine, stream));
+    return replica;
+  }
+
+  /** @param read gets an LSN that is applied before it begins: what it finds is at least as new */
+  #answer(
+    replica: StreamsReplica,
+    { minLsn, maxBytes }: Bounded,
+    context: CallContext,
+    read: (appliedLsn: number) => Promise<Buffer>,
+  ): Promise<Buffer> {
+    // A page that is not there holds no share while others are asked whether it is.
+    return this.#parts.bounds.look(replica, minLsn, context, () =>
+      this.#withBudget(maxBytes, context, () => read(replica.lsns.applied)),
+    );
+  }
+
+  /** The page counts until it has left the node, not only until it was read: clients may be slow. */
+  async #withBudget<Page>(
+    maxBytes: number | undefined,
+    { signal, onFinished }: CallContext,
+    read: () => Promise<Page>,
+  ): Promise<Page> {
+    const release = await this.reserve(maxBytes, signal);
+    const page = this.#pages.load(signal, read);
+    page.then(() => onFinished(release), release);
+    return orAborted(page, signal);
+  }
+}

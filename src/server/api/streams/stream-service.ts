@@ -1,0 +1,247 @@
+/** The cold methods of StreamService: streams and producers. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import {
+  beingDeleted,
+  createStreamCommand,
+  deleteStreamCommand,
+  encodeCommand,
+  expectResult,
+  getProducer,
+  requireStream,
+  resetTimeCommand,
+  updateStreamCommand,
+} from '../../../core/streams/index.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type {
+  Sharding,
+  StreamConfig,
+  StreamView,
+  StreamsCommand,
+  StreamsLimits,
+  StreamsResult,
+} from '../../../core/streams/index.js';
+import type { AppendAdmission } from '../common/admission.js';
+import { isListed, listAllStreams, userStreamCount } from './list-streams.js';
+import { streamPermissions } from '../../auth/permissions.js';
+import { fromNewestState } from './newest-state.js';
+import type { ReadBounds } from './read-bounds.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext } from '../common/context.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
+
+export interface StreamServiceParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly admission: AppendAdmission;
+  readonly limits: StreamsLimits;
+  /** The cluster's: what may be written to the log. */
+  readonly featureLevel: () => number;
+  /** Streams of the whole node. */
+  readonly streamsMax: number;
+  readonly bounds: ReadBounds;
+  /** Resolves when a replica here shows everything that was acknowledged before the call. */
+  readonly confirm: (replica: StreamsReplica, signal: AbortSignal) => Promise<void>;
+}
+
+interface Created {
+  readonly stream: StreamView;
+  readonly created: boolean;
+}
+
+export class StreamMethods {
+  readonly #parts: StreamServiceParts;
+
+  constructor(parts: StreamServiceParts) {
+    this.#parts = parts;
+  }
+
+  async createStream(request: messages.CreateStreamRequest): Promise<messages.CreateStreamResponse> {
+    const { admission, limits, environment } = this.#parts;
+    admission.assertDiskHasRoom();
+    const { name, config = { retentionAgeMs: 0, retentionBytes: 0 }, fencingToken, ifNotExists } = request;
+    const epoch = nextIdentity(environment.random);
+    const command = createStreamCommand({ name, config, fencingToken, ifNotExists }, epoch, limits);
+    const { stream, created } = await this.#create(name, command);
+    if (stream.sharding?.isDeleting === true) throw beingDeleted(stream);
+    return { stream: this.messageOf(stream), created };
+  }
+
+  async getStream(
+    { name, bound }: messages.GetStreamRequest,
+    context: CallContext,
+  ): Promise<messages.GetStreamResponse> {
+    const { router, bounds } = this.#parts;
+    const replica = router.replicaOfStream(name);
+    const minLsn = bound?.stale ? 0 : bound?.atLeastLsn;
+    await bounds.reached(replica, minLsn, context);
+    return bounds.look(replica, minLsn, context, () => ({
+      stream: streamMessage(requireStream(replica.machine, name), replica),
+      appliedLsn: replica.lsns.applied,
+    }));
+  }
+
+  /** Those of the partitions that have a replica here. */
+  async listStreams(
+    request: messages.ListStreamsRequest,
+    { signal, caller }: CallContext,
+  ): Promise<messages.ListStreamsResponse> {
+    const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) => isListed(partitionId, request));
+    await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
+    const isVisible = (name: string): boolean => !isSystemStream(name) && caller.mayOn(name, streamPermissions);
+    const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
+    return { streams: streams.map(({ replica, stream }) => streamMessage(stream, replica)), nextPageToken };
+  }
+
+  async updateStream(
+    request: messages.UpdateStreamRequest,
+    { signal }: CallContext,
+  ): Promise<messages.UpdateStreamResponse> {
+    const { router, limits } = this.#parts;
+    const replica = router.replicaOfStream(request.name);
+    const { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken } = request;
+    const changes = { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken };
+    const command = await fromNewestState(
+      replica,
+      () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
+      signal,
+    );
+    const resetMs = request.resetAppendTimeUnixMs;
+    const reset = resetMs === undefined ? undefined : resetTimeCommand(command.streamId, resetMs);
+    if (reset) requireFeatureLevel('a reset of append times', secondFeatureLevel, this.#parts.featureLevel());
+    let stream = await this.update(request.name, command);
+    // After the update, which checks the fencing token.
+    if (reset) stream = await this.update(request.name, reset);
+    return { stream: streamMessage(stream, replica) };
+  }
+
+  async deleteStream(
+    request: messages.DeleteStreamRequest,
+    { signal }: CallContext,
+  ): Promise<messages.DeleteStreamResponse> {
+    const replica = this.#parts.router.replicaOfStream(request.name);
+    const command = await fromNewestState(
+      replica,
+      () => deleteStreamCommand(requireStream(replica.machine, request.name), request.expectedEpoch),
+      signal,
+    );
+    return this.remove(request.name, command);
+  }
+
+  async getProducer(
+    request: messages.GetProducerRequest,
+    { signal }: CallContext,
+  ): Promise<messages.GetProducerResponse> {
+    const replica = this.#parts.router.replicaOfStream(request.stream);
+    await replica.awaitLinearizable(signal);
+    const stream = requireStream(replica.machine, request.stream);
+    const producer = getProducer(replica.reader, stream, request.producerId);
+    if (!producer) return { epoch: 0, nextRecordNumber: 0, streamEpoch: stream.epoch, known: false, lastSeq: 0 };
+    const { epoch, nextRecordNumber, lastSeq } = producer;
+    return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known: true, lastSeq };
+  }
+
+  // What api/topics makes its changes of. Each runs where the stream is led.
+
+  /** With everything that was acknowledged before the call; also a stream that is being deleted. */
+  async newest(name: string, signal: AbortSignal): Promise<StreamView | undefined> {
+    signal.throwIfAborted();
+    const replica = this.#parts.router.replicaOfStream(name);
+    await replica.awaitLinearizable(signal);
+    return replica.machine.streamByName(name);
+  }
+
+  /**
+   * Answers the stream of this name as it is, if there is one.
+   *
+   * @param shardingOf by the epoch of the stream to be; undefined for a topic of one shard
+   */
+  createShard(
+    name: string,
+    config: StreamConfig,
+    shardingOf: (epoch: number) => Sharding | undefined,
+  ): Promise<Created> {
+    const { admission, limits, environment } = this.#parts;
+    admission.assertDiskHasRoom();
+    const epoch = nextIdentity(environment.random);
+    const request = { name: topicOfStream(name), config, fencingToken: '', ifNotExists: true };
+    const command = createStreamCommand(request, epoch, limits);
+    const sharding = shardingOf(epoch);
+    return this.#create(name, sharding === undefined ? command : { ...command, type: 'create-shard', name, sharding });
+  }
+
+  async update(name: string, command: StreamsCommand): Promise<StreamView> {
+    return expectResult(await this.#proposeFor(name, this.#atThisLevel(name, command)), 'stream-updated').stream;
+  }
+
+  async remove(name: string, command: StreamsCommand): Promise<messages.DeleteStreamResponse> {
+    const { firstSeq, nextSeq } = expectResult(await this.#proposeFor(name, command), 'stream-deleted');
+    return { firstSeq, nextSeq };
+  }
+
+  messageOf(stream: StreamView): messages.Stream {
+    return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name));
+  }
+
+  /** Level 1 has no switch of the index, and needs none to leave the index on. */
+  #atThisLevel(name: string, command: StreamsCommand): StreamsCommand {
+    const { featureLevel, router } = this.#parts;
+    if (command.type !== 'update-stream' || command.indexDisabled !== false) return command;
+    const isOff = router.replicaOfStream(name).machine.streamByName(name)?.config.indexDisabled === true;
+    return isOff || featureLevel() >= secondFeatureLevel ? command : { ...command, indexDisabled: undefined };
+  }
+
+  async #create(name: string, command: StreamsCommand): Promise<Created> {
+    // Advisory: streams that other partitions create at this moment are not counted.
+    if (!this.#parts.router.replicaOfStream(name).machine.streamByName(name)) this.#requireRoomForStream();
+    return expectResult(await this.#proposeFor(name, command), 'stream-created');
+  }
+
+  async #proposeFor(name: string, command: StreamsCommand): Promise<StreamsResult> {
+    const { environment, featureLevel, router } = this.#parts;
+    if ('sharding' in command) requireShardsLevel(featureLevel());
+    const replica = router.replicaOfStream(name);
+    const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
+    return (await replica.propose(encodeCommand(command, stamp))).result;
+  }
+
+  #requireRoomForStream(): void {
+    const { router, streamsMax } = this.#parts;
+    let streams = 0;
+    for (const { machine } of router.replicas()) streams += userStreamCount(machine);
+    if (streams < streamsMax) return;
+    throw new LogboomError(
+      'STREAM_LIMIT_REACHED',
+      `the node holds ${streams} streams; limits.streams allows ${streamsMax}`,
+      {
+        facts: { limit: 'limits.streams', used: streams, max: streamsMax },
+      },
+    );
+  }
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireShardsLevel(level: number): void {
+  requireFeatureLevel('a topic of several shards', secondFeatureLevel, level);
+}
+
+function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {
+  return {
+    name: stream.name,
+    epoch: stream.epoch,
+    partition: replica.partitionId,
+    config: { indexDisabled: false, ...stream.config },
+    firstSeq: stream.firstSeq,
+    nextSeq: stream.nextSeq,
+    storedBytes: stream.storedBytes,
+    createdUnixMs: stream.createdMs,
+    lastAppendUnixMs: stream.lastAppendMs,
+    fencingToken: stream.fencingToken,
+    producerCount: stream.producerCount,
+    shardCount: stream.sharding?.shardCount ?? 1,
+    deleting: stream.sharding?.isDeleting ?? false,
+  };
+}

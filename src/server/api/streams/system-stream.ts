@@ -1,0 +1,122 @@
+/** The records of a system stream. A record is `{"key":K,"value":V}`, or `{"key":K}` for a removal. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { ProtobufReader, ProtobufWriter } from '../../../lib/base/protobuf.js';
+import type { SystemStream } from '../../../lib/base/shards.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import { appendCommand, encodeCommand, expectResult, PageReader } from '../../../core/streams/index.js';
+import type { StreamsCommand, StreamsLimits, StreamsResult, StreamView } from '../../../core/streams/index.js';
+import type { Router } from '../common/routing.js';
+
+export interface SystemStreamParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly limits: StreamsLimits;
+  readonly featureLevel: () => number;
+}
+
+/** Undefined removes the key. */
+export type Edit<Value> = readonly [key: string, value: Value | undefined];
+
+/** Read or rewritten at a time, so that no turn of the event loop is long. It fits a log entry whatever limits.batchBytes is. */
+export const chunkBytes = 60 * 1024;
+
+export class SystemRecords<Value> {
+  readonly #name: SystemStream;
+  readonly #parts: SystemStreamParts;
+
+  constructor(name: SystemStream, parts: SystemStreamParts) {
+    this.#name = name;
+    this.#parts = parts;
+  }
+
+  get replica(): StreamsReplica {
+    const { router } = this.#parts;
+    return router.replica(router.partitionOf(this.#name));
+  }
+
+  get stream(): StreamView | undefined {
+    return this.replica.machine.streamByName(this.#name);
+  }
+
+  get appendBytesMax(): number {
+    return Math.max(chunkBytes, this.#parts.limits.batchBytesMax);
+  }
+
+  /** Visits the records from `seq` on, and answers the end. @throws LogboomError RECORD_TRIMMED */
+  async read(seq: number, visit: (edit: Edit<Value>) => void): Promise<number> {
+    const { replica } = this;
+    const pages = new PageReader({ ...this.#parts.environment, machine: replica.machine });
+    // A page may end inside a batch; the stream never does.
+    for (let next = seq; ;) {
+      const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: chunkBytes } as const;
+      const page = await pages.readPage(replica.reader, this.#name, request);
+      for (const { payload } of page.slices) {
+        for (const records = new ProtobufReader(payload); records.next();) visit(decodeRecord(records.message()));
+      }
+      next += page.recordCount;
+      if (page.end === 'stream') return next;
+    }
+  }
+
+  async create(): Promise<void> {
+    const result = await this.#propose({
+      type: 'create-stream',
+      name: this.#name,
+      epoch: nextIdentity(this.#parts.environment.random),
+      config: { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: true },
+      fencingToken: '',
+      ifNotExists: true,
+      streamsMax: Number.MAX_SAFE_INTEGER,
+    });
+    expectResult(result, 'stream-created');
+  }
+
+  /** @throws LogboomError SEQ_MISMATCH, and as an append */
+  async append(expectedNextSeq: number, records: readonly Uint8Array[]): Promise<void> {
+    const { environment, limits } = this.#parts;
+    const payload = Buffer.concat(records);
+    const batch = {
+      codec: Codec.none,
+      recordCount: records.length,
+      uncompressedBytes: payload.length,
+      contentCrc: environment.crc32(payload),
+      payload,
+    };
+    const command = appendCommand(this.requireStream(), batch, { expectedNextSeq }, limits);
+    expectResult(await this.#propose(command), 'appended');
+  }
+
+  async dropBefore(firstSeq: number): Promise<void> {
+    const command = { type: 'set-first-seq', streamId: this.requireStream().id, firstSeq } as const;
+    expectResult(await this.#propose(command), 'first-seq-set');
+  }
+
+  /** For a caller that has seen the stream. It is never deleted. */
+  requireStream(): StreamView {
+    const { stream } = this;
+    if (stream === undefined) throw new LogboomError('NOT_LEADER', `the replica of ${this.#name} is being rebuilt`);
+    return stream;
+  }
+
+  async #propose(command: StreamsCommand): Promise<StreamsResult> {
+    const featureLevel = this.#parts.featureLevel();
+    requireFeatureLevel(`the system stream ${this.#name}`, secondFeatureLevel, featureLevel);
+    const stamp = { timeMs: Math.floor(this.#parts.environment.clock.wallMs()), featureLevel };
+    return (await this.replica.propose(encodeCommand(command, stamp))).result;
+  }
+}
+
+/** A RecordSet of one Record, which has only a value. Joined, they are a RecordSet of several. */
+export function encodeRecord([key, value]: Edit<unknown>): Uint8Array {
+  return new ProtobufWriter().message(1, new ProtobufWriter().string(1, JSON.stringify({ key, value }))).finish();
+}
+
+function decodeRecord<Value>(record: ProtobufReader): Edit<Value> {
+  record.next();
+  const { key, value } = JSON.parse(record.string()) as { key: string; value?: Value };
+  return [key, value];
+}

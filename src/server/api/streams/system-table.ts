@@ -1,0 +1,289 @@
+/**
+ * A map from text to JSON values, stored as the records of a system stream and cached where that stream is led.
+ *
+ * A change is appended only if the stream still ends where the state that it was planned on ends. So changes are atomic and
+ * serial, whoever believes that they lead. Changes that arrive while an append is in flight share the next one.
+ */
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { SystemStream } from '../../../lib/base/shards.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import { chunkBytes, encodeRecord, SystemRecords, type Edit, type SystemStreamParts } from './system-stream.js';
+
+/** A `Map`, or a class that also indexes its entries. */
+export interface TableEntries<Value> {
+  readonly size: number;
+  get(key: string): Value | undefined;
+  set(key: string, value: Value): unknown;
+  delete(key: string): unknown;
+  keys(): Iterable<string>;
+}
+
+/** The table after a whole number of changes. */
+export interface TableState<Entries> {
+  /** Of the stream; 0 while there is none. A restore gives another. */
+  readonly epoch: number;
+  /** Grows with every change. */
+  readonly revision: number;
+  /** Later changes modify it in place, never in the middle of a turn of the caller. Only the table writes to it. */
+  readonly entries: Entries;
+}
+
+/** Undefined removes the key. */
+export type Edits<Value> = ReadonlyMap<string, Value | undefined>;
+
+export interface SystemTableOptions<Entries> {
+  readonly newEntries: () => Entries;
+  /** Of changes that wait for their append. */
+  readonly waitingMax: number;
+}
+
+interface Change<Value, Entries> {
+  readonly signal: AbortSignal;
+  /** `finish` gives the caller its result. */
+  readonly plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly finish: () => void };
+  readonly reject: (error: unknown) => void;
+}
+
+/** The first changes of the queue, planned one after the other. */
+interface Batch<Value> {
+  readonly edits: Edit<Value>[];
+  readonly records: Uint8Array[];
+  /** One for each change. Even a refusal waits for the append, because it may rest on the changes before it. */
+  readonly outcomes: (() => void)[];
+}
+
+/** All entries are appended again, and only then is dropped what is before them: to stop at any step changes nothing. */
+interface Compaction {
+  readonly fromSeq: number;
+  /** Those that the table had at `fromSeq`, and that are not yet appended again. */
+  readonly keys: string[];
+}
+
+/** The stream is compacted when it has more than twice the records or bytes that the table needs, and these. */
+const spare = { records: 100, bytes: 64 * 1024 * 1024 };
+/** A batch that has so much takes no further change. */
+const batchBytesEnough = 256 * 1024;
+
+export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string, Value>> {
+  readonly #records: SystemRecords<Value>;
+  readonly #options: SystemTableOptions<Entries>;
+  readonly #empty: TableState<Entries>;
+  readonly #queue: Change<Value, Entries>[] = [];
+  #cached: TableState<Entries>;
+  #loading: Promise<void> | undefined;
+  readonly #confirmations: { last: Promise<void>; next?: Promise<void> | undefined } = { last: Promise.resolve() };
+  #isWriting = false;
+  #compaction: Compaction | undefined;
+  /** Of the stream, after the last compaction by this node. */
+  #compactedBytes = 0;
+
+  constructor(name: SystemStream, parts: SystemStreamParts, options: SystemTableOptions<Entries>) {
+    this.#records = new SystemRecords(name, parts);
+    this.#options = options;
+    this.#empty = { epoch: 0, revision: 0, entries: options.newEntries() };
+    this.#cached = this.#empty;
+  }
+
+  get replica(): StreamsReplica {
+    return this.#records.replica;
+  }
+
+  /** Of the records of one change. */
+  get changeBytesMax(): number {
+    return this.#records.appendBytesMax;
+  }
+
+  /** With every change that was acknowledged before the call. @throws LogboomError NOT_LEADER and others of a replica */
+  async read(signal?: AbortSignal): Promise<TableState<Entries>> {
+    await orAborted(this.#confirm(), signal);
+    return this.readApplied();
+  }
+
+  /** As far as the replica here has applied, whoever leads. It sends no message. */
+  async readApplied(): Promise<TableState<Entries>> {
+    const { stream } = this.#records;
+    if (stream === undefined) return this.#empty;
+    while (this.#cached.epoch !== stream.epoch || this.#cached.revision < stream.nextSeq) {
+      this.#loading ??= this.#load().finally(() => (this.#loading = undefined));
+      await this.#loading;
+    }
+    return this.#cached;
+  }
+
+  /**
+   * Stores what `plan` makes of the newest state. `plan` is called again if another writer comes between, and never after
+   * `signal` has aborted.
+   *
+   * @throws LogboomError of `plan`; FEATURE_LEVEL_UNSUPPORTED, BATCH_TOO_LARGE, QUEUE_FULL, and as an append
+   */
+  async change<Result>(
+    signal: AbortSignal,
+    plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly result: Result },
+  ): Promise<Result> {
+    const { waitingMax: max } = this.#options;
+    if (this.#queue.length >= max) {
+      const message = `${max} changes are already waiting (a fixed limit); retry after the suggested delay`;
+      throw new LogboomError('QUEUE_FULL', message, { facts: { max }, retryAfterMs: 50 });
+    }
+    const stored = new Promise<Result>((resolve, reject) => {
+      const planned: Change<Value, Entries>['plan'] = (state) => {
+        const { edits, result } = plan(state);
+        return { edits, finish: () => resolve(result) };
+      };
+      this.#queue.push({ signal, plan: planned, reject });
+    });
+    if (!this.#isWriting) void this.#write();
+    return orAborted(stored, signal);
+  }
+
+  /** Readers share the next confirmation of the leadership, so that thousands of them do not fill the replica's queue of reads. */
+  #confirm(): Promise<void> {
+    const confirmations = this.#confirmations;
+    const begin = async (): Promise<void> => {
+      confirmations.next = undefined;
+      await this.replica.awaitLinearizable();
+    };
+    confirmations.next ??= confirmations.last.then(begin, begin);
+    confirmations.last = confirmations.next;
+    return confirmations.next;
+  }
+
+  /** Batches and steps of a compaction take turns, so that a large table holds up no change for long. */
+  async #write(): Promise<void> {
+    this.#isWriting = true;
+    while (this.#queue.length > 0 || this.#compaction !== undefined) {
+      if (this.#queue.length > 0) await this.#writeBatch();
+      await this.#compactSome().catch((error: unknown) => {
+        // After any other failure a later change begins again.
+        if (!isLogboomError(error, 'SEQ_MISMATCH')) this.#compaction = undefined;
+      });
+    }
+    this.#isWriting = false;
+  }
+
+  async #writeBatch(): Promise<void> {
+    // The read is linearizable only for the changes that came before it.
+    let count = this.#queue.length;
+    try {
+      const isStored = (await this.read()) !== this.#empty;
+      const state = isStored ? this.#cached : this.#empty;
+      const { edits, records, outcomes } = this.#plan(state, this.#queue.slice(0, count));
+      count = outcomes.length;
+      if (edits.length > 0) {
+        // They are planned again, with the stream's epoch.
+        if (!isStored) return await this.#records.create();
+        await this.#records.append(state.revision, records);
+        this.#advance(state, edits);
+      }
+      this.#queue.splice(0, count);
+      for (const outcome of outcomes) outcome();
+    } catch (error) {
+      if (!isLogboomError(error, 'SEQ_MISMATCH')) for (const { reject } of this.#queue.splice(0, count)) reject(error);
+    }
+  }
+
+  /** Each plan sees the edits of those before it. They are taken back before anybody else can look. */
+  #plan(state: TableState<Entries>, changes: readonly Change<Value, Entries>[]): Batch<Value> {
+    const batch: Batch<Value> = { edits: [], records: [], outcomes: [] };
+    const undo: Edit<Value>[] = [];
+    let bytes = 0;
+    for (const { signal, plan, reject } of changes) {
+      try {
+        signal.throwIfAborted();
+        const { edits, finish } = plan(bytes === 0 ? state : { ...state, revision: state.revision + undo.length });
+        const records = [...edits].map(encodeRecord);
+        const changeBytes = records.reduce((sum, { length }) => sum + length, 0);
+        if (changeBytes > this.changeBytesMax) throw tooLarge(changeBytes);
+        if (bytes + changeBytes > this.changeBytesMax) break;
+        bytes += changeBytes;
+        for (const record of records) batch.records.push(record);
+        for (const edit of edits) {
+          batch.edits.push(edit);
+          undo.push([edit[0], state.entries.get(edit[0])]);
+          apply(state.entries, edit);
+        }
+        batch.outcomes.push(finish);
+      } catch (error) {
+        batch.outcomes.push(() => reject(error));
+      }
+      if (bytes >= batchBytesEnough) break;
+    }
+    for (const edit of undo.reverse()) apply(state.entries, edit);
+    return batch;
+  }
+
+  /** `edits` follow `base` in the stream. The writer and a load may both bring them, and the first one counts. */
+  #advance(base: TableState<Entries>, edits: readonly Edit<Value>[]): void {
+    if (this.#cached !== base) return;
+    for (const edit of edits) apply(base.entries, edit);
+    this.#cached = { ...base, revision: base.revision + edits.length };
+  }
+
+  async #load(): Promise<void> {
+    const { epoch, firstSeq } = this.#records.requireStream();
+    const base = this.#cached;
+    try {
+      if (base.epoch === epoch && base.revision >= firstSeq) {
+        const edits: Edit<Value>[] = [];
+        await this.#records.read(base.revision, (edit) => edits.push(edit));
+        this.#advance(base, edits);
+      } else {
+        const entries = this.#options.newEntries();
+        const revision = await this.#records.read(firstSeq, (edit) => apply(entries, edit));
+        this.#cached = { epoch, revision, entries };
+      }
+    } catch (error) {
+      // The stream was compacted meanwhile. The next load begins at the new first record.
+      if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
+    }
+  }
+
+  async #compactSome(): Promise<void> {
+    if (this.#compaction === undefined && !this.#isWasteful()) return;
+    await this.readApplied();
+    const state = this.#cached;
+    this.#compaction ??= { fromSeq: state.revision, keys: [...state.entries.keys()] };
+    const { fromSeq, keys } = this.#compaction;
+    const edits: Edit<Value>[] = [];
+    const records: Uint8Array[] = [];
+    let left = keys.length;
+    for (let bytes = 0; left > 0; left--) {
+      const key = keys[left - 1] as string;
+      const edit = [key, state.entries.get(key)] as const;
+      const record = encodeRecord(edit);
+      bytes += record.length;
+      if (bytes > chunkBytes && records.length > 0) break;
+      edits.push(edit);
+      records.push(record);
+    }
+    if (records.length > 0) {
+      await this.#records.append(state.revision, records);
+      this.#advance(state, edits);
+    }
+    keys.length = left;
+    if (left > 0) return;
+    await this.#records.dropBefore(fromSeq);
+    this.#compaction = undefined;
+    this.#compactedBytes = this.#records.requireStream().storedBytes;
+  }
+
+  #isWasteful(): boolean {
+    const { stream, replica } = this.#records;
+    if (stream === undefined || !replica.isLeader || stream.epoch !== this.#cached.epoch) return false;
+    return (
+      stream.nextSeq - stream.firstSeq > 2 * this.#cached.entries.size + spare.records ||
+      stream.storedBytes > 2 * this.#compactedBytes + spare.bytes
+    );
+  }
+}
+
+function apply<Value>(entries: TableEntries<Value>, [key, value]: Edit<Value>): void {
+  if (value === undefined) entries.delete(key);
+  else entries.set(key, value);
+}
+
+function tooLarge(bytes: number): LogboomError {
+  const message = `the change takes ${bytes} bytes, more than limits.batchBytes allows; split it`;
+  return new LogboomError('BATCH_TOO_LARGE', message, { facts: { bytes } });
+}

@@ -1,0 +1,181 @@
+/**
+ * Tail: pages from a position on, and then what is appended, as it is appended.
+ *
+ * A reader costs one encoded message of memory: the next page is read when the one before has left for the network, so that
+ * HTTP/2 flow control paces a slow reader. What it misses meanwhile waits in the store, not in a queue; when retention
+ * overtakes it, the read answers RECORD_TRIMMED, and when the stream is deleted, STREAM_NOT_FOUND.
+ *
+ * Messages up to `messageBytesMax` are limited by the number of tails and take nothing from other readers, so a tail may stall for
+ * as long as it likes. A larger one, of a single record or batch, takes a share of the read budget under the rules of a page.
+ */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Semaphore } from '../../../lib/async/semaphore.js';
+import { readLimits } from '../../../core/streams/index.js';
+import { decodeTailRequest } from '../wire/requests.js';
+import { encodeTailResponse } from '../wire/responses.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
+import type { Page } from '../../../core/streams/index.js';
+import { sizeOf, type Pages, type PageSize } from './reads.js';
+import type { ReadBounds } from './read-bounds.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext, MessageSink } from '../common/context.js';
+import { orAborted, withAnySignal } from '../../../lib/async/abort.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+
+export interface TailsParts {
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly router: Router;
+  readonly pages: Pages;
+  readonly budget: Semaphore;
+  readonly bounds: ReadBounds;
+  readonly tailsMax: number;
+  readonly messageBytesMax: number;
+  readonly keepaliveMs: number;
+  /** Aborts when the node drains; the reason ends the tails. */
+  readonly drain: AbortSignal;
+}
+
+/** Of a page, what does not keep its stored batches in memory. */
+interface TailMessage extends Pick<Page, 'stream' | 'next' | 'end'> {
+  readonly size: PageSize;
+  readonly encoded: Buffer;
+}
+
+export class Tails {
+  readonly #parts: TailsParts;
+  readonly #gauge: Gauge;
+  #open = 0;
+
+  constructor(parts: TailsParts) {
+    this.#parts = parts;
+    this.#gauge = parts.metrics.gauge('logboom_tails', 'Tails being served.');
+  }
+
+  async tail(bytes: Buffer, sink: MessageSink<Buffer>, context: CallContext): Promise<void> {
+    const { tailsMax, drain } = this.#parts;
+    if (drain.aborted) throw drain.reason;
+    if (this.#open >= tailsMax) {
+      throw new LogboomError('QUEUE_FULL', `the node serves ${this.#open} tails already (read.tails)`, {
+        facts: { limit: 'read.tails', used: this.#open, max: tailsMax },
+        retryAfterMs: 1000,
+      });
+    }
+    this.#gauge.set(++this.#open);
+    try {
+      await withAnySignal([context.signal, drain], (signal) => this.#follow(bytes, sink, { ...context, signal }));
+    } finally {
+      this.#gauge.set(--this.#open);
+    }
+  }
+
+  async #follow(bytes: Buffer, sink: MessageSink<Buffer>, context: CallContext): Promise<void> {
+    const { router, pages, budget, bounds, messageBytesMax, keepaliveMs, clock } = this.#parts;
+    const { signal } = context;
+    const request = decodeTailRequest(bytes);
+    const replica = router.replicaOfStream(request.stream);
+    const { start, expectedEpoch, minLsn } = request;
+    await bounds.reached(replica, minLsn, context);
+    const reader = pages.readerOf(replica);
+    const maxBytes = Math.min(request.maxBytes ?? messageBytesMax, messageBytesMax);
+    const options = {
+      acceptCodecs: request.acceptCodecs,
+      wholeBatches: request.wholeBatches,
+      limit: readLimits.recordsMax,
+      maxBytes: checkedBytes(request.maxBytes, maxBytes),
+      mayLag: minLsn !== undefined,
+    };
+    // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
+    const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
+    const load = (readPage: () => Promise<Page>): Promise<TailMessage> =>
+      pages.load(signal, async () => {
+        const appliedLsn = replica.lsns.applied;
+        const page = await readPage();
+        const { stream, next, end, slices } = page;
+        return { stream, next, end, size: sizeOf(slices), encoded: encodeTailResponse(page, appliedLsn) };
+      });
+    let read = (): Promise<TailMessage> =>
+      bounds.look(replica, minLsn, context, () => load(() => reader.readPage(replica.reader, request.stream, first)));
+    let news: News | undefined;
+    let writtenMs = Number.NEGATIVE_INFINITY;
+    /** Of the read budget. */
+    let release: (() => void) | undefined;
+    // A function of its own, so that no message is held while the loop below waits.
+    const sendNext = async (): Promise<Page['end'] | { readonly lacksBytes: number }> => {
+      const { stream, next, end, size, encoded } = await read();
+      const isLarge = size.bytes > messageBytesMax;
+      if (isLarge) release ??= budget.tryAcquire(size.bytes);
+      if (isLarge && release === undefined) return { lacksBytes: size.bytes };
+      read = readerAt(stream.id, next);
+      news ??= new News(replica, stream.id);
+      if (size.records === 0 && clock.monotonicMs() - writtenMs < keepaliveMs) return end;
+      if (size.records === 0) await bounds.stillFollows(replica, signal);
+      pages.count(replica, size);
+      const sent = release && context.limitSending();
+      await orAborted(sink.write(encoded), signal).finally(sent);
+      writtenMs = clock.monotonicMs();
+      return end;
+    };
+    const readerAt = (streamId: number, next: Page['next']) => (): Promise<TailMessage> =>
+      load(() => reader.readPageAt(replica.reader, streamId, next, options));
+    try {
+      for (;;) {
+        if (signal.aborted) throw signal.reason;
+        news?.clear();
+        const outcome = await sendNext();
+        release?.();
+        release = undefined;
+        if (outcome === 'stream') await news?.wait(clock, writtenMs + keepaliveMs, signal);
+        else if (outcome !== 'limit') release = await budget.acquire(outcome.lacksBytes, signal, { alwaysWaits: true });
+      }
+    } finally {
+      release?.();
+      news?.close();
+    }
+  }
+}
+
+/** The API's range, not the server's own cap, decides what is refused. */
+function checkedBytes(asked: number | undefined, capped: number): number {
+  return asked !== undefined && (asked < readLimits.bytesMin || asked > readLimits.bytesMax) ? asked : capped;
+}
+
+/** Remembers a change from `clear` on, so that none between a read and the wait after it is missed. */
+class News {
+  readonly #unwatch: () => void;
+  /** Before it was watched there may have been one. */
+  #changed = true;
+  #wake: (() => void) | undefined;
+
+  constructor(replica: StreamsReplica, topic: number) {
+    this.#unwatch = replica.watch(topic, () => {
+      this.#changed = true;
+      this.#wake?.();
+    });
+  }
+
+  clear(): void {
+    this.#changed = false;
+  }
+
+  /** Resolves at the first change, at `deadlineMs` (monotonic), or when the signal aborts. */
+  wait(clock: Clock, deadlineMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#changed || signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(Math.max(0, deadlineMs - clock.monotonicMs()), () => finish());
+      const finish = (): void => {
+        timer.cancel();
+        this.#wake = undefined;
+        signal.removeEventListener('abort', finish);
+        resolve();
+      };
+      this.#wake = finish;
+      signal.addEventListener('abort', finish, { once: true });
+    });
+  }
+
+  close(): void {
+    this.#unwatch();
+  }
+}

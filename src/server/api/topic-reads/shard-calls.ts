@@ -1,0 +1,131 @@
+/** Read and Tail of a topic's shards, on behalf of one call: with its token, wherever each shard is led. */
+import { withAnySignal } from '../../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { Crc32 } from '../../../lib/base/ports/environment.js';
+import { shardName } from '../../../lib/base/shards.js';
+import { readResponse, tailResponse } from '../../../lib/proto/hot-messages.js';
+import { methods, type RequestInit } from '../../../lib/proto/methods.js';
+import { parsePageToken, type Direction } from '../../../core/streams/index.js';
+import type { CallContext } from '../common/context.js';
+import type { TailRequest } from '../wire/requests.js';
+import { recordsOf } from './shard-queue.js';
+import type { ShardPage, ShardRequest, ShardStart } from './shard-queue.js';
+import type { StreamCalls } from './stream-calls.js';
+import { encodeTopicToken } from './topic-token.js';
+
+export interface ShardCallsParts extends StreamCalls {
+  readonly crc32: Crc32;
+  /** Puts an error of a partition in the terms of callers. */
+  readonly explain: (error: LogboomError) => LogboomError;
+}
+
+type Answer = ReturnType<typeof tailResponse.decode>;
+
+export class ShardCalls {
+  readonly #parts: ShardCallsParts;
+  readonly #request: TailRequest;
+  readonly #context: CallContext;
+  #shardCount = 1;
+
+  /** @param request its `stream` is the topic */
+  constructor(parts: ShardCallsParts, request: TailRequest, context: CallContext) {
+    this.#parts = parts;
+    this.#request = request;
+    // A shard's page gives its share of the read budget back at once: to hold some while waiting for more could last for ever.
+    this.#context = { ...context, isForwarded: false, onFinished: (release) => release() };
+  }
+
+  /** @param isStale what any replica knows will do */
+  async shardCount({ isStale = false } = {}): Promise<number> {
+    const { request, response } = methods.GetStream;
+    const bytes = request.encode({ name: this.#request.stream, bound: isStale ? { stale: true } : this.#bound() });
+    const { stream } = response.decode(await this.#parts.getStream(bytes, this.#context));
+    // A node of the first release tells none.
+    this.#shardCount = Math.max(1, stream?.shardCount ?? 1);
+    return this.#shardCount;
+  }
+
+  readonly read = async (shard: number, request: ShardRequest): Promise<ShardPage> => {
+    const { start, direction, limit, maxBytes, isProbe } = request;
+    const bytes = methods.Read.request.encode({
+      ...this.#common(shard, start, direction),
+      ...(isProbe === true && { acceptCodecs: Object.values(Codec) }),
+      direction: direction === 'backward' ? 1 : 0,
+      limit,
+      maxBytes,
+    });
+    try {
+      const read = (signal: AbortSignal): Promise<Buffer> => this.#parts.read(bytes, { ...this.#context, signal });
+      const { signal } = this.#context;
+      const answer = await (request.signal ? withAnySignal([signal, request.signal], read) : read(signal));
+      return this.#pageOf(shard, readResponse.decode(answer), direction);
+    } catch (error) {
+      throw this.#failure(shard, error);
+    }
+  };
+
+  readonly tail = async (
+    shard: number,
+    start: ShardStart,
+    take: (page: ShardPage) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> => {
+    const bytes = methods.Tail.request.encode({
+      ...this.#common(shard, start, 'forward'),
+      maxBytes: this.#request.maxBytes,
+    });
+    const write = (message: Buffer): Promise<void> =>
+      take(this.#pageOf(shard, tailResponse.decode(message), 'forward'));
+    try {
+      await this.#parts.tail(bytes, { write }, { ...this.#context, signal });
+      throw new LogboomError('NOT_LEADER', 'its node ended the tail', { retryAfterMs: 100 });
+    } catch (error) {
+      throw signal.aborted ? error : this.#failure(shard, error);
+    }
+  };
+
+  #common(shard: number, start: ShardStart, direction: Direction): Omit<RequestInit<'Tail'>, 'maxBytes'> {
+    const { stream: topic, acceptCodecs, expectedEpoch } = this.#request;
+    const name = shardName(topic, shard);
+    const scope = { name, direction, crc32: this.#parts.crc32 };
+    const bound = this.#bound();
+    return {
+      stream: name,
+      fromSeq: start.type === 'seq' ? start.seq : undefined,
+      sinceUnixMs: start.type === 'since' ? start.timeMs : undefined,
+      last: start.type === 'last' ? start.count : undefined,
+      pageToken: start.type === 'position' ? encodeTopicToken(scope, [start.position]) : undefined,
+      acceptCodecs,
+      // An epoch and an LSN are those of the first shard: a tail that began with them may outlive its being the only one.
+      expectedEpoch: shard === 0 ? expectedEpoch : undefined,
+      bound: shard === 0 || bound === undefined ? bound : { stale: true },
+    };
+  }
+
+  #bound(): { stale: true } | { atLeastLsn: number } | undefined {
+    const { minLsn } = this.#request;
+    if (minLsn === undefined) return undefined;
+    return minLsn === 0 ? { stale: true } : { atLeastLsn: minLsn };
+  }
+
+  #pageOf(shard: number, answer: Answer, direction: Direction): ShardPage {
+    const { batches, nextPageToken, firstSeq, nextSeq, appliedLsn } = answer;
+    const name = shardName(this.#request.stream, shard);
+    const { epoch, seq, boundSeq } = parsePageToken(nextPageToken, name, this.#parts.crc32);
+    const startSeq = direction === 'forward' ? seq - recordsOf(batches) : seq + recordsOf(batches);
+    return { batches, start: { epoch, seq: startSeq, boundSeq }, firstSeq, nextSeq, appliedLsn };
+  }
+
+  #failure(shard: number, error: unknown): unknown {
+    const isAlone = shard === 0 && this.#shardCount === 1;
+    if (isAlone || this.#context.signal.aborted || !isLogboomError(error) || error.reason === 'INTERNAL') return error;
+    const { reason, message, facts, retryAfterMs } = this.#parts.explain(error);
+    const topic = this.#request.stream;
+    return new LogboomError(reason, `Shard ${shard} of topic ${JSON.stringify(topic)} cannot be read: ${message}`, {
+      facts: { ...facts, topic, shard },
+      ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,40 @@
+/** The methods of StreamService that a topic is read with, in encoded messages, each with its way to the node that carries it out. */
+import { methods } from '../../../lib/proto/methods.js';
+import type { StreamMethod, UnaryMethod } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { Reads } from '../streams/reads.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import type { Tails } from '../streams/tails.js';
+import { decodeReadRequest } from '../wire/requests.js';
+
+export interface StreamCalls {
+  readonly getStream: UnaryMethod<Buffer, Buffer>;
+  readonly read: UnaryMethod<Buffer, Buffer>;
+  readonly tail: StreamMethod<Buffer, Buffer>;
+}
+
+interface Local {
+  readonly streams: StreamMethods;
+  readonly reads: Reads;
+  readonly tails: Tails;
+}
+
+export function streamCalls(forwarding: Forwarding, { streams, reads, tails }: Local): StreamCalls {
+  const { request, response } = methods.GetStream;
+  const bounded = { isIdempotent: true, takesBound: true };
+  return {
+    getStream: forwarding.bytes({ name: 'GetStream', ...bounded }, async (bytes, context) =>
+      response.encode(await streams.getStream(request.decode(bytes), context)),
+    ),
+    read: forwarding.bytes(
+      {
+        name: 'Read',
+        ...bounded,
+        answersPages: true,
+        reserve: (bytes, { signal }) => reads.reserve(decodeReadRequest(bytes).maxBytes, signal),
+      },
+      (bytes, context) => reads.read(bytes, context),
+    ),
+    tail: forwarding.tail((...call) => tails.tail(...call)),
+  };
+}

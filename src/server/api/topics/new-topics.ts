@@ -1,0 +1,71 @@
+/** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
+import type { StreamPermission } from '../../auth/permissions.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { agentLogTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
+import type { Configuration } from '../../config/index.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
+import type { CallContext } from '../common/context.js';
+import type { TopicCatalog } from './topic-catalog.js';
+import type { TopicChanges } from './topic-changes.js';
+
+type Topics = Pick<TopicCatalog, 'get'> & Pick<TopicChanges, 'create'>;
+
+/** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
+const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
+const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 ** 28 };
+const systemTopics = new Map([
+  [ledgerTopic, ledger],
+  [serverLogTopic, ownLog],
+  [agentLogTopic, ownLog],
+]);
+
+export class NewTopics {
+  readonly #topics: Topics;
+  readonly #settings: Configuration['newTopics'];
+
+  constructor(topics: Topics, settings: Configuration['newTopics']) {
+    this.#topics = topics;
+    this.#settings = settings;
+  }
+
+  get rightsToCreate(): readonly StreamPermission[] {
+    return this.#settings.right === 'append' ? ['append', 'admin'] : ['admin'];
+  }
+
+  /** @throws LogboomError STREAM_NOT_FOUND when the topic is missing and the caller may not create it */
+  async ensure(
+    { name }: messages.EnsureTopicRequest,
+    context: CallContext,
+    topics = this.#topics,
+  ): Promise<messages.EnsureTopicResponse> {
+    try {
+      return { ...(await topics.get({ name }, context)), created: false };
+    } catch (error) {
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    }
+    // System topics are few and of bounded size, and nothing should go unrecorded for lack of one.
+    if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
+      throw mayNotCreate(name, 'newTopics.right');
+    const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
+    const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
+    const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
+      try {
+        return await topics.create({ name, shards: count, config, ifNotExists: true }, context);
+      } catch (error) {
+        // During an upgrade. The topic can grow later, whereas senders discard what is refused.
+        if (count > 1 && isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) return create(1);
+        throw isLogboomError(error, 'PERMISSION_DENIED') ? mayNotCreate(name, 'on another node') : error;
+      }
+    };
+    return create(shards);
+  }
+}
+
+function mayNotCreate(name: string, demandedBy: string): LogboomError {
+  return new LogboomError(
+    'STREAM_NOT_FOUND',
+    `there is no topic ${JSON.stringify(name)}, and creating it needs the admin right (${demandedBy}), ` +
+      `which the token lacks: run \`logboom topic create ${name}\``,
+    { facts: { stream: name } },
+  );
+}

@@ -1,0 +1,105 @@
+/** Brings one further shard into line with the plan in its topic's first shard. Runs where the further shard is led. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import type { DeleteStreamRequest, DeleteStreamResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import type { GetShardPlanResponse } from '../../../lib/proto/generated/logboom/v1/topics.js';
+import { isSameConfig, requireEpoch, type StreamConfig, type StreamView } from '../../../core/streams/index.js';
+import type { CallContext } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import { callLeaderOf } from './shard-calls.js';
+
+export const defaultConfig: Required<StreamConfig> = { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
+
+/** The stream was not as the proposer had seen it, and nothing was changed: look again. */
+export const isOvertaken = (error: unknown): boolean =>
+  isLogboomError(error, 'TOPIC_CHANGE_INTERRUPTED') ||
+  isLogboomError(error, 'STREAM_NOT_FOUND') ||
+  isLogboomError(error, 'STREAM_IS_SHARD');
+
+export class ShardSync {
+  readonly #streams: StreamMethods;
+  readonly #forwarding: Forwarding;
+
+  constructor(streams: StreamMethods, forwarding: Forwarding) {
+    this.#streams = streams;
+    this.#forwarding = forwarding;
+  }
+
+  /** Runs where the first shard is led. */
+  async plan(topic: string, { signal }: CallContext): Promise<GetShardPlanResponse> {
+    const first = await this.#streams.newest(topic, signal);
+    if (first?.sharding === undefined || first.sharding.isDeleting) {
+      return { topicId: 0, revision: 0, plannedShards: 0, config: defaultConfig };
+    }
+    const { topicId, revision, plannedShards } = first.sharding;
+    return { topicId, revision, plannedShards, config: { ...defaultConfig, ...first.config } };
+  }
+
+  /**
+   * The shard is read before the plan, so the plan is at least as new. A shard whose topic id differs from the plan's
+   * therefore belongs to a deleted topic, never to a newer one, and a change that is conditional on the shard as read
+   * cannot undo a newer plan. Both are read again after every change, which removes a shard that was created while its
+   * topic was being deleted.
+   */
+  async sync(name: string, context: CallContext): Promise<void> {
+    if (shardIndexOf(name) === 0) {
+      throw new LogboomError('INVALID_ARGUMENT', `${JSON.stringify(name)} is not the name of a further shard.`, {
+        facts: { field: 'name' },
+      });
+    }
+    for (;;) {
+      const shard = await this.#streams.newest(name, context.signal);
+      const plan = await this.#planOf(name, context);
+      try {
+        if (!(await this.#step(name, shard, plan))) return;
+      } catch (error) {
+        if (!isOvertaken(error)) throw error;
+      }
+    }
+  }
+
+  /** DeleteStream. Of further shards it deletes only one that its topic has left behind, as a restore may. */
+  async deleteStream(request: DeleteStreamRequest, context: CallContext): Promise<DeleteStreamResponse> {
+    const { name, expectedEpoch } = request;
+    const shard = shardIndexOf(name) === 0 ? undefined : await this.#streams.newest(name, context.signal);
+    if (shard !== undefined) {
+      requireEpoch(shard, expectedEpoch);
+      const { topicId, plannedShards } = await this.#planOf(name, context);
+      if (shard.sharding?.topicId !== topicId || shardIndexOf(name) >= plannedShards) {
+        return this.#streams.remove(name, { type: 'delete-shard', streamId: shard.id });
+      }
+    }
+    return this.#streams.deleteStream(request, context);
+  }
+
+  #planOf(shard: string, context: CallContext): Promise<GetShardPlanResponse> {
+    const topic = topicOfStream(shard);
+    const call = { method: 'GetShardPlan', request: { name: topic }, context } as const;
+    return callLeaderOf(this.#forwarding, call, () => this.plan(topic, context));
+  }
+
+  /** Answers whether there was something to change. */
+  async #step(name: string, shard: StreamView | undefined, plan: GetShardPlanResponse): Promise<boolean> {
+    const { topicId, revision, plannedShards, config = defaultConfig } = plan;
+    const sharding = { topicId, revision, shardCount: 0, plannedShards: 0, isDeleting: false };
+    if (shard === undefined) {
+      if (shardIndexOf(name) >= plannedShards) return false;
+      await this.#streams.createShard(name, config, () => sharding);
+    } else if (shard.sharding?.topicId !== topicId) {
+      await this.#streams.remove(name, { type: 'delete-shard', streamId: shard.id });
+    } else {
+      const expectedRevision = shard.sharding.revision;
+      // After a restore, equal revisions need not mean equal configuration.
+      if (expectedRevision === revision && isSameConfig(shard.config, config)) return false;
+      await this.#streams.update(name, {
+        type: 'update-shard',
+        streamId: shard.id,
+        expectedRevision,
+        ...config,
+        sharding,
+      });
+    }
+    return true;
+  }
+}

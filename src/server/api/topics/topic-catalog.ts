@@ -1,0 +1,120 @@
+/** GetTopic and ListTopics: topics as they are put together from their shards. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Crc32 } from '../../../lib/base/ports/environment.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
+import { beingDeleted, readLimits, validateTopicName, type StreamView } from '../../../core/streams/index.js';
+import type { CallContext } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { ListStreams } from '../streams/all-streams.js';
+import { requireListLimit, streamsPageToken } from '../streams/list-streams.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
+
+export interface TopicCatalogParts {
+  readonly streams: StreamMethods;
+  readonly listStreams: ListStreams;
+  readonly forwarding: Forwarding;
+  readonly crc32: Crc32;
+}
+
+export class TopicCatalog {
+  readonly #parts: TopicCatalogParts;
+
+  constructor(parts: TopicCatalogParts) {
+    this.#parts = parts;
+  }
+
+  /** Runs where the first shard is led. */
+  async get({ name }: messages.GetTopicRequest, context: CallContext): Promise<messages.GetTopicResponse> {
+    requireTopicName(name);
+    const first = await this.#parts.streams.newest(name, context.signal);
+    if (first === undefined || first.sharding?.isDeleting === true) throw topicNotFound(name, first);
+    return { topic: await this.describe(first, context) };
+  }
+
+  /** Runs where `first` is led. @throws LogboomError STREAM_NOT_FOUND, TOPIC_SHARD_MISSING */
+  async describe(first: StreamView, context: CallContext): Promise<messages.Topic> {
+    const { streams } = this.#parts;
+    const { name } = first;
+    const topic = await this.#topicOf(streams.messageOf(first), new Map(), context).catch(asOfAnotherPartition);
+    if (topic.shardCount === 1) return topic;
+    // Otherwise the shards may be missing, or be those of a new topic of the same name.
+    const newest = await streams.newest(name, context.signal);
+    if (newest?.id !== first.id || newest.sharding?.isDeleting === true) throw topicNotFound(name, newest);
+    if (topic.shards.length === topic.shardCount) return topic;
+    const gap = topic.shards.findIndex((shard, index) => shardIndexOf(shard.name) !== index);
+    const missing = shardName(name, gap === -1 ? topic.shards.length : gap);
+    throw new LogboomError(
+      'TOPIC_SHARD_MISSING',
+      `Shard ${JSON.stringify(missing)} is missing: its partition was restored from a snapshot that is older than the shard. ` +
+        `\`logboom topic update ${name} --shards ${topic.shardCount}\` creates it again, empty.`,
+      { facts: { topic: name, stream: missing, shard_count: topic.shardCount } },
+    );
+  }
+
+  /** `#` sorts before every character of a name, so a topic's further shards follow its first directly. */
+  async list(request: messages.ListTopicsRequest, context: CallContext): Promise<messages.ListTopicsResponse> {
+    const { listStreams, crc32 } = this.#parts;
+    const { prefix, limit = readLimits.listDefault } = request;
+    requireListLimit(limit);
+    const ofCluster = { ...context, isForwarded: false };
+    for (let { pageToken } = request; ;) {
+      const page = await listStreams({ prefix, limit: readLimits.listMax, pageToken }, ofCluster);
+      const firsts = page.streams.filter(({ name }) => shardIndexOf(name) === 0);
+      pageToken = page.nextPageToken;
+      if (firsts.length === 0 && pageToken !== '') continue;
+      const listed = new Map(page.streams.map((stream) => [stream.name, stream]));
+      const topics: messages.Topic[] = [];
+      for (const first of firsts.slice(0, limit)) topics.push(await this.#topicOf(first, listed, context));
+      const last = topics.at(-1);
+      const more = last !== undefined && (firsts.length > limit || pageToken !== '');
+      // `$` is the character after `#`.
+      return { topics, nextPageToken: more ? streamsPageToken(`${last.name}$`, crc32) : '' };
+    }
+  }
+
+  /** With the shards that exist. Those that are not `listed` are asked for. */
+  async #topicOf(first: Stream, listed: ReadonlyMap<string, Stream>, context: CallContext): Promise<messages.Topic> {
+    const { name, config, deleting } = first;
+    // A node of release 0.1.0 sends no count.
+    const shardCount = Math.max(1, first.shardCount);
+    const further = await eachFurtherShard(shardCount, context, async (index) => {
+      const shard = shardName(name, index);
+      return listed.get(shard) ?? this.#find(shard, context);
+    });
+    return { name, config, shardCount, deleting, shards: [first, ...further.filter((shard) => shard !== undefined)] };
+  }
+
+  async #find(name: string, context: CallContext): Promise<Stream | undefined> {
+    const { forwarding, streams } = this.#parts;
+    const call = { method: 'GetStream', request: { name }, context } as const;
+    try {
+      return (await callLeaderOf(forwarding, call, () => streams.getStream({ name, bound: undefined }, context)))
+        .stream;
+    } catch (error) {
+      if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
+      throw error;
+    }
+  }
+}
+
+/** Without the address of a leader, which a client would take for that of the first shard. */
+function asOfAnotherPartition(error: unknown): never {
+  if (!isLogboomError(error, 'NOT_LEADER')) throw error;
+  throw new LogboomError('NOT_LEADER', `a shard of the topic cannot be reached: ${error.message}`);
+}
+
+/** @throws LogboomError STREAM_NAME_INVALID for the name of a further shard; any other is simply looked for */
+export function requireTopicName(name: string): void {
+  if (topicOfStream(name) !== name) validateTopicName(name, 1);
+}
+
+/** @param first what has the name now, if anything */
+export function topicNotFound(name: string, first?: StreamView): LogboomError {
+  if (first?.sharding?.isDeleting === true) return beingDeleted(first);
+  return new LogboomError('STREAM_NOT_FOUND', `There is no topic ${JSON.stringify(name)}; create it first.`, {
+    facts: { stream: name },
+  });
+}

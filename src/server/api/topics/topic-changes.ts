@@ -1,0 +1,212 @@
+/**
+ * Creates, changes and deletes topics. Runs where the first shard is led, whose state orders all changes of its topic:
+ *
+ *     create, grow, configure:          write the plan  ▶  sync the further shards  ▶  count them
+ *     delete:                           mark the topic  ▶  sync the further shards  ▶  delete the first
+ *
+ * A shard is counted only after it exists, and the name is free again only after all shards are gone. Every step may be
+ * repeated, so the same request finishes what a crash left. docs/decisions has the reasons.
+ */
+import { isLogboomError, LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
+import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
+import { isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
+import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/index.js';
+import type { CallContext } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
+import { defaultConfig, isOvertaken, type ShardSync } from './shard-sync.js';
+import { requireTopicName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
+
+export interface TopicChangesParts {
+  readonly streams: StreamMethods;
+  readonly shards: ShardSync;
+  readonly catalog: TopicCatalog;
+  readonly forwarding: Forwarding;
+}
+
+export class TopicChanges {
+  readonly #parts: TopicChangesParts;
+
+  constructor(parts: TopicChangesParts) {
+    this.#parts = parts;
+  }
+
+  async create(request: messages.CreateTopicRequest, context: CallContext): Promise<messages.CreateTopicResponse> {
+    const { name, config = defaultConfig, ifNotExists } = request;
+    const shards = request.shards === 0 ? 1 : request.shards;
+    requireShards(name, shards);
+    const shardingOf = (epoch: number): Sharding | undefined =>
+      shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, plannedShards: shards };
+    for (;;) {
+      const { stream: first, created } = await this.#parts.streams.createShard(name, config, shardingOf);
+      if (first.sharding?.isDeleting === true) {
+        await this.#finishDeletion(first, context);
+        continue;
+      }
+      const { shardCount, plannedShards } = first.sharding ?? shardingOfOne(first.epoch);
+      const isSame = (plannedShards === shards || shardCount === shards) && isSameConfig(first.config, config);
+      if (!isSame && !ifNotExists) {
+        throw new LogboomError(
+          'STREAM_ALREADY_EXISTS',
+          `Topic ${JSON.stringify(name)} exists with another number of shards or another configuration.`,
+          { facts: { stream_epoch: first.epoch, shard_count: shardCount } },
+        );
+      }
+      const isUnfinished = plannedShards === shards && shardCount < shards;
+      return afterFirstStep(name, async () => {
+        const finished = isUnfinished ? await this.#spread(first, shards, context) : first;
+        return { topic: await this.#parts.catalog.describe(finished, context), created };
+      });
+    }
+  }
+
+  async update(request: messages.UpdateTopicRequest, context: CallContext): Promise<messages.UpdateTopicResponse> {
+    const { name, shards = 1 } = request;
+    requireTopicName(name);
+    if (request.shards !== undefined) requireShards(name, shards);
+    const first = await this.#change(name, context, (seen) => this.#writePlan(seen, request));
+    return afterFirstStep(name, async () => {
+      const finished = await this.#spread(first, shards, context);
+      return { topic: await this.#parts.catalog.describe(finished, context) };
+    });
+  }
+
+  async delete({ name, expectedEpoch }: messages.DeleteTopicRequest, context: CallContext): Promise<object> {
+    requireTopicName(name);
+    const marked = await this.#change(name, context, async (first) => {
+      requireEpoch(first, expectedEpoch);
+      if (first.sharding === undefined) {
+        await this.#parts.streams.remove(name, { type: 'delete-stream', streamId: first.id, expectedEpoch });
+        return undefined;
+      }
+      return first.sharding.isDeleting ? first : this.#write(first, { isDeleting: true });
+    });
+    if (marked !== undefined) await this.#finishDeletion(marked, context);
+    return {};
+  }
+
+  /** Tries `attempt` on the newest state of the first shard until no other change comes between. */
+  async #change<Result>(
+    name: string,
+    { signal }: CallContext,
+    attempt: (first: StreamView) => Promise<Result>,
+  ): Promise<Result> {
+    for (;;) {
+      const first = await this.#parts.streams.newest(name, signal);
+      if (first === undefined) throw topicNotFound(name);
+      try {
+        return await attempt(first);
+      } catch (error) {
+        const isFinal = first.sharding?.isDeleting === true;
+        if (isFinal || !isOvertaken(error)) throw error;
+      }
+    }
+  }
+
+  async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
+    const { name, retentionAgeMs, retentionBytes, indexDisabled } = request;
+    const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
+    const { shards = shardCount } = request;
+    if (isDeleting) throw topicNotFound(name, first);
+    if (shards < shardCount) {
+      throw new LogboomError(
+        'INVALID_ARGUMENT',
+        `Topic ${JSON.stringify(name)} has ${shardCount} shards, and cannot shrink to ${shards}: its records stay where they are.`,
+        { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
+      );
+    }
+    const config = { retentionAgeMs, retentionBytes, indexDisabled };
+    if (first.sharding !== undefined || shards > 1) {
+      return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
+    }
+    const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
+    return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...config, ...unfenced });
+  }
+
+  /**
+   * Syncs the counted shards and those up to `shards`, and counts the new ones. Counting is conditional on the plan that they were
+   * synced with: a new configuration in between has synced only the shards that were counted then.
+   */
+  async #spread(planned: StreamView, shards: number, context: CallContext): Promise<StreamView> {
+    for (let first = planned; ;) {
+      const shardCount = first.sharding?.shardCount ?? 1;
+      await this.#syncShards(first.name, Math.max(shardCount, shards), context);
+      if (shardCount >= shards) return first;
+      try {
+        return await this.#write(first, { shardCount: shards });
+      } catch (error) {
+        if (!isOvertaken(error)) throw error;
+      }
+      const newest = await this.#parts.streams.newest(first.name, context.signal);
+      if (newest?.id !== first.id || newest.sharding?.isDeleting === true) throw topicNotFound(first.name, newest);
+      first = newest;
+    }
+  }
+
+  #finishDeletion(marked: StreamView, context: CallContext): Promise<void> {
+    return afterFirstStep(marked.name, async () => {
+      await this.#syncShards(marked.name, marked.sharding?.plannedShards ?? 1, context);
+      try {
+        await this.#parts.streams.remove(marked.name, { type: 'delete-shard', streamId: marked.id });
+      } catch (error) {
+        if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+      }
+    });
+  }
+
+  async #syncShards(topic: string, count: number, context: CallContext): Promise<void> {
+    const { forwarding, shards } = this.#parts;
+    await eachFurtherShard(count, context, (index) => {
+      const stream = shardName(topic, index);
+      return callLeaderOf(forwarding, { method: 'SyncShard', request: { name: stream }, context }, async () => {
+        await shards.sync(stream, context);
+        return {};
+      });
+    });
+  }
+
+  /** Changes the first shard, if it is still as `first` shows it. */
+  #write(first: StreamView, changes: Partial<Sharding>, config: ConfigChange = {}): Promise<StreamView> {
+    const before = first.sharding ?? shardingOfOne(first.epoch);
+    return this.#parts.streams.update(first.name, {
+      type: 'update-shard',
+      streamId: first.id,
+      expectedRevision: before.revision,
+      ...config,
+      sharding: { ...before, ...changes, revision: before.revision + 1 },
+    });
+  }
+}
+
+/** What holds for a stream that stores no sharding. */
+function shardingOfOne(epoch: number): Sharding {
+  return { topicId: epoch, revision: 0, shardCount: 1, plannedShards: 1, isDeleting: false };
+}
+
+export function requireShards(name: string, shards: number): void {
+  if (shards < 1 || shards > topicShardsMax) {
+    throw new LogboomError('INVALID_ARGUMENT', `shards is ${shards}; it must be 1 to ${topicShardsMax}.`, {
+      facts: { field: 'shards', value: shards, min: 1, max: topicShardsMax },
+    });
+  }
+  validateTopicName(name, shards);
+}
+
+/**
+ * Something is changed by now, so no failure of `rest` may look like a refusal. NOT_LEADER would also send the caller to the
+ * leader of another shard.
+ */
+async function afterFirstStep<Result>(topic: string, rest: () => Promise<Result>): Promise<Result> {
+  try {
+    return await rest();
+  } catch (error) {
+    if (!isLogboomError(error) || error.reason === 'STREAM_NOT_FOUND' || error.facts['topic'] === topic) throw error;
+    // A partition is not found where its replica has moved away while a step waited for another node.
+    const mayPass = error.retryable || ['FEATURE_LEVEL_UNSUPPORTED', 'PARTITION_NOT_FOUND'].includes(error.reason);
+    const message = `The change of topic ${JSON.stringify(topic)} is not finished; repeat it to finish it. Cause: ${error.message}`;
+    const facts = mayPass ? { topic, cause: error.reason } : { ...error.facts, topic };
+    throw outcomeUnknown(new LogboomError(mayPass ? 'TOPIC_CHANGE_INTERRUPTED' : error.reason, message, { facts }));
+  }
+}

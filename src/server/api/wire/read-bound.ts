@@ -1,0 +1,36 @@
+/** The ReadBound of a request: field 15 of every request that may have one. */
+import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
+
+export const readBoundField = 15;
+
+/**
+ * The LSN that a replica must have applied to answer: 0 is whatever it has. Undefined: the answer must show everything that was
+ * acknowledged before the call.
+ */
+export type MinLsn = number | undefined;
+
+export function decodeReadBound(reader: ProtobufReader): MinLsn {
+  let minLsn: MinLsn;
+  while (reader.next()) {
+    if (reader.field === 1) minLsn = reader.uint64();
+    else if (reader.field === 2) minLsn = reader.bool() ? 0 : undefined;
+    else reader.skip();
+  }
+  return minLsn;
+}
+
+/** Read in place, for those who pass a request on. Undefined also for bytes that are no message. */
+export function readBoundOf(request: Uint8Array): MinLsn {
+  try {
+    let minLsn: MinLsn;
+    const reader = new ProtobufReader(request);
+    while (reader.next()) {
+      if (reader.field === readBoundField) minLsn = decodeReadBound(reader.message());
+      else reader.skip();
+    }
+    return minLsn;
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+    return undefined;
+  }
+}

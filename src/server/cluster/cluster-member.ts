@@ -1,0 +1,336 @@
+/** Assembles the components of a cluster member, and starts and stops them in order. */
+import { sleep } from '../../lib/base/ports/clock.js';
+import { advertisedLinkAddress } from '../config/index.js';
+import { supportedFeatureLevel } from '../../core/metadata/index.js';
+import { ClusterView } from './common/cluster-view.js';
+import { appliedState, LocalReplicas } from './common/local-replicas.js';
+import { MetadataProposals, notLeader, reportMethod } from './common/metadata-proposals.js';
+import { partitionsOf } from './common/partitions.js';
+import { metadataPlacement } from './common/replica-directory.js';
+import { asMetadataReplica, asStreamsReplica, holdsStreams, metadataPartition } from './common/replicas.js';
+import { initializeMetadata } from './formation/cluster-start.js';
+import { Leaders } from './leadership/leaders.js';
+import { NodeLeadership } from './leadership/node-leadership.js';
+import { Enrollment } from './membership/enrollment.js';
+import { joinForwardedMethod, joinMethod } from './membership/join-call.js';
+import { JoinHandler } from './membership/join-handler.js';
+import { registerSelf, registrationHandler, registrationMethod } from './membership/registration.js';
+import { keepRepositoryVerified } from './membership/repository-verification.js';
+import { ScaleOut } from './membership/scale-out.js';
+import { TableFollower } from './membership/table-follower.js';
+import { ClusterLinks } from './peers/cluster-links.js';
+import { ListenerAddresses } from './peers/listener-addresses.js';
+import { GroupReconciler } from './placement/group-reconciler.js';
+import { PlacementController } from './placement/placement-controller.js';
+import { Rebuilder } from './placement/rebuilder.js';
+import { ReplicaReconciler } from './placement/replica-reconciler.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { Configuration } from '../config/index.js';
+import type { NodeDescription } from '../../core/metadata/index.js';
+import type { RepositoryAccess } from '../../core/partition/index.js';
+import type { MakeLinks } from '../../core/transport/index.js';
+import type { DataDirectory } from './common/data-directory.js';
+import type { FormationRecord } from './common/formation-record.js';
+import type { MemberOptions } from './common/partition-options.js';
+import type { Partitions } from './common/partitions.js';
+import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
+import type { Membership } from './membership/membership.js';
+import type { RegistrationParts } from './membership/registration.js';
+import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
+
+/** Becoming leader takes milliseconds. On a full disk it waits for space, and the node must serve reads meanwhile. */
+const singleNodeLeadMs = 1000;
+const otherAddressesMs = 3000;
+
+export interface ClusterMemberParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly security: LinkSecurity;
+  readonly makeLinks: MakeLinks;
+  readonly directory: DataDirectory;
+  readonly name: string;
+  readonly version: string;
+  /** The highest level that this build supports. Only the simulator overrides it. */
+  readonly featureLevel?: number | undefined;
+  /** The addresses advertised to clients and other nodes. */
+  readonly advertisedAddresses: readonly string[];
+  /**
+   * Called for each stream replica, found at startup or created later. Returns a function that stops the work on it.
+   */
+  readonly onReplica: (replica: OwnStreamsReplica) => () => Promise<void>;
+  /** Called if the node cannot host its assigned replicas, or is no longer a member. */
+  readonly onFatal: (error: Error) => void;
+}
+
+export class ClusterMember {
+  readonly view: ClusterView;
+  readonly enrollment: Enrollment;
+  readonly leadership: NodeLeadership;
+  /** Where the requests for a partition go. */
+  readonly leaders: Leaders;
+  /** The partitions of this node, as the API sees them. */
+  readonly partitions: Partitions;
+  readonly kafkaAddresses: ListenerAddresses;
+  readonly #parts: ClusterMemberParts;
+  readonly #stopping = new AbortController();
+  readonly #replicas = new LocalReplicas();
+  readonly #links: ClusterLinks;
+  readonly #tables: TableFollower;
+  readonly #proposals: MetadataProposals;
+  readonly #scaleOut: ScaleOut;
+  readonly #joins: JoinHandler;
+  readonly #groupReconciler: GroupReconciler;
+  readonly #rebuilder: Rebuilder;
+  readonly #controller: PlacementController;
+  /** The stop function that `onReplica` returned for each stream replica. */
+  readonly #ends = new Map<PartitionId, () => Promise<void>>();
+  #replicaReconciler: ReplicaReconciler | undefined;
+  #loops: Promise<void>[] = [];
+
+  constructor(parts: ClusterMemberParts) {
+    this.#parts = parts;
+    const { environment, configuration, directory, security, makeLinks, onFatal } = parts;
+    const { clock, logger } = environment;
+    const { signal } = this.#stopping;
+    const replicas = this.#replicas;
+    const self = describe(parts);
+    const nodeId = self.id;
+
+    const formationState = (): Enrollment['formationState'] => this.enrollment.formationState;
+    const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, formationState });
+    const enrollment = new Enrollment({ environment, configuration, directory, self, links, signal });
+    const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
+    const leadership = new NodeLeadership({ environment, nodeId, replicas, links, waitReason });
+    const view = new ClusterView({ nodeId, replicas, links, leadership });
+    const proposals = new MetadataProposals({ clock, nodeId, view, replicas, links });
+    this.#links = links;
+    this.enrollment = enrollment;
+    this.leadership = leadership;
+    this.view = view;
+    this.#proposals = proposals;
+    this.leaders = new Leaders(leadership.routingView(view), clock);
+    this.partitions = partitionsOf(view, replicas);
+    this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
+    this.#tables = new TableFollower({
+      environment,
+      enrollment,
+      view,
+      links,
+      joinAddresses: configuration.cluster.join,
+      onTable: (state) => {
+        this.#scaleOut.onTable();
+        this.#replicaReconciler?.follow(state);
+      },
+      onFatal,
+      signal,
+    });
+
+    const hasRepository = configuration.snapshots.repository !== '';
+    const { linkServerName: sharedName, electionTimeoutMs } = configuration.cluster;
+    const scaleOut = new ScaleOut({ clock, logger, view, replicas, hasRepository });
+    const joins = new JoinHandler({ clock, nodeId, view, enrollment, proposals, links, sharedName, scaleOut });
+    this.#scaleOut = scaleOut;
+    this.#joins = joins;
+
+    this.#groupReconciler = new GroupReconciler({ environment, electionTimeoutMs, view, replicas, proposals });
+    this.#rebuilder = new Rebuilder({ environment, replicas, proposals });
+    this.#controller = new PlacementController({
+      environment,
+      nodeId,
+      featureLevel: self.featureLevel,
+      view,
+      proposals,
+      links,
+      joins,
+      leadership,
+      leaders: this.leaders,
+    });
+
+    links.handle(reportMethod, proposals.handler);
+    links.handle(joinMethod, joins.handler);
+    links.handle(joinForwardedMethod, joins.forwarded);
+    links.handle(
+      registrationMethod,
+      registrationHandler(() => replicas.metadata && enrollment.record && this.#registration(enrollment.record)),
+    );
+  }
+
+  /** The node was removed from the cluster, and exits in a moment. */
+  get isRemoved(): boolean {
+    return this.#tables.isRemoved;
+  }
+
+  /** No other node has confirmed since the start that this one is still a member. */
+  get isUnconfirmed(): boolean {
+    return this.#tables.isUnconfirmed;
+  }
+
+  /** For calls between nodes that no client has asked for, and that therefore have no token. */
+  get peerCalls(): PeerCalls {
+    return this.#links;
+  }
+
+  /** The admin API's access to the membership. It works on the metadata leader only. */
+  get membership(): Membership {
+    return {
+      state: () => {
+        const state = this.view.leaderState;
+        if (state === undefined) throw notLeader();
+        return state;
+      },
+      pending: () => this.#joins.pending,
+      waitReason: (id) => this.#groupReconciler.waitReason(id) || this.leadership.gossip.waitReason(id),
+      propose: (command) => this.#proposals.propose(command),
+      approve: (nodeId) => this.#joins.approve(nodeId),
+      replace: (nodeId) => this.#joins.replace(nodeId),
+    };
+  }
+
+  /** Options for opening the node's partitions, between `enrollment.join` and `attach`. */
+  partitionOptions(record: FormationRecord): MemberOptions {
+    return {
+      clusterId: record.clusterId,
+      // The one replica that the node has whatever the metadata says.
+      replicas: [metadataPlacement(record, this.enrollment.self.id)],
+      transport: this.#links,
+      nodeHeartbeats: this.#links.nodeHeartbeats,
+      nodesKnown: () => this.#scaleOut.nodesKnown,
+      recordedRepository: (partitionId, replicaId) => this.view.repositoryOf(partitionId, replicaId),
+    };
+  }
+
+  /** Resolves when the metadata is known here and this node's assigned replicas exist. */
+  async attach(manager: NodeManager, record: FormationRecord): Promise<void> {
+    const { environment, onFatal } = this.#parts;
+    const { enrollment, leadership } = this;
+    this.#replicas.attach(manager);
+    this.#links.attach(manager);
+    this.#replicaReconciler = new ReplicaReconciler({
+      environment,
+      nodeId: enrollment.self.id,
+      manager,
+      enrollment,
+      onAdded: (replica) => this.#added(replica),
+      onRemoving: (partitionId) => this.#removing(partitionId),
+      onFatal,
+    });
+    // Add the metadata replica last: its table may immediately remove one of the other replicas.
+    for (const replica of manager.replicas.toSorted((one, other) => other.partitionId - one.partitionId)) {
+      this.#added(replica);
+    }
+    this.#tables.run();
+    this.#loops = [this.#initializeMetadata(record), this.#tryOtherAddresses()].map((loop) => loop.catch(onFatal));
+    await this.#tables.known;
+    await this.#replicaReconciler.settled;
+    for (const replica of manager.replicas) {
+      if (this.view.isSettled(replica.partitionId)) leadership.catchUp.watch(replica);
+    }
+    leadership.gossip.run();
+    this.#groupReconciler.run();
+    this.#rebuilder.run();
+    this.#controller.run();
+    // No other node could lead, so wait here and spare the first requests the wait for an election.
+    if (this.#scaleOut.nodesKnown === 1) await leadership.led.awaitAll(singleNodeLeadMs);
+  }
+
+  /** Keeps this node's addresses (`host:port`) and its verified repository up to date in the metadata. */
+  announce(advertisedAddresses: readonly string[], repository: RepositoryAccess | undefined): void {
+    const { record } = this.enrollment;
+    if (record === undefined) return;
+    this.enrollment.advertise(advertisedAddresses);
+    const registration = { ...this.#registration(record), self: this.enrollment.self };
+    const registered = registerSelf(registration).then(() => keepRepositoryVerified(registration, repository));
+    this.#loops.push(registered.catch(this.#parts.onFatal));
+  }
+
+  /** Stops the tasks that use replicas. Call it before the replicas are stopped. */
+  async detach(): Promise<void> {
+    const { led, gossip, catchUp } = this.leadership;
+    this.#stopping.abort();
+    this.#tables.unwatch();
+    led.stop();
+    const tasks = [this.#controller, this.#groupReconciler, this.#rebuilder, this.#tables, gossip, catchUp];
+    await Promise.all(tasks.map((task) => task.stop()));
+    await Promise.all(this.#loops);
+    await this.#replicaReconciler?.stop();
+    await Promise.all([...this.#ends.values()].map((end) => end()));
+  }
+
+  /** Closes the peer connections. Call it after the replicas have stopped. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#links.stop();
+  }
+
+  /** Only the initial members do; a node that has joined finds the metadata initialized. */
+  async #initializeMetadata(record: FormationRecord): Promise<void> {
+    const replica = this.#replicas.metadata;
+    if (record.seat !== undefined || replica === undefined) return;
+    await initializeMetadata({
+      environment: this.#parts.environment,
+      record,
+      replica,
+      isKnown: () => this.view.state !== undefined,
+      isEmpty: () => this.leadership.leads(metadataPartition) && appliedState(replica) === undefined,
+      others: record.members.filter(({ id }) => id !== this.enrollment.self.id),
+      ask: ({ id, linkAddress }) => this.#links.askFormation({ id, linkAddress }),
+      signal: this.#stopping.signal,
+    });
+  }
+
+  async #tryOtherAddresses(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await sleep(this.#parts.environment.clock, otherAddressesMs, signal);
+      this.#links.tryOtherAddresses();
+    }
+  }
+
+  #registration({ clusterId }: FormationRecord): Omit<RegistrationParts, 'self'> {
+    return {
+      environment: this.#parts.environment,
+      clusterId,
+      view: this.view,
+      proposals: this.#proposals,
+      call: (nodeId, request) => this.#links.call(nodeId, registrationMethod, request),
+      signal: this.#stopping.signal,
+    };
+  }
+
+  #added(replica: NodeReplica): void {
+    this.leadership.led.add(replica);
+    if (holdsStreams(replica)) this.#ends.set(replica.partitionId, this.#parts.onReplica(asStreamsReplica(replica)));
+    else this.#tables.watch(asMetadataReplica(replica));
+  }
+
+  async #removing(partitionId: PartitionId): Promise<void> {
+    this.leadership.led.remove(partitionId);
+    this.leadership.catchUp.forget(partitionId);
+    if (partitionId === metadataPartition) this.#tables.unwatch();
+    await this.#ends.get(partitionId)?.();
+    this.#ends.delete(partitionId);
+  }
+}
+
+function describe({
+  configuration,
+  directory,
+  name,
+  version,
+  advertisedAddresses,
+  featureLevel = supportedFeatureLevel,
+}: ClusterMemberParts): NodeDescription {
+  const { nodeId, incarnation } = directory.identity;
+  return {
+    id: nodeId,
+    name,
+    zone: configuration.zone,
+    incarnation,
+    advertisedAddresses,
+    linkAddress: advertisedLinkAddress(configuration, advertisedAddresses),
+    softwareVersion: version,
+    featureLevel,
+    repositoryId: '',
+  };
+}

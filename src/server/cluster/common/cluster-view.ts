@@ -1,0 +1,114 @@
+/** This node's view of the cluster: the newest table, replica locations and leaders. Any of it may be outdated. */
+import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
+import { partitionsOfSlots, presentNodes } from '../../../core/metadata/index.js';
+import { appliedState } from './local-replicas.js';
+import { settledOn } from './own-replicas.js';
+import { metadataPartition } from './replicas.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { ClusterState, NodeView, PartitionView } from '../../../core/metadata/index.js';
+import type { LocalReplicas } from './local-replicas.js';
+import type { ReplicaDirectory } from './replica-directory.js';
+
+export interface ClusterViewParts {
+  readonly nodeId: NodeId;
+  readonly replicas: Pick<LocalReplicas, 'metadata'>;
+  readonly links: {
+    readonly directory: ReplicaDirectory | undefined;
+    readonly connected: readonly NodeId[];
+  };
+  readonly leadership: {
+    /** Whether this node leads the partition and has applied all that earlier leaders acknowledged. */
+    leads(partitionId: PartitionId): boolean;
+    /** The other node that says it leads the partition. */
+    readonly gossip: { leaderOf(partitionId: PartitionId): NodeId | undefined };
+  };
+}
+
+export class ClusterView {
+  readonly #parts: ClusterViewParts;
+  #state: ClusterState | undefined;
+  #slotPartitions: readonly PartitionId[] = [];
+  #settled: ReadonlySet<PartitionId> = new Set();
+
+  constructor(parts: ClusterViewParts) {
+    this.#parts = parts;
+  }
+
+  /** Only `TableFollower` calls it, with a table that is newer than the one before. */
+  update(state: ClusterState): void {
+    if (state.slots !== this.#state?.slots) this.#slotPartitions = partitionsOfSlots(state.slots);
+    this.#state = state;
+    this.#settled = settledOn(state, this.#parts.nodeId);
+  }
+
+  /** The newest table, from this node's replica or from another node; undefined before there is one. */
+  get state(): ClusterState | undefined {
+    return this.#state;
+  }
+
+  /** The table on the metadata leader, once it has applied all entries of earlier terms; otherwise undefined. */
+  get leaderState(): ClusterState | undefined {
+    const { leadership, replicas } = this.#parts;
+    const replica = leadership.leads(metadataPartition) ? replicas.metadata : undefined;
+    return replica && appliedState(replica);
+  }
+
+  /** Whether this node's own metadata replica cannot be relied on for the newest table. */
+  get isStale(): boolean {
+    const { metadata } = this.#parts.replicas;
+    return this.#state === undefined || metadata === undefined || metadata.leader === 0;
+  }
+
+  get metadataLeader(): NodeId | undefined {
+    const { replicas, leadership } = this.#parts;
+    const leader = replicas.metadata?.leader ?? 0;
+    const nodeId = leader === 0 ? undefined : this.nodeOf(metadataPartition, leader);
+    return nodeId ?? leadership.gossip.leaderOf(metadataPartition);
+  }
+
+  /** The cluster's level never decreases, so anything that an outdated value allows is still allowed. */
+  get featureLevel(): number {
+    return this.#state?.featureLevel ?? firstFeatureLevel;
+  }
+
+  /** The partition of each hash slot. */
+  get slotPartitions(): readonly PartitionId[] {
+    return this.#slotPartitions;
+  }
+
+  partition(partitionId: PartitionId): PartitionView | undefined {
+    return this.#state?.partitions.get(partitionId);
+  }
+
+  /** Whether this node's replica is a full member of its group, neither joining nor leaving. */
+  isSettled(partitionId: PartitionId): boolean {
+    return this.#settled.has(partitionId);
+  }
+
+  /** The nodes that were not removed; undefined before there is a table. */
+  get presentNodes(): readonly NodeView[] | undefined {
+    return this.#state && presentNodes(this.#state);
+  }
+
+  /** False before there is a table. */
+  get isSingleNode(): boolean {
+    return this.presentNodes?.length === 1;
+  }
+
+  /** Other nodes of the cluster that this one is not connected to, ascending. */
+  get silentNodes(): readonly NodeId[] {
+    const connected = new Set([this.#parts.nodeId, ...this.#parts.links.connected]);
+    const silent = (this.presentNodes ?? []).map(({ id }) => id).filter((id) => !connected.has(id));
+    return silent.toSorted((one, other) => one - other);
+  }
+
+  nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined {
+    return this.#parts.links.directory?.nodeOf(partitionId, replicaId);
+  }
+
+  /** The id of the snapshot repository that the node of a replica has verified its access to; empty: none. */
+  repositoryOf(partitionId: PartitionId, replicaId: ReplicaId): string {
+    const nodeId = this.nodeOf(partitionId, replicaId);
+    return (nodeId === undefined ? undefined : this.#state?.nodes.get(nodeId)?.repositoryId) ?? '';
+  }
+}

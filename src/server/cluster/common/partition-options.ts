@@ -1,0 +1,139 @@
+/** Maps the node's settings to the options of the lower layers. */
+import { metadataPartitionId } from '../../../core/metadata/index.js';
+import { defaultArchivingOptions } from '../../../core/partition/index.js';
+import { defaultStateStoreSizes } from '../../../core/state-store/index.js';
+import { defaultStreamsLimits } from '../../../core/streams/index.js';
+import { defaultWalOptions } from '../../../core/wal/index.js';
+import { entryOverheadBytes, trimModeOf } from '../../config/validation.js';
+import { createMachine } from './replicas.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
+import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
+import type { OrderedStoreProvider } from '../../../core/state-store/index.js';
+import type { StreamsLimits, StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
+import type { Configuration } from '../../config/index.js';
+
+export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLimits {
+  return {
+    ...defaultStreamsLimits,
+    recordBytesMax: limits.recordBytes,
+    batchBytesMax: limits.batchBytes,
+    batchRecordsMax: limits.batchRecords,
+    attributesPerRecordMax: limits.attributesPerRecord,
+    attributeBytesPerRecordMax: limits.attributeBytesPerRecord,
+    labelledAttributesPerRecordMax: Math.max(
+      defaultStreamsLimits.labelledAttributesPerRecordMax,
+      limits.attributesPerRecord,
+    ),
+    // The node's limit also bounds each partition. The node-wide count is checked earlier.
+    streamsMax: limits.streams,
+    producersPerStreamMax: limits.producersPerStream,
+    producerIdleMs: producers.expiryMs,
+  };
+}
+
+export type ManagerOptions = PartitionManagerOptions<
+  StreamsResult | MetadataResult,
+  StreamsStateMachine | MetadataMachine
+>;
+
+/** The options that depend on cluster membership. */
+export type MemberOptions = Pick<
+  ManagerOptions,
+  'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'clusterId' | 'recordedRepository'
+>;
+
+function archivingOptions({ snapshots, stateStore, trim }: Configuration): ArchivingOptions {
+  return {
+    ...defaultArchivingOptions,
+    automatic: snapshots.automatic,
+    logBytes: snapshots.logBytes,
+    ageMs: snapshots.maxAgeMs,
+    compareMs: stateStore.compareEveryMs,
+    bytesPerSecondMax: snapshots.bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : snapshots.bytesPerSecond,
+    manifestsKept: snapshots.keep,
+    graceMs: snapshots.collectGraceMs,
+    // If two runs are more than half the grace period apart, the grace period of unused objects starts over.
+    collectEveryMs: Math.min(defaultArchivingOptions.collectEveryMs, snapshots.collectGraceMs / 4),
+    trimMarginEntries: trim.marginEntries,
+    trimDelayMs: trim.delayMs,
+    bootstrapHoldMs: trim.bootstrapHoldMs,
+  };
+}
+
+/**
+ * Ticks are finer than heartbeats. Two replicas whose randomized election timeouts fall into the same tick split the
+ * vote, whereas more frequent heartbeats would only add cost.
+ */
+const ticksPerHeartbeat = 2;
+
+export function partitionManagerOptions(
+  configuration: Configuration,
+  nodeId: NodeId,
+  storeProvider: OrderedStoreProvider,
+  onReplay: NonNullable<ManagerOptions['onReplay']>,
+  member: MemberOptions,
+): ManagerOptions {
+  const { wal, stateStore, append, limits, cluster } = configuration;
+  const { blockCacheBytes } = stateStore;
+  return {
+    nodeId,
+    ...member,
+    offersMax: configuration.snapshots.concurrent,
+    importsMax: configuration.snapshots.concurrent,
+    // The metadata is small, and the node needs it to know the cluster.
+    importsAtOnce: (partitionId) => partitionId === metadataPartitionId,
+    // Reserve the free space at which a full node accepts appends again. The metadata is exempt, because it may remove
+    // replicas from this node and so free space.
+    importReserveBytes: (partitionId) =>
+      partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
+    tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
+    storeProvider,
+    createMachine,
+    onReplay,
+    wal: {
+      segmentBytes: wal.segmentBytes,
+      recentEntriesCacheBytes: wal.cacheBytes,
+      spareSegments: wal.spareSegments,
+      // Writes accepted before the disk is found full must fit into the current segment.
+      maxPendingBytes: Math.min(defaultWalOptions.maxPendingBytes, wal.segmentBytes / 2),
+    },
+    storeSizes: {
+      ...defaultStateStoreSizes,
+      records: { ...defaultStateStoreSizes.records, blockCacheBytes },
+      index: { ...defaultStateStoreSizes.index, blockCacheBytes },
+    },
+    flush: {
+      budgetBytes: stateStore.dirtyBudgetBytes,
+      // Applies wait only when flushes cannot keep up: at twice the budget.
+      hardLimitBytes: 2 * stateStore.dirtyBudgetBytes,
+      storeBytes: stateStore.flushBytes,
+      ageMs: stateStore.flushAgeMs,
+    },
+    replica: {
+      electionTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
+      heartbeatTicks: ticksPerHeartbeat,
+      // One election timeout, so that a group with more frequent traffic does not quiesce and wake all the time.
+      quietAfterTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
+      reads:
+        cluster.leaseDriftBound === undefined ? {} : { readMode: 'lease', clockDriftBound: cluster.leaseDriftBound },
+      trimMode: trimModeOf(configuration),
+      archiving: archivingOptions(configuration),
+      // Clients hit the node's admission limit first. The replica's own limit only guards against a bug there.
+      proposalsMax: append.inFlightItems + 1024,
+      proposalBytesMax: append.inFlightBytes + limits.batchBytes + entryOverheadBytes,
+      raftLimits: {
+        entryBytesMax: limits.batchBytes + entryOverheadBytes,
+        uncommittedBytesMax: append.inFlightBytes + limits.batchBytes,
+      },
+    },
+  };
+}
+
+/**
+ * Free space at which a full node accepts appends again. It is a quarter above the low-water mark, so that the node
+ * does not flap with every file that a compaction writes and deletes.
+ */
+export function resumeMarkBytes(lowWaterMarkBytes: number): number {
+  return Math.ceil(lowWaterMarkBytes * 1.25);
+}

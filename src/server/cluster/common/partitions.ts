@@ -1,0 +1,41 @@
+/** The partitions of a node, as the API sees them. */
+import { asStreamsReplica, holdsStreams, metadataPartition } from './replicas.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { PartitionReplica } from '../../../core/partition/common/types.js';
+import type { StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
+import type { ClusterView } from './cluster-view.js';
+import type { LocalReplicas } from './local-replicas.js';
+
+export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;
+
+/** The part of a replica that operators see, for stream and metadata partitions alike. */
+export type ShownReplica = Pick<StreamsReplica, 'partitionId' | 'status' | 'storeBytes' | 'verify'>;
+
+/** What the services need of a node's partitions. */
+export interface Partitions {
+  /** Partition of each hash slot. */
+  readonly slotPartitions: readonly PartitionId[];
+  /** Ascending. */
+  readonly partitionIds: readonly PartitionId[];
+  replicaOf(partitionId: PartitionId): StreamsReplica | undefined;
+  /** Partition 0, which holds no streams; undefined as long as this node has no replica of it. */
+  readonly metadata: ShownReplica | undefined;
+}
+
+export function partitionsOf(view: ClusterView, replicas: LocalReplicas): Partitions {
+  return {
+    get slotPartitions() {
+      return view.slotPartitions;
+    },
+    get partitionIds() {
+      return replicas.all.filter(holdsStreams).map(({ partitionId }) => partitionId);
+    },
+    replicaOf: (id) => {
+      const replica = id === metadataPartition ? undefined : replicas.find(id);
+      return replica && asStreamsReplica(replica);
+    },
+    get metadata() {
+      return replicas.find(metadataPartition);
+    },
+  };
+}

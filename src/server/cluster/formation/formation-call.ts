@@ -1,0 +1,148 @@
+/** The peer calls of cluster formation: get a node's state, ask for its promise, and `logboom cluster init`. */
+import { z } from 'zod';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
+import { asNodeId } from '../../../lib/base/ids.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { CallMethod, NodeAddress } from '../../../core/transport/index.js';
+import type { ListedNode } from '../../config/index.js';
+import type { FormationState } from './formation-verdict.js';
+
+export const formationMethod = 'formation-state';
+export const promiseMethod = 'formation-promise';
+export const initMethod = 'formation-init';
+
+const listSchema = z.array(z.object({ id: z.int(), linkAddress: z.string() })).max(64);
+const stateSchema: z.ZodType<FormationState> = z.object({
+  self: nodeDescriptionSchema,
+  listed: listSchema,
+  partitionCount: z.int(),
+  replicationFactor: z.int(),
+  record: formationRecordSchema.optional().transform((record) => record),
+  promisedTo: z.int().transform(asNodeId).optional(),
+});
+const promiseSchema = z.object({ listed: listSchema });
+const promiseAnswerSchema = z.object({ because: z.string().optional() });
+const initSchema = z.object({ chosen: z.array(z.int()).max(64) });
+const outcomeSchema: z.ZodType<InitOutcome> = z.union([
+  z.object({ record: formationRecordSchema }),
+  z.object({ because: z.string() }),
+]);
+
+const encode = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
+
+function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
+  try {
+    return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  } catch (error) {
+    throw new LogboomError('LINK_CORRUPT', `the ${what} is malformed`, { cause: error });
+  }
+}
+
+/** @param own this node's current state, which must include a record only once that is durable */
+export function formationHandler(own: () => FormationState): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 1024,
+    handle: async () => encode(own()),
+  };
+}
+
+/** @throws LogboomError LINK_CORRUPT, like every decoder here */
+export const decodeFormationState = (answer: Uint8Array): FormationState =>
+  decode(stateSchema, answer, "node's formation state");
+
+/** @param give resolves with undefined if the promise is given, otherwise with the reason */
+export function promiseHandler(
+  give: (founder: NodeId, listed: readonly ListedNode[]) => Promise<string | undefined>,
+): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 64 * 1024,
+    handle: async (request, { hello }) => {
+      const { listed } = decode(promiseSchema, request, 'formation promise request');
+      // A founder can request a promise only for itself.
+      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can form a cluster');
+      return encode({ because: await give(hello.nodeId, listed) });
+    },
+  };
+}
+
+export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encode({ listed });
+export const decodePromiseAnswer = (answer: Uint8Array): string | undefined =>
+  decode(promiseAnswerSchema, answer, 'formation promise response').because;
+
+export function initHandler(
+  init: (chosen: readonly number[], signal: AbortSignal) => Promise<InitOutcome>,
+): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 1024,
+    handle: async (request, { signal }) =>
+      encode(await init(decode(initSchema, request, 'cluster init request').chosen, signal)),
+  };
+}
+
+export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encode({ chosen });
+export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
+  decode(outcomeSchema, answer, 'cluster init response');
+
+/** `HOST:PORT`, which the configuration has checked. */
+export function nodeAddress(address: string): NodeAddress {
+  const colon = address.lastIndexOf(':');
+  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
+}
+
+/** The cluster that the node belongs to, or why there is none. */
+export type InitOutcome = { readonly record: FormationRecord } | { readonly because: string };
+
+interface Init {
+  /** Ids of listed nodes. */
+  readonly chosen: readonly number[];
+  readonly settle: (outcome: InitOutcome) => void;
+}
+
+/**
+ * Pending operator requests to form the cluster from a subset of the listed nodes. Each is tried once and the caller
+ * gets the outcome, so no cluster is formed later from a request that nobody is waiting for.
+ */
+export class InitRequests {
+  readonly #waiting = new Set<Init>();
+  #final: InitOutcome | undefined;
+
+  /** Resolves when the request was tried, or the node has become a member in any way. Rejects when `signal` aborts. */
+  async ask(chosen: readonly number[], signal: AbortSignal): Promise<InitOutcome> {
+    if (this.#final !== undefined) return this.#final;
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => {
+        this.#waiting.delete(init);
+        reject(signal.reason as Error);
+      };
+      const init: Init = {
+        chosen,
+        settle: (outcome) => {
+          this.#waiting.delete(init);
+          signal.removeEventListener('abort', giveUp);
+          resolve(outcome);
+        },
+      };
+      signal.addEventListener('abort', giveUp, { once: true });
+      this.#waiting.add(init);
+    });
+  }
+
+  /** The next request to try. */
+  next(): Init | undefined {
+    const [first] = this.#waiting;
+    return first;
+  }
+
+  /** Formation is over on this node: it is a member, or must ask to join an existing cluster. */
+  close(outcome: InitOutcome): void {
+    this.#final = outcome;
+    for (const { settle } of this.#waiting) settle(outcome);
+  }
+}

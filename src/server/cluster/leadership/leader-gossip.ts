@@ -1,0 +1,180 @@
+/**
+ * Each node tells every other node which partitions it leads, and whether it may lead more. A node without a replica of
+ * a partition has no other way to learn of its elections. This is only a hint: a node that does not lead rejects the
+ * requests sent to it.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
+import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { CallMethod } from '../../../core/transport/index.js';
+
+export const leadersMethod = 'leaders';
+
+/** Polled, because a changed wait reason triggers no event, and a newly connected peer has been told nothing yet. */
+const checkEveryMs = 2000;
+/** Announcements are repeated, in case one was lost. */
+const repeatMs = 10_000;
+const requestBytesMax = 256 * 1024;
+/** Sentinel partition id: the node must get no more leaderships. Older builds treat it as an unused partition. */
+const leadsNoMore = asPartitionId(-1);
+
+export interface Led {
+  readonly partitionId: PartitionId;
+  /** The Raft term. If two nodes claim to lead, the higher term wins. */
+  readonly term: number;
+  /** What the group's reconciliation is waiting for; empty if nothing. */
+  readonly waitsFor: string;
+}
+
+export interface LeaderGossipParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  /** The partitions that this node leads. */
+  readonly led: () => readonly Led[];
+  /** Whether it may be given leaderships. */
+  readonly mayLead: () => boolean;
+  /** The connected nodes, each with a value that identifies the current connection. */
+  readonly peers: () => ReadonlyMap<NodeId, unknown>;
+  readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
+}
+
+/** A peer's last announcement, decoded and as received. */
+interface Heard {
+  readonly text: string;
+  readonly mayLead: boolean;
+  readonly led: ReadonlyMap<PartitionId, Led>;
+}
+
+/** The last announcement sent to a peer. */
+interface Told {
+  readonly text: string;
+  readonly connection: unknown;
+  readonly atMs: number;
+}
+
+export class LeaderGossip {
+  readonly #parts: LeaderGossipParts;
+  readonly #stopping = new AbortController();
+  readonly #heard = new Map<NodeId, Heard>();
+  readonly #told = new Map<NodeId, Told>();
+  readonly #watchers = new Set<() => void>();
+  #wake: (() => void) | undefined;
+  #isDue = false;
+  #loop: Promise<void> | undefined;
+
+  constructor(parts: LeaderGossipParts) {
+    this.#parts = parts;
+  }
+
+  run(): void {
+    this.#loop = this.#repeat();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#wake?.();
+    await this.#loop;
+  }
+
+  /** Call it when this node's leaderships have changed. */
+  changed(): void {
+    this.#isDue = true;
+    this.#wake?.();
+  }
+
+  /** The other node that claims to lead the partition in the highest term. */
+  leaderOf(partitionId: PartitionId): NodeId | undefined {
+    return this.#newest(partitionId)?.nodeId;
+  }
+
+  termOf(partitionId: PartitionId): number {
+    return this.#newest(partitionId)?.term ?? 0;
+  }
+
+  waitReason(partitionId: PartitionId): string {
+    return this.#newest(partitionId)?.waitsFor ?? '';
+  }
+
+  /** True for a node that has announced nothing yet. */
+  mayLead(nodeId: NodeId): boolean {
+    return this.#heard.get(nodeId)?.mayLead ?? true;
+  }
+
+  #newest(partitionId: PartitionId): (Led & { readonly nodeId: NodeId }) | undefined {
+    let newest: (Led & { readonly nodeId: NodeId }) | undefined;
+    for (const [nodeId, { led }] of this.#heard) {
+      const found = led.get(partitionId);
+      if (found !== undefined && found.term > (newest?.term ?? -1)) newest = { ...found, nodeId };
+    }
+    return newest;
+  }
+
+  /** Calls back when a peer's announcement changes. Returns a function that unsubscribes. */
+  watch(onChange: () => void): () => void {
+    const watcher = (): void => onChange();
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
+  get handler(): CallMethod {
+    return {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax,
+      handle: async (request, { hello }) => {
+        if (hello.nodeId !== undefined) this.#onTold(hello.nodeId, new TextDecoder().decode(request));
+        return new Uint8Array(0);
+      },
+    };
+  }
+
+  #onTold(nodeId: NodeId, text: string): void {
+    if (this.#heard.get(nodeId)?.text === text) return;
+    this.#heard.set(nodeId, { text, ...decode(text) });
+    for (const watcher of [...this.#watchers]) watcher();
+  }
+
+  async #repeat(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      this.#isDue = false;
+      this.#tell();
+      await this.#pause();
+    }
+  }
+
+  /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
+  #tell(): void {
+    const { environment, led, mayLead, peers, call } = this.#parts;
+    const leads = led().map(({ partitionId, term, waitsFor }) => [partitionId, term, waitsFor]);
+    const text = JSON.stringify(mayLead() ? leads : [...leads, [leadsNoMore, 0, '']]);
+    const request = new TextEncoder().encode(text);
+    const nowMs = environment.clock.monotonicMs();
+    for (const [nodeId, connection] of peers()) {
+      const told = this.#told.get(nodeId);
+      const isTold = told?.text === text && told.connection === connection && nowMs - told.atMs < repeatMs;
+      if (isTold) continue;
+      this.#told.set(nodeId, { text, connection, atMs: nowMs });
+      // Not awaited: an unresponsive node must not delay the next announcement to the others.
+      call(nodeId, request).catch((error: unknown) => {
+        this.#told.delete(nodeId);
+        if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { peer: nodeId, error });
+      });
+    }
+  }
+
+  async #pause(): Promise<void> {
+    if (this.#isDue) return;
+    const woken = new AbortController();
+    this.#wake = () => woken.abort();
+    const { clock } = this.#parts.environment;
+    await sleep(clock, untilNextRoundMs(clock, checkEveryMs), woken.signal);
+    this.#wake = undefined;
+  }
+}
+
+function decode(text: string): Omit<Heard, 'text'> {
+  const list = JSON.parse(text) as [PartitionId, number, string][];
+  const led = new Map(list.map(([partitionId, term, waitsFor]) => [partitionId, { partitionId, term, waitsFor }]));
+  return { mayLead: !led.delete(leadsNoMore), led };
+}

@@ -1,0 +1,131 @@
+/** Makes this node a cluster member, by forming or joining a cluster, and keeps the record in its data directory. */
+import { replicationFactorOf } from '../../config/index.js';
+import { reachableAddress } from '../../../lib/platform/listen.js';
+import { readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
+import { FormationHost } from '../formation/formation-host.js';
+import { adoptSingleNode } from '../formation/single-node.js';
+import { joinMethod } from './join-call.js';
+import { joinCluster } from './join-client.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { Configuration } from '../../config/index.js';
+import type { NodeDescription } from '../../../core/metadata/index.js';
+import type { NodeAddress } from '../../../core/transport/index.js';
+import type { DataDirectory } from '../common/data-directory.js';
+import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
+import type { FormationState } from '../formation/formation-verdict.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+
+export interface EnrollmentParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly directory: DataDirectory;
+  /** This node's description, as far as it is known before the listeners start. */
+  readonly self: NodeDescription;
+  readonly links: ClusterLinks;
+  readonly signal: AbortSignal;
+}
+
+export class Enrollment {
+  readonly #parts: EnrollmentParts;
+  readonly #formation: FormationHost;
+  #self: NodeDescription;
+  #record: FormationRecord | undefined;
+
+  constructor(parts: EnrollmentParts) {
+    this.#parts = parts;
+    this.#self = parts.self;
+    const { environment, directory, links } = parts;
+    const own = (): FormationState => this.formationState;
+    this.#formation = new FormationHost({ environment, directory: directory.path, own, links });
+  }
+
+  /** This node's current description. */
+  get self(): NodeDescription {
+    return this.#self;
+  }
+
+  /** Undefined until the node belongs to a cluster. */
+  get record(): FormationRecord | undefined {
+    return this.#record;
+  }
+
+  /** The state that this node reports while it belongs to no cluster. */
+  get formationState(): FormationState {
+    const { configuration } = this.#parts;
+    const { nodes } = configuration.cluster;
+    const { id, linkAddress } = this.#self;
+    return {
+      self: this.#self,
+      // A node without a list is a cluster of its own.
+      listed: nodes.length > 0 ? nodes : [{ id, linkAddress }],
+      partitionCount: configuration.partitions,
+      replicationFactor: replicationFactorOf(configuration),
+      record: undefined,
+      promisedTo: this.#formation.promisedTo,
+    };
+  }
+
+  /**
+   * Listens for other nodes, and resolves when this node is a cluster member: at once if it already was one, otherwise
+   * when it has formed or joined a cluster.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CLUSTER_MISMATCH, CONFIGURATION_INVALID, DATA_CORRUPT
+   */
+  async join(): Promise<FormationRecord> {
+    const { environment, directory, configuration, links } = this.#parts;
+    await adoptSingleNode(environment, directory, this.#self, replicationFactorOf(configuration));
+    const stored = await readFormationRecord(environment, directory.path);
+    // Load the record before listening. Otherwise the node could report that it is empty, and a second cluster could be
+    // formed with it.
+    if (stored) this.#joined(stored);
+    else await this.#formation.open();
+    this.#linksListen(await links.run());
+    if (stored) return stored;
+    const record = await this.#findCluster();
+    this.#joined(record);
+    return record;
+  }
+
+  /** The API listens at these addresses, as `host:port`. */
+  advertise(advertisedAddresses: readonly string[]): void {
+    this.#self = { ...this.#self, advertisedAddresses };
+  }
+
+  /** The node starts with another metadata replica from now on. Durable when it resolves. */
+  async changeSeat(seat: MetadataSeat): Promise<void> {
+    const { environment, directory } = this.#parts;
+    if (this.#record === undefined) return;
+    const record = { ...this.#record, seat };
+    await writeFormationRecord(environment, directory.path, record);
+    this.#joined(record);
+  }
+
+  async #findCluster(): Promise<FormationRecord> {
+    const { environment, directory, configuration, links, signal } = this.#parts;
+    const { nodes, join, autoJoin } = configuration.cluster;
+    if (join.length === 0) {
+      const formed = await this.#formation.form(signal, autoJoin);
+      if (formed !== 'join') return formed;
+    }
+    const listed = nodes.filter(({ id }) => id !== this.#self.id).map(({ linkAddress }) => linkAddress);
+    return joinCluster({
+      environment,
+      directory: directory.path,
+      signal,
+      self: this.#self,
+      addresses: [...join, ...listed],
+      ask: (address, request) => links.callAt(address, joinMethod, request),
+    });
+  }
+
+  #linksListen(address: NodeAddress | undefined): void {
+    if (address === undefined || this.#self.linkAddress !== '') return;
+    this.#self = { ...this.#self, linkAddress: reachableAddress(address.host, address.port) };
+  }
+
+  #joined(record: FormationRecord): void {
+    this.#record = record;
+    this.#parts.links.joined(record);
+    this.#formation.joined(record);
+  }
+}

@@ -1,0 +1,23 @@
+/** The membership of the cluster, as the admin API sees and changes it. */
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { AppliedResult, ClusterState, MetadataCommand, NodeView } from '../../../core/metadata/index.js';
+
+/** The authoritative view of the members, on the metadata leader. */
+export interface Membership {
+  /** @throws LogboomError NOT_LEADER */
+  readonly state: () => ClusterState;
+  /** Nodes that have asked to join and have not been admitted. */
+  readonly pending: () => readonly PendingSketch[];
+  /** What a group's reconciliation is waiting for; empty if nothing. */
+  readonly waitReason: (partitionId: PartitionId) => string;
+  /** @throws LogboomError the reason why the command was rejected */
+  readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;
+  readonly approve: (nodeId: NodeId) => Promise<void>;
+  readonly replace: (nodeId: NodeId) => Promise<void>;
+}
+
+interface PendingSketch {
+  readonly node: Pick<NodeView, 'id' | 'name' | 'linkAddress' | 'incarnation'>;
+  readonly kind: 'add' | 'replace' | 'none';
+  readonly because: string;
+}

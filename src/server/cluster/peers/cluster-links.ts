@@ -1,0 +1,285 @@
+/** A member's peer connections: admits peers, routes Raft messages to nodes, and checks their senders. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { linkListenAddress } from '../../config/index.js';
+import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
+import { memberOf, nodesOf } from '../common/formation-record.js';
+import { encodePeerCall, peerSnapshotHandler, peerSnapshotMethod } from './peer-call.js';
+import { PeerAddresses } from './peer-addresses.js';
+import { ReplicaDirectory } from '../common/replica-directory.js';
+import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { ClusterState, NodeDescription, NodeView } from '../../../core/metadata/index.js';
+import type { AskOptions, NodeHeartbeatTransport, ReplicaTransport } from '../../../core/partition/index.js';
+import type { WireMessage } from '../../../core/raft/types.js';
+import type {
+  CallMethod,
+  Delivery,
+  LinkHost,
+  LinkIdentity,
+  LossScope,
+  MakeLinks,
+  MemberHello,
+  NodeAddress,
+  NodeLinks,
+} from '../../../core/transport/index.js';
+import type { Configuration, ListedNode } from '../../config/index.js';
+import type { NodeManager } from '../common/replicas.js';
+import type { NodeSecurity } from '../../auth/node-security.js';
+import type { FormationRecord } from '../common/formation-record.js';
+import type { FormationState } from '../formation/formation-verdict.js';
+
+const askTimeoutMs = 2000;
+
+/** The part of the node's security (certificates and tokens) that peer connections use. */
+export type LinkSecurity = Pick<NodeSecurity, 'linkTls' | 'onLinkRenewal' | 'followNodes'>;
+
+export type PeerCalls = Pick<ClusterLinks, 'handle' | 'call'>;
+
+export interface ClusterLinksParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly self: Pick<NodeDescription, 'id' | 'incarnation' | 'featureLevel'>;
+  readonly security: LinkSecurity;
+  readonly makeLinks: MakeLinks;
+  /** This node's state while it belongs to no cluster. */
+  readonly formationState: () => FormationState;
+}
+
+export class ClusterLinks implements LinkHost, ReplicaTransport {
+  readonly #parts: ClusterLinksParts;
+  readonly #links: NodeLinks;
+  readonly #listens: boolean;
+  #record: FormationRecord | undefined;
+  #state: ClusterState | undefined;
+  #directory: ReplicaDirectory | undefined;
+  #manager: NodeManager | undefined;
+  readonly #addresses: PeerAddresses;
+
+  constructor(parts: ClusterLinksParts) {
+    this.#parts = parts;
+    this.#addresses = new PeerAddresses(parts.self.id, parts.configuration.cluster.nodes);
+    const tls = parts.security.linkTls;
+    const listen = linkListenAddress(parts.configuration);
+    this.#listens = listen !== undefined;
+    this.#links = parts.makeLinks(parts.environment, {
+      listen: listen ?? { host: '127.0.0.1', port: 0 },
+      host: this,
+      ...(tls === undefined ? {} : { tls }),
+    });
+    parts.security.onLinkRenewal(() => this.#links.renewTls());
+    this.#links.handle(
+      formationMethod,
+      formationHandler(() => ({ ...parts.formationState(), record: this.#record })),
+    );
+    this.#links.handle(
+      peerSnapshotMethod,
+      peerSnapshotHandler(() => this.#manager),
+    );
+  }
+
+  /**
+   * Listens on the peer port and returns the address. Returns undefined for a single node without a peer port.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
+   */
+  async run(): Promise<NodeAddress | undefined> {
+    return this.#listens ? this.#links.run() : undefined;
+  }
+
+  stop(): Promise<void> {
+    return this.#links.stop();
+  }
+
+  /** The node is a member from here on: the record is durable. */
+  joined(record: FormationRecord): void {
+    this.#record = record;
+    this.#directory = new ReplicaDirectory(record, this.#state);
+    if (this.#state === undefined) this.#setPeers(nodesOf(record));
+  }
+
+  /** Messages are delivered to these replicas from here on. */
+  attach(manager: NodeManager): void {
+    this.#manager = manager;
+  }
+
+  /** The metadata has changed. */
+  follow(state: ClusterState): void {
+    this.#state = state;
+    if (this.#record) this.#directory = new ReplicaDirectory(this.#record, state);
+    this.#setPeers([...state.nodes.values()].filter((node) => this.#isPresent(node)));
+  }
+
+  /** A removed node stays a peer until its replicas have left their groups, because it may still lead them. */
+  #isPresent({ id, state }: NodeView): boolean {
+    const partitions = [...(this.#state?.partitions.values() ?? [])];
+    return state !== 'removed' || partitions.some(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
+  }
+
+  #setPeers(nodes: readonly NodeDescription[]): void {
+    this.#parts.security.followNodes(nodes);
+    const peers = nodes.filter(({ id, linkAddress }) => id !== this.#parts.self.id && linkAddress !== '');
+    for (const nodeId of this.peers) if (!peers.some(({ id }) => id === nodeId)) this.#links.removePeer(nodeId);
+    for (const { id, address } of this.#addresses.known(peers)) this.#links.setPeer(id, nodeAddress(address));
+  }
+
+  /** Switches unreachable nodes to their other known address. Called every few seconds. */
+  tryOtherAddresses(): void {
+    for (const { nodeId, state } of this.#links.status) {
+      const other = state === 'connected' ? undefined : this.#addresses.other(nodeId);
+      if (other !== undefined) this.#links.setPeer(nodeId, nodeAddress(other));
+    }
+  }
+
+  get peers(): readonly NodeId[] {
+    return this.#links.status.map(({ nodeId }) => nodeId);
+  }
+
+  /** Peers that answer. */
+  get connected(): readonly NodeId[] {
+    return [...this.hellos.keys()];
+  }
+
+  /** The hello of each connected peer. Every connection has its own object. */
+  get hellos(): ReadonlyMap<NodeId, MemberHello> {
+    return new Map(
+      this.#links.status.flatMap(({ nodeId, hello }): [NodeId, MemberHello][] =>
+        hello === undefined ? [] : [[nodeId, hello]],
+      ),
+    );
+  }
+
+  /** The known addresses of other nodes, which may be outdated. */
+  get addresses(): readonly string[] {
+    return this.#addresses.all;
+  }
+
+  get directory(): ReplicaDirectory | undefined {
+    return this.#directory;
+  }
+
+  /** Also works for a node that is not a member yet. @throws LogboomError see `Links.callAt` */
+  async askFormation({ linkAddress }: ListedNode): Promise<FormationState> {
+    const options = { timeoutMs: askTimeoutMs };
+    return decodeFormationState(
+      await this.#links.callAt(nodeAddress(linkAddress), formationMethod, new Uint8Array(0), options),
+    );
+  }
+
+  /** Registers the handler of a peer call. */
+  handle(method: string, implementation: CallMethod): void {
+    this.#links.handle(method, implementation);
+  }
+
+  /** Calls whichever node listens at a peer address. @throws LogboomError see `Links.callAt` */
+  callAt(address: string, method: string, request: Uint8Array): Promise<Uint8Array> {
+    return this.#links.callAt(nodeAddress(address), method, request, { timeoutMs: askTimeoutMs });
+  }
+
+  /** @throws LogboomError see `Links.call` */
+  call(nodeId: NodeId, method: string, request: Uint8Array): Promise<Uint8Array> {
+    return this.#links.call(nodeId, method, request, { timeoutMs: askTimeoutMs });
+  }
+
+  send(partitionId: PartitionId, messages: readonly WireMessage[]): void {
+    // Most messages go to different nodes. Consecutive ones to the same node are sent together, in order.
+    for (let from = 0; from < messages.length;) {
+      const to = (messages[from] as WireMessage).to;
+      let end = from + 1;
+      while (messages[end]?.to === to) end += 1;
+      const nodeId = this.#directory?.nodeOf(partitionId, to);
+      const isAll = from === 0 && end === messages.length;
+      if (nodeId !== undefined) this.#links.send(nodeId, partitionId, isAll ? messages : messages.slice(from, end));
+      from = end;
+    }
+  }
+
+  async ask(partitionId: PartitionId, to: ReplicaId, request: Uint8Array, options: AskOptions): Promise<Uint8Array> {
+    const nodeId = this.#directory?.nodeOf(partitionId, to);
+    if (nodeId === undefined) {
+      throw new LogboomError('NODE_UNREACHABLE', `no node is known to have replica ${to} of partition ${partitionId}`, {
+        facts: { partition: partitionId, replica: to, outcome: 'not-sent' },
+      });
+    }
+    const { answerBytesMax, ...rest } = options;
+    const callOptions = { ...rest, responseBytesMax: answerBytesMax };
+    return this.#links.call(nodeId, peerSnapshotMethod, encodePeerCall(partitionId, request), callOptions);
+  }
+
+  /** The transport for node heartbeats, and the replica-to-node lookup needed to evaluate them. */
+  get nodeHeartbeats(): NodeHeartbeatTransport {
+    return {
+      nodeOf: (partitionId, replicaId) => this.#directory?.nodeOf(partitionId, replicaId),
+      send: (epoch) => this.#links.sendNodeHeartbeat(epoch),
+    };
+  }
+
+  identity(): LinkIdentity {
+    const { id: nodeId, incarnation, featureLevel } = this.#parts.self;
+    return { nodeId, incarnation, clusterId: this.#record?.clusterId, featureLevel };
+  }
+
+  admit({ nodeId, incarnation, clusterId, featureLevel }: MemberHello): LogboomError | undefined {
+    const node = this.#state?.nodes.get(nodeId);
+    const isRetired = node?.retiredIncarnations.includes(incarnation) === true;
+    // Check this before the feature level: a removed node exits only when it gets NODE_REMOVED, whatever its build.
+    if (isRetired || (node?.incarnation === incarnation && !this.#isPresent(node))) return removed(nodeId);
+    const level = this.#state?.featureLevel ?? firstFeatureLevel;
+    if (featureLevel < level) return tooOld(nodeId, featureLevel, level);
+    const known = node ?? (this.#record && memberOf(this.#record, nodeId));
+    if (known === undefined) {
+      return new LogboomError('CLUSTER_MISMATCH', `node ${nodeId} is not a member of cluster ${clusterId}`, {
+        facts: { node: nodeId },
+      });
+    }
+    if (known.incarnation === incarnation) return undefined;
+    return new LogboomError(
+      'NODE_INCARNATION_MISMATCH',
+      `node ${nodeId} is known with another data directory (incarnation ${known.incarnation}, not ${incarnation}): two nodes ` +
+        'have this id, or its disk was wiped',
+      { facts: { node: nodeId, incarnation, known_incarnation: known.incarnation } },
+    );
+  }
+
+  /**
+   * Delivers a message only if the metadata places its sender on the node that it came from, and its recipient on this
+   * node. Any other message is dropped, as if the network had lost it.
+   */
+  deliver(from: NodeId, deliveries: readonly Delivery[]): void {
+    const { self } = this.#parts;
+    for (const { partitionId, message } of deliveries) {
+      const isKnown =
+        this.#directory?.nodeOf(partitionId, message.from) === from &&
+        this.#directory.nodeOf(partitionId, message.to) === self.id;
+      if (isKnown) this.#manager?.deliver(partitionId, message);
+    }
+  }
+
+  onNodeHeartbeat(from: NodeId, epoch: number): void {
+    this.#manager?.hear(from, epoch);
+  }
+
+  onUnreachable(nodeId: NodeId, partitions: LossScope): void {
+    for (const [partitionId, replicaId] of this.#directory?.replicasOn(nodeId) ?? []) {
+      if (partitions === 'all' || partitions.includes(partitionId))
+        this.#manager?.peerUnreachable(partitionId, replicaId);
+    }
+  }
+}
+
+function tooOld(nodeId: NodeId, supported: number, level: number): LogboomError {
+  return new LogboomError(
+    'FEATURE_LEVEL_UNSUPPORTED',
+    `node ${nodeId} supports feature level ${supported}, and the cluster runs at ${level}: start a newer build`,
+    { facts: { node: nodeId, supported, feature_level: level } },
+  );
+}
+
+function removed(nodeId: NodeId): LogboomError {
+  return new LogboomError(
+    'NODE_REMOVED',
+    `node ${nodeId} was removed from the cluster or replaced, so its data directory can no longer be used. To ` +
+      'join again, start it with an empty one',
+    { facts: { node: nodeId } },
+  );
+}

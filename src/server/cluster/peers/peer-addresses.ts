@@ -1,0 +1,47 @@
+/**
+ * The addresses of other nodes, from the configuration and from the metadata. Either can be newer: an operator may edit
+ * the list, and a moved node updates the metadata. The configured address is tried first, and then the other.
+ */
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { NodeDescription } from '../../../core/metadata/index.js';
+import type { ListedNode } from '../../config/index.js';
+
+export class PeerAddresses {
+  readonly #self: NodeId;
+  readonly #listed: ReadonlyMap<number, string>;
+  readonly #used = new Map<NodeId, string>();
+  #told = new Map<NodeId, string>();
+
+  constructor(self: NodeId, listed: readonly ListedNode[]) {
+    this.#self = self;
+    this.#listed = new Map(listed.map(({ id, linkAddress }) => [id, linkAddress]));
+  }
+
+  /** The address to use for each node. If a node's address in the metadata changes at run time, the new one wins. */
+  known(nodes: readonly Pick<NodeDescription, 'id' | 'linkAddress'>[]): { id: NodeId; address: string }[] {
+    const known = nodes.map(({ id, linkAddress }) => {
+      const before = this.#told.get(id);
+      const hasMoved = before !== undefined && before !== linkAddress;
+      const address = hasMoved ? linkAddress : (this.#used.get(id) ?? this.#listed.get(id) ?? linkAddress);
+      this.#used.set(id, address);
+      return { id, address };
+    });
+    this.#told = new Map(nodes.map(({ id, linkAddress }) => [id, linkAddress]));
+    return known;
+  }
+
+  /** Switches to the node's other address and returns it; undefined if only one is known. */
+  other(nodeId: NodeId): string | undefined {
+    const [listed, told] = [this.#listed.get(nodeId), this.#told.get(nodeId)];
+    const used = this.#used.get(nodeId);
+    const other = [listed, told].find((address) => address !== undefined && address !== used);
+    if (other !== undefined) this.#used.set(nodeId, other);
+    return other;
+  }
+
+  /** The known addresses of all other nodes. */
+  get all(): readonly string[] {
+    const listed = [...this.#listed].filter(([id]) => id !== this.#self).map(([, address]) => address);
+    return [...new Set([...this.#told.values(), ...listed])];
+  }
+}

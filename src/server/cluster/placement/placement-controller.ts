@@ -1,0 +1,194 @@
+/** Runs on the metadata leader, and changes replica placement and leaderships step by step. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { Rounds } from '../../../lib/async/rounds.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import {
+  clusterSettings,
+  leaderTransfers,
+  nextFeatureLevel,
+  nextMove,
+  presentNodes,
+  verdictOn,
+} from '../../../core/metadata/index.js';
+import { NodeLiveness } from './node-liveness.js';
+import { TransferPauses } from '../leadership/transfer-pauses.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { ClusterState, LeaderTransfer, Liveness } from '../../../core/metadata/index.js';
+import type { MetadataProposals } from '../common/metadata-proposals.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { Leaders } from '../leadership/leaders.js';
+import type { NodeLeadership } from '../leadership/node-leadership.js';
+import type { JoinHandler } from '../membership/join-handler.js';
+
+const checkEveryMs = 500;
+/** Each transfer interrupts a partition, and the next ones are better planned once these have taken effect. */
+const transferEveryMs = 2000;
+/** Each round makes one transfer per this many partitions, so that a large cluster converges within a minute or two. */
+const partitionsPerTransfer = 32;
+const transferPauseMsMax = 600_000;
+/** A lower cap for a draining node, which cannot be removed until its leaderships have moved. */
+const leavingPauseMsMax = 60_000;
+
+export interface PlacementControllerParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
+  readonly nodeId: NodeId;
+  readonly proposals: MetadataProposals;
+  /** The highest that this node's build supports. */
+  readonly featureLevel: number;
+  readonly view: Pick<ClusterView, 'leaderState'>;
+  /** The other nodes that are connected now, and the feature level that each supports. */
+  readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
+  readonly joins: Pick<JoinHandler, 'arriving'>;
+  readonly leadership: Pick<NodeLeadership, 'mayLead' | 'transfer'>;
+  readonly leaders: Pick<Leaders, 'leaderOf'>;
+}
+
+/** The inputs of planning. If a check finds nothing to do, planning is skipped until they change. */
+interface Situation {
+  readonly state: ClusterState;
+  /** The liveness verdict of each node, in table order. */
+  readonly verdicts: readonly string[];
+  /** The leader of each partition, in table order. */
+  readonly leaders: readonly (NodeId | undefined)[];
+}
+
+export class PlacementController {
+  readonly #parts: PlacementControllerParts;
+  readonly #rounds: Rounds;
+  readonly #liveness = new NodeLiveness();
+  #lastTransferMs = Number.NEGATIVE_INFINITY;
+  readonly #pauses: TransferPauses;
+  #atRest: Situation | undefined;
+
+  constructor(parts: PlacementControllerParts) {
+    this.#parts = parts;
+    this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
+    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, () => this.#checkIfLeader());
+  }
+
+  run(): void {
+    this.#rounds.run();
+  }
+
+  stop(): Promise<void> {
+    return this.#rounds.stop();
+  }
+
+  async #checkIfLeader(): Promise<void> {
+    const state = this.#parts.view.leaderState;
+    if (state !== undefined) await this.#check(state).catch((error: unknown) => this.#failed(error));
+    else {
+      this.#liveness.reset();
+      this.#atRest = undefined;
+    }
+  }
+
+  async #check(state: ClusterState): Promise<void> {
+    const { environment, nodeId, links, joins, leadership } = this.#parts;
+    const present = presentNodes(state).map(({ id }) => id);
+    const nowMs = environment.clock.monotonicMs();
+    const heard = [nodeId, ...links.hellos.keys(), ...joins.arriving];
+    const alive = new Map(heard.map((id) => [id, { mayLead: leadership.mayLead(id) }]));
+    const liveness = this.#liveness.observe(present, alive, nowMs);
+    await this.#raiseFeatureLevel(state);
+    const situation = this.#situation(state, present, liveness);
+    if (this.#atRest !== undefined && isSame(this.#atRest, situation)) return;
+    this.#atRest = undefined;
+    const hasMoved = await this.#move(state, liveness);
+    const hasTransferred = await this.#transfer(state, liveness, nowMs);
+    if (!hasMoved && !hasTransferred) this.#atRest = situation;
+  }
+
+  #situation(state: ClusterState, present: readonly NodeId[], liveness: Liveness): Situation {
+    const settings = clusterSettings(state.settings);
+    return {
+      state,
+      verdicts: present.map((id) => verdictOn(id, liveness, settings)),
+      leaders: Array.from(state.partitions.keys(), (id) => this.#parts.leaders.leaderOf(id)),
+    };
+  }
+
+  async #raiseFeatureLevel(state: ClusterState): Promise<void> {
+    const level = nextFeatureLevel(state);
+    const { environment, proposals, links } = this.#parts;
+    // The table may still record a node's level from before a downgrade, so check the running builds too.
+    const supported = [
+      this.#parts.featureLevel,
+      ...Array.from(links.hellos.values(), ({ featureLevel }) => featureLevel),
+    ];
+    if (level === undefined || supported.some((own) => level > own)) return;
+    environment.logger.info('raising the cluster feature level', { from: state.featureLevel, to: level });
+    await proposals.propose({ type: 'raise-feature-level', level });
+  }
+
+  /** Returns whether there was something to move. */
+  async #move(state: ClusterState, liveness: Liveness): Promise<boolean> {
+    const { environment, proposals } = this.#parts;
+    const move = nextMove(state, liveness);
+    if (move === undefined) return false;
+    const { partitionId, expectedVersion, desired, reason, from, to } = move;
+    const requestId = nextIdentity(environment.random);
+    environment.logger.info('changing replica placement', {
+      partition: partitionId,
+      reason,
+      ...(from === undefined ? {} : { fromReplica: from }),
+      ...(to === undefined ? {} : { toNode: to }),
+    });
+    await proposals.propose({ type: 'set-placement', partitionId, requestId, expectedVersion, desired });
+    return true;
+  }
+
+  /** Returns whether there was something to transfer, or may be once recent transfers and pauses are over. */
+  async #transfer(state: ClusterState, liveness: Liveness, nowMs: number): Promise<boolean> {
+    if (nowMs - this.#lastTransferMs < transferEveryMs) return true;
+    const leaders = new Map<PartitionId, NodeId>();
+    for (const id of state.partitions.keys()) {
+      const leader = this.#parts.leaders.leaderOf(id);
+      if (leader !== undefined) leaders.set(id, leader);
+    }
+    // Read this first, so that a pause that expires during this check is not missed.
+    const isAnyPaused = this.#pauses.isAny;
+    const wanted = leaderTransfers(state, liveness, leaders, (partitionId) => this.#pauses.of(partitionId));
+    const transfers = wanted.slice(0, Math.ceil(leaders.size / partitionsPerTransfer));
+    if (transfers.length === 0) return isAnyPaused;
+    this.#lastTransferMs = nowMs;
+    await Promise.all(transfers.map((next) => this.#carryOut(next).catch((error: unknown) => this.#failed(error))));
+    return true;
+  }
+
+  async #carryOut({
+    partitionId,
+    fromNodeId,
+    toNodeId,
+    toReplicaId: replicaId,
+    reason,
+  }: LeaderTransfer): Promise<void> {
+    const { environment, leadership } = this.#parts;
+    environment.logger.info('rebalancing leadership', {
+      partition: partitionId,
+      reason,
+      from: fromNodeId,
+      to: toNodeId,
+    });
+    try {
+      await leadership.transfer(fromNodeId, { partitionId, replicaId });
+      this.#pauses.transferred(partitionId);
+    } catch (error) {
+      this.#pauses.failed(partitionId, replicaId, error, reason === 'leaving-node' ? leavingPauseMsMax : undefined);
+      throw error;
+    }
+  }
+
+  /** The change was outdated, or failed for another transient reason. The next check plans again. */
+  #failed(error: unknown): void {
+    if (!isLogboomError(error)) throw error;
+    this.#parts.environment.logger.debug('placement change failed', { error });
+  }
+}
+
+const isSame = (one: Situation, other: Situation): boolean =>
+  one.state === other.state && areSame(one.verdicts, other.verdicts) && areSame(one.leaders, other.leaders);
+
+const areSame = (one: readonly unknown[], other: readonly unknown[]): boolean =>
+  one.length === other.length && one.every((value, at) => value === other[at]);

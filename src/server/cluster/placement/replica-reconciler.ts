@@ -1,0 +1,125 @@
+/** Creates and removes this node's replicas to match the newest table, one table at a time. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
+import { metadataPartition } from '../common/replicas.js';
+import { seatIn } from '../common/formation-record.js';
+import { isMetadata, replicaWork } from '../common/own-replicas.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { ClusterState } from '../../../core/metadata/index.js';
+import type { ReplicaPlacement } from '../../../core/partition/index.js';
+import type { NodeManager, NodeReplica } from '../common/replicas.js';
+import type { Enrollment } from '../membership/enrollment.js';
+
+const tryAgainMs = 5000;
+
+export interface ReplicaReconcilerParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly nodeId: NodeId;
+  readonly manager: NodeManager;
+  readonly enrollment: Pick<Enrollment, 'record' | 'changeSeat'>;
+  readonly onAdded: (replica: NodeReplica) => void;
+  /** Called before a replica is removed. */
+  readonly onRemoving: (partitionId: PartitionId) => Promise<void> | void;
+  /** Called if the node cannot host its assigned replicas. */
+  readonly onFatal: (error: Error) => void;
+}
+
+export class ReplicaReconciler {
+  readonly #parts: ReplicaReconcilerParts;
+  readonly #stopping = new AbortController();
+  /** The newest table that is waiting to be processed. Older waiting tables are skipped. */
+  #next: ClusterState | undefined;
+  #working: Promise<void> = Promise.resolve();
+  #settled: Promise<void> = Promise.resolve();
+  #onSettled: () => void = () => {};
+  #isWorking = false;
+
+  constructor(parts: ReplicaReconcilerParts) {
+    this.#parts = parts;
+  }
+
+  follow(state: ClusterState): void {
+    this.#next = state;
+    if (this.#isWorking) return;
+    this.#isWorking = true;
+    this.#settled = new Promise((resolve) => (this.#onSettled = resolve));
+    this.#working = this.#work();
+  }
+
+  /** Resolves when this node's replicas match the tables so far, or when a step has failed and must be retried. */
+  get settled(): Promise<void> {
+    return this.#settled;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#working;
+  }
+
+  async #work(): Promise<void> {
+    const { signal } = this.#stopping;
+    try {
+      for (let state = this.#take(); state !== undefined && !signal.aborted; state = this.#take()) {
+        await this.#carryOut(state).catch((error: unknown) => this.#failed(error, state));
+      }
+    } catch (error) {
+      const isStopping = signal.aborted || isLogboomError(error, 'SHUTTING_DOWN');
+      if (!isStopping) this.#parts.onFatal(error as Error);
+    } finally {
+      this.#isWorking = false;
+      this.#onSettled();
+    }
+  }
+
+  /** Retries transient errors such as a full disk. The node keeps serving its existing replicas meanwhile. */
+  async #failed(error: unknown, state: ClusterState): Promise<void> {
+    const { clock, logger } = this.#parts.environment;
+    const { signal } = this.#stopping;
+    const passes = isDiskError(error) || (isLogboomError(error) && error.retryable && error.reason !== 'SHUTTING_DOWN');
+    if (signal.aborted || !passes) throw error;
+    logger.error('an assigned replica cannot be created or removed yet', {
+      error: String(error),
+      retryInMs: tryAgainMs,
+    });
+    this.#next ??= state;
+    this.#onSettled();
+    await sleep(clock, tryAgainMs, signal);
+  }
+
+  #take(): ClusterState | undefined {
+    const state = this.#next;
+    this.#next = undefined;
+    return state;
+  }
+
+  async #carryOut(state: ClusterState): Promise<void> {
+    const { nodeId, manager } = this.#parts;
+    const held = manager.replicas.map(({ partitionId, replicaId }) => ({ partitionId, replicaId }));
+    const { remove, make } = replicaWork(state, nodeId, held, (replica) => manager.wasRemoved(replica));
+    for (const { partitionId, replicaId } of remove) await this.#remove(partitionId, replicaId, state);
+    for (const placement of make) await this.#make(placement, state);
+  }
+
+  async #remove(partitionId: PartitionId, replicaId: ReplicaId, state: ClusterState): Promise<void> {
+    if (this.#stopping.signal.aborted) return;
+    // Store the new metadata replica assignment first. Otherwise a crash in between would make the node restart the old
+    // replica with an empty log.
+    if (partitionId === metadataPartition) await this.#takeSeat(state);
+    await this.#parts.onRemoving(partitionId);
+    await this.#parts.manager.removeReplica(partitionId, replicaId);
+  }
+
+  async #make(placement: ReplicaPlacement, state: ClusterState): Promise<void> {
+    if (this.#stopping.signal.aborted) return;
+    if (isMetadata(placement)) await this.#takeSeat(state);
+    this.#parts.onAdded(await this.#parts.manager.addReplica(placement));
+  }
+
+  async #takeSeat(state: ClusterState): Promise<void> {
+    const { nodeId, enrollment } = this.#parts;
+    const seat = seatIn(state, nodeId);
+    if (seat !== undefined && seat.replicaId !== enrollment.record?.seat?.replicaId) await enrollment.changeSeat(seat);
+  }
+}

@@ -1,0 +1,209 @@
+/** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
+import { topicShardsMax } from '../../lib/base/shards.js';
+import { bytes, durationMs, file, flag, flagOrAuto, integer, oneOf, optionalInteger, text } from './setting-kinds.js';
+import type { Setting } from './setting-kinds.js';
+
+const kib = 2 ** 10;
+const mib = 2 ** 20;
+const gib = 2 ** 30;
+const secondMs = 1000;
+const minuteMs = 60 * secondMs;
+const dayMs = 24 * 60 * minuteMs;
+
+/** Where each listens unless told otherwise: so far above the port of gRPC. */
+export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;
+export type ListenerName = keyof typeof listenerPortOffsets;
+
+type AddressSettings = Readonly<{
+  enabled: Setting<boolean | 'auto'>;
+  host: Setting<string>;
+  port: Setting<number | undefined>;
+}>;
+
+function addressSettings(name: ListenerName, what: string): AddressSettings {
+  return {
+    enabled: flagOrAuto({
+      default: false,
+      description: `Enables the listener for ${what}. With auto, which "logboom dev" uses, the node skips the listener if its port is in use or it would not be secured.`,
+    }),
+    host: text({ default: '', defaultText: 'host', description: `Address to listen on for ${what}.` }),
+    port: optionalInteger({
+      default: undefined,
+      min: 0,
+      max: 65_535,
+      defaultText: `port + ${listenerPortOffsets[name]}`,
+      description: `Port for ${what}; 0 picks a free port.`,
+    }),
+  };
+}
+
+function identitySetting(what: string): Setting<string> {
+  return file({
+    description: `File with the token that authorizes appends from ${what}, whose senders cannot present one. Required if security.tokensFile is set.`,
+  });
+}
+
+function tlsSetting(what: string): Setting<boolean> {
+  return flag({ default: true, description: `Whether ${what} uses TLS when tls.certificateFile is set.` });
+}
+
+export const listenerSettings = {
+  api: {
+    ...addressSettings('api', 'the HTTP API, OTLP over HTTP and Loki push'),
+    allowedHosts: text({
+      default: '',
+      lengthMax: 4096,
+      description:
+        'Comma-separated host names that the HTTP API accepts in the Host header, in addition to localhost and IP addresses. Applies only if the API has neither tokens nor TLS.',
+    }),
+  },
+  otlp: {
+    grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),
+  },
+  kafka: {
+    ...addressSettings('kafka', 'Kafka clients'),
+    advertisedAddress: text({
+      default: '',
+      defaultText: 'the host of advertisedAddresses, or the listen address',
+      description:
+        'HOST:PORT at which Kafka clients reach this node. After their first request they connect to the advertised address of every node.',
+    }),
+  },
+  postgres: {
+    ...addressSettings('postgres', 'PostgreSQL clients'),
+    connections: integer({
+      default: 100,
+      min: 1,
+      max: 10_000,
+      description: 'Maximum number of PostgreSQL sessions. An idle session holds no query process.',
+    }),
+    messageBytes: bytes({
+      default: 256 * kib,
+      min: kib,
+      max: 4 * mib,
+      description: 'Maximum size of a message from a PostgreSQL client: a query, or the values of its parameters.',
+    }),
+  },
+  syslog: {
+    ...addressSettings('syslog', 'syslog'),
+    topic: text({ default: 'syslog', min: 1, description: 'Topic that syslog messages go to.' }),
+    tokenFile: identitySetting('syslog'),
+    tls: tlsSetting('syslog over TCP'),
+    udp: flagOrAuto({
+      default: 'auto',
+      description: 'Also accepts syslog over UDP, on the same port. auto: only if syslog over TCP does not use TLS.',
+    }),
+    timeZone: text({
+      default: 'local',
+      min: 1,
+      description:
+        'Time zone for syslog timestamps that have none (RFC 3164): local, an offset such as +05:30, or a name such as Europe/Berlin.',
+    }),
+    messageBytes: bytes({
+      default: 128 * kib,
+      min: 480,
+      max: 16 * mib,
+      description: 'Maximum size of a syslog message. A longer message is truncated and marked with truncated_bytes.',
+    }),
+    queueBytes: bytes({
+      default: 32 * mib,
+      min: kib,
+      max: 16 * gib,
+      description:
+        'Maximum bytes of syslog messages that wait to be stored. At the limit, UDP messages are dropped. TCP senders are slowed down before it is reached.',
+    }),
+  },
+  lumberjack: {
+    ...addressSettings('lumberjack', 'Lumberjack (Beats)'),
+    topic: text({ default: '', defaultText: 'ingest.topic', description: 'Topic that Lumberjack events go to.' }),
+    tokenFile: identitySetting('Lumberjack'),
+    tls: tlsSetting('Lumberjack'),
+  },
+  ingest: {
+    topic: text({ default: 'logs', min: 1, description: 'Default topic, for senders that do not name one.' }),
+    bodyBytes: bytes({
+      default: 64 * mib,
+      min: kib,
+      max: 512 * mib,
+      description: 'Maximum size of an ingest request, both before and after decompression.',
+    }),
+    nesting: integer({
+      default: 64,
+      min: 1,
+      max: 1000,
+      description: 'Maximum nesting depth of objects and arrays in a record.',
+    }),
+    inFlightBytes: bytes({
+      default: 64 * mib,
+      min: kib,
+      max: 16 * gib,
+      description:
+        'Maximum bytes of ingest requests in flight on the node. Further requests wait. A request larger than this runs alone.',
+    }),
+    waitMs: durationMs({
+      default: 20 * secondMs,
+      min: 10,
+      max: 10 * minuteMs,
+      description:
+        'How long a request waits for ingest.inFlightBytes, or for a leader, before its sender is told to retry.',
+    }),
+    connections: integer({
+      default: 4096,
+      min: 1,
+      max: 1_000_000,
+      description: 'Maximum number of concurrent connections per ingest listener.',
+    }),
+    receiveTimeoutMs: durationMs({
+      default: minuteMs,
+      min: 100,
+      max: 60 * minuteMs,
+      description: 'Timeout for receiving the rest of a request, message or Lumberjack window once it has begun.',
+    }),
+  },
+  newTopics: {
+    right: oneOf(['append', 'admin'], {
+      default: 'admin',
+      description:
+        'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
+    }),
+    shards: integer({
+      default: 1,
+      min: 1,
+      max: topicShardsMax,
+      description: 'Number of shards for a topic that is created automatically.',
+    }),
+    retentionAgeMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 36_500 * dayMs,
+      description: 'Retention by age for a topic that is created automatically; 0 means no limit.',
+    }),
+    retentionBytes: bytes({
+      default: 0,
+      min: 0,
+      max: 2 ** 50,
+      description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
+    }),
+  },
+  workers: {
+    threads: integer({
+      default: 2,
+      min: 1,
+      max: 256,
+      description: 'Maximum number of worker threads that parse and render records. They start on demand.',
+    }),
+    heapBytes: bytes({
+      default: 512 * mib,
+      min: 32 * mib,
+      max: 16 * gib,
+      description:
+        'JavaScript heap limit per worker thread. A request that needs more fails, and the thread is replaced.',
+    }),
+    timeoutMs: durationMs({
+      default: minuteMs,
+      min: 100,
+      max: 60 * minuteMs,
+      description: 'How long a worker thread may work on one request.',
+    }),
+  },
+} as const;

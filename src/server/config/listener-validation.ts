@@ -1,0 +1,135 @@
+/** Where the listeners for senders listen, and what is wrong with their settings taken together. */
+import { isLoopback } from '../../lib/base/loopback.js';
+import { findTimeZone } from '../../lib/parsers/time-zone.js';
+import { validateStreamName } from '../../core/streams/index.js';
+import { listenerPortOffsets } from './listener-settings.js';
+import { isAddress } from './setting-kinds.js';
+import type { ListenerName } from './listener-settings.js';
+import type { Configuration } from './settings.js';
+
+export interface Violation {
+  /** Keys of the settings, all of which the message names. */
+  readonly keys: readonly string[];
+  readonly message: string;
+}
+
+const portMax = 65_535;
+
+export function listenerAddress(
+  configuration: Configuration,
+  name: ListenerName,
+): { readonly host: string; readonly port: number } {
+  const { host, port } = configuration[name];
+  const usualPort = configuration.port === 0 ? 0 : configuration.port + listenerPortOffsets[name];
+  return { host: host === '' ? configuration.host : host, port: port ?? usualPort };
+}
+
+/** @param taken the ports of the node's other listeners, by setting */
+export function listenerViolations(configuration: Configuration, taken: ReadonlyMap<number, string>): Violation[] {
+  const found = [
+    ...topicViolations(configuration),
+    ...zoneViolations(configuration),
+    ...kafkaViolations(configuration),
+  ];
+  const ports = new Map(taken);
+  for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
+    if (configuration[name].enabled !== true) continue;
+    const key = `${name}.port`;
+    const { port } = listenerAddress(configuration, name);
+    const other = port === 0 ? undefined : ports.get(port);
+    if (other !== undefined) found.push({ keys: [other, key], message: `${other} and ${key} are both ${port}` });
+    if (port > portMax)
+      found.push({
+        keys: ['port', key],
+        message: `${key} would default to ${port}, which is not a valid port: set it`,
+      });
+    ports.set(port, key);
+    found.push(...exposureViolations(configuration, name));
+  }
+  return found;
+}
+
+function topicViolations({ ingest, syslog, lumberjack }: Configuration): Violation[] {
+  return Object.entries({ ingest, syslog, lumberjack }).flatMap(([name, { topic }]) => {
+    try {
+      if (topic !== '') validateStreamName(topic);
+      return [];
+    } catch (error) {
+      return [{ keys: [`${name}.topic`], message: `${name}.topic: ${(error as Error).message}` }];
+    }
+  });
+}
+
+function zoneViolations({ syslog: { timeZone } }: Configuration): Violation[] {
+  if (timeZone === 'local' || findTimeZone(timeZone) !== undefined) return [];
+  const message = `syslog.timeZone: there is no zone ${timeZone}; write local, UTC, +05:30 or a name such as Europe/Berlin`;
+  return [{ keys: ['syslog.timeZone'], message }];
+}
+
+function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Violation[] {
+  if (advertisedAddress === '' || isAddress(advertisedAddress)) return [];
+  const message = `kafka.advertisedAddress holds ${JSON.stringify(advertisedAddress)}, which is not HOST:PORT`;
+  return [{ keys: ['kafka.advertisedAddress'], message }];
+}
+
+/** Why the listener would not be secured. */
+export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
+  return [
+    ...certificateViolations(configuration, name),
+    ...(isTokenless(name) ? tokenlessViolations(configuration, name) : []),
+  ];
+}
+
+const isTokenless = (name: ListenerName): name is 'syslog' | 'lumberjack' => name === 'syslog' || name === 'lumberjack';
+
+/** Of the listeners whose senders show no token. */
+function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lumberjack'): Violation[] {
+  const { security, syslog } = configuration;
+  const found: Violation[] = [];
+  if (security.tokensFile !== '' && configuration[name].tokenFile === '') {
+    found.push({
+      keys: ['security.tokensFile', `${name}.tokenFile`],
+      message:
+        `security.tokensFile is set, and senders of ${name} cannot present a token: put a token that may append to their ` +
+        `topic into a file and set ${name}.tokenFile, or set ${name}.enabled to false`,
+    });
+  }
+  const { host } = listenerAddress(configuration, name);
+  const isUdp = name === 'syslog' && syslog.udp === true;
+  if ((isUdp || !configuration[name].tls) && !isLoopback(host) && !security.allowInsecureListen.includes(name)) {
+    const [key, value] = isUdp ? ['syslog.udp', 'true'] : [`${name}.tls`, 'false'];
+    found.push({
+      keys: [key, 'security.allowInsecureListen'],
+      message:
+        `${key} is ${value}, and other machines can reach ${host}: anyone who reaches the port can write records, and nothing is ` +
+        `encrypted. Leave ${key} out, or add ${name} to security.allowInsecureListen if the network is trusted`,
+    });
+  }
+  return found;
+}
+
+/** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
+function certificateViolations(configuration: Configuration, name: ListenerName): Violation[] {
+  const { security, tls } = configuration;
+  const { host } = listenerAddress(configuration, name);
+  if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
+  const takesTokens = !isTokenless(name);
+  const knowsSenders = tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
+  const missing = [
+    ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),
+    ...(knowsSenders ? [] : [takesTokens ? 'security.tokensFile' : 'tls.clientCaFile']),
+  ].join(' and ');
+  if (missing === '') return [];
+  const access = name === 'postgres' ? 'read every record' : 'read, write and delete everything';
+  const consequence = knowsSenders
+    ? 'anyone on the network path can read the tokens and the data'
+    : `anyone who reaches the port can ${takesTokens ? access : 'write records'}`;
+  return [
+    {
+      keys: [`${name}.host`, 'security.allowInsecureListen'],
+      message:
+        `the listener ${name} would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. ` +
+        `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen if the network is trusted`,
+    },
+  ];
+}

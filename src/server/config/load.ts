@@ -1,0 +1,235 @@
+/** Puts a configuration together: a flag wins over a variable, a variable over the file, the file over the default. */
+import { parseDocument } from 'yaml';
+import { LogboomError } from '../../lib/base/errors.js';
+import { findViolations } from './validation.js';
+import { memoryBudgets } from './memory-budgets.js';
+import { isServiceLink } from './service-links.js';
+import { settingEntries } from './settings.js';
+import { nearestName } from '../../lib/base/suggest.js';
+import type { Configuration, SettingEntry } from './settings.js';
+
+export interface ConfigurationSources {
+  /** A configuration file, YAML or JSON; `path` is for messages. */
+  readonly file?: { readonly path: string; readonly text: string } | undefined;
+  /** Environment variables; those that do not begin with `LOGBOOM_` are not looked at. */
+  readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
+  /** Arguments, `--port=1` or `--port 1`. */
+  readonly flags?: readonly string[] | undefined;
+  /** Applied to every path that is given, for `~`. */
+  readonly expandPath?: ((path: string) => string) | undefined;
+}
+
+export interface LoadedConfiguration {
+  readonly configuration: Configuration;
+  /** Where each setting that is not a default came from: `--port`, `LOGBOOM_PORT` or the file's path. */
+  readonly origins: ReadonlyMap<string, string>;
+}
+
+/** Variables of the same prefix that belong to the client, the command line and the tests. */
+const otherVariables = [
+  'LOGBOOM_ADDRESS',
+  'LOGBOOM_CACHE',
+  'LOGBOOM_CONFIG',
+  'LOGBOOM_OUTPUT',
+  'LOGBOOM_PEERS_CACHE',
+  'LOGBOOM_TLS_CA',
+  'LOGBOOM_TLS_CERT',
+  'LOGBOOM_TLS_KEY',
+  'LOGBOOM_TOKEN',
+  'LOGBOOM_TOKEN_FILE',
+];
+const otherPrefixes = ['LOGBOOM_CI_', 'LOGBOOM_TEST_', 'LOGBOOM_BENCH_'];
+
+const byKey = new Map(settingEntries.map((entry) => [entry.key, entry]));
+const byFlag = new Map(
+  settingEntries.flatMap((entry) => [entry.flag, entry.shortFlag ?? []].flat().map((flag) => [flag, entry] as const)),
+);
+const byVariable = new Map(settingEntries.map((entry) => [entry.variable, entry]));
+const sections = new Set(
+  settingEntries.flatMap(({ key }) => (key.includes('.') ? [key.slice(0, key.indexOf('.'))] : [])),
+);
+
+interface Given {
+  readonly value: unknown;
+  readonly origin: string;
+}
+
+/** @throws LogboomError CONFIGURATION_INVALID naming every setting that is unknown, malformed or contradictory */
+export function loadConfiguration(sources: ConfigurationSources = {}): LoadedConfiguration {
+  const problems: string[] = [];
+  const given = new Map<string, Given>();
+  if (sources.file) readFile(sources.file, given, problems);
+  readEnvironment(sources.environment ?? {}, given, problems);
+  readFlags(sources.flags ?? [], given, problems);
+
+  const values = new Map<string, unknown>();
+  for (const entry of settingEntries) {
+    const value = valueOf(entry, given.get(entry.key), problems);
+    const isPath = entry.setting.isPath && typeof value === 'string';
+    values.set(entry.key, isPath && sources.expandPath ? sources.expandPath(value) : value);
+  }
+  refuse(problems);
+  const memoryBytes = values.get('memoryBytes') as number | undefined;
+  for (const [key, most] of memoryBytes === undefined ? [] : memoryBudgets(memoryBytes))
+    if (!given.has(key)) values.set(key, Math.min(values.get(key) as number, most));
+  const configuration = withoutListOfItself(nest(values));
+  refuse(
+    findViolations(configuration).map(({ keys, message }) => {
+      const origins = keys.map((key) => `${key} ${given.has(key) ? `by ${given.get(key)?.origin}` : 'is the default'}`);
+      return `${message} (${origins.join(', ')})`;
+    }),
+  );
+  return { configuration, origins: new Map([...given].map(([key, { origin }]) => [key, origin])) };
+}
+
+/** The only node of a list that others join by is a node alone: it trims without snapshots, and gets replicas when others come. */
+function withoutListOfItself(configuration: Configuration): Configuration {
+  const { cluster, nodeId } = configuration;
+  const isAlone = cluster.autoJoin && cluster.nodes.every(({ id }) => id === nodeId) && cluster.nodes.length === 1;
+  return isAlone ? { ...configuration, cluster: { ...cluster, nodes: [] } } : configuration;
+}
+
+function refuse(problems: readonly string[]): void {
+  if (problems.length === 0) return;
+  const shown = problems.slice(0, 20);
+  const more = problems.length - shown.length;
+  const text = more > 0 ? [...shown, `and ${more} more`] : shown;
+  throw new LogboomError(
+    'CONFIGURATION_INVALID',
+    text.length === 1 ? `${text[0]}` : `the configuration has ${problems.length} errors:\n  ${text.join('\n  ')}`,
+    { facts: { problems: problems.length } },
+  );
+}
+
+function valueOf(entry: SettingEntry, given: Given | undefined, problems: string[]): unknown {
+  if (!given) return entry.setting.default;
+  const result = entry.setting.schema.safeParse(given.value);
+  if (result.success) return result.data;
+  const issue = result.error.issues[0];
+  const what = issue?.code === 'custom' ? issue.message : `is not a value of the form: ${entry.setting.form}`;
+  problems.push(`${entry.key}: ${show(given.value)} ${what} (set by ${given.origin})`);
+  return entry.setting.default;
+}
+
+function show(value: unknown): string {
+  const text = JSON.stringify(value) ?? String(value);
+  return text.length > 100 ? `${text.slice(0, 100)}...` : text;
+}
+
+function unknownName(kind: string, written: string, known: Iterable<string>): string {
+  // What all variables begin with is no likeness.
+  const prefix = kind === 'variable' ? 'LOGBOOM_' : '';
+  const likely = nearestName(
+    written.slice(prefix.length),
+    [...known].map((name) => name.slice(prefix.length)),
+  );
+  const near = likely === undefined ? undefined : `${prefix}${likely}`;
+  return `${kind} ${show(written).slice(1, -1)} is unknown${near === undefined ? '' : `; did you mean ${near}?`}`;
+}
+
+function readFile({ path, text }: { path: string; text: string }, given: Map<string, Given>, problems: string[]): void {
+  let content: unknown;
+  try {
+    // Text copied from a web page has no-break spaces, which look like the spaces that YAML needs around a name.
+    const plain = text.replaceAll(/^[ \u00a0]*[\w.]+:\u00a0*/gm, (start) => start.replaceAll('\u00a0', ' '));
+    const document = parseDocument(plain, { uniqueKeys: true });
+    const error = document.errors[0];
+    if (error) throw error;
+    content = document.toJS({ maxAliasCount: 10 });
+  } catch (error) {
+    const detail = error instanceof Error ? (error.message.split('\n')[0] ?? '').replace(/:$/, '') : String(error);
+    problems.push(`${path} is neither YAML nor JSON: ${detail}`);
+    return;
+  }
+  if (content === null || content === undefined) return;
+  if (!isObject(content)) {
+    problems.push(`${path} does not hold settings but ${Array.isArray(content) ? 'a list' : show(content)}`);
+    return;
+  }
+  collect(content, '', path, given, problems);
+}
+
+function collect(
+  node: Record<string, unknown>,
+  prefix: string,
+  path: string,
+  given: Map<string, Given>,
+  problems: string[],
+): void {
+  for (const [name, value] of Object.entries(node)) {
+    const key = `${prefix}${name}`;
+    if (byKey.has(key)) {
+      if (given.has(key)) problems.push(`${key} is set twice in ${path}`);
+      if (typeof value === 'string' && value.includes('\ufffd'))
+        problems.push(`${key}: ${show(value)} has bytes that are not UTF-8; open ${path} and save it as UTF-8`);
+      // Null, which YAML also writes as `~`, leaves the default. But a template's missing value must not move the data,
+      // switch off tokens or TLS, or make a member of a cluster a node of its own.
+      if (value !== null || key === 'cluster.nodes' || key === 'cluster.join') given.set(key, { value, origin: path });
+      else if (byKey.get(key)?.setting.isPath)
+        problems.push(
+          `${key} has no value in ${path} (~ alone is null in YAML): leave it out, or write ~/ for the home directory`,
+        );
+    } else if (sections.has(key)) {
+      if (isObject(value)) collect(value, `${key}.`, path, given, problems);
+      else if (value !== null) problems.push(`${key} in ${path} is a section of settings, not ${show(value)}`);
+    } else {
+      problems.push(`${unknownName('setting', key, byKey.keys())} (in ${path})`);
+    }
+  }
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function readEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+  given: Map<string, Given>,
+  problems: string[],
+): void {
+  for (const [name, value] of Object.entries(environment)) {
+    if (!name.startsWith('LOGBOOM_') || value === undefined || isServiceLink(name, environment)) continue;
+    const entry = byVariable.get(name);
+    if (entry) given.set(entry.key, { value, origin: name });
+    else if (!otherVariables.includes(name) && !otherPrefixes.some((prefix) => name.startsWith(prefix))) {
+      problems.push(unknownName('variable', name, byVariable.keys()));
+    }
+  }
+}
+
+function readFlags(flags: readonly string[], given: Map<string, Given>, problems: string[]): void {
+  const seen = new Set<string>();
+  for (let index = 0; index < flags.length; index++) {
+    const argument = flags[index] ?? '';
+    const equals = argument.indexOf('=');
+    const name = equals < 0 ? argument : argument.slice(0, equals);
+    const entry = byFlag.get(name);
+    if (!entry) {
+      problems.push(
+        name.startsWith('--') ? unknownName('flag', name, byFlag.keys()) : `argument ${show(name)} is not a flag`,
+      );
+      // What follows without dashes is the value of the flag that nobody knows.
+      if (equals < 0 && name.startsWith('--') && !(flags[index + 1] ?? '--').startsWith('--')) index++;
+      continue;
+    }
+    if (seen.has(entry.flag)) problems.push(`flag ${name} is given twice`);
+    seen.add(entry.flag);
+    let value: string | boolean | undefined;
+    if (equals >= 0) value = argument.slice(equals + 1);
+    else if (entry.setting.isSwitch && (flags[index + 1] ?? '--').startsWith('--')) value = true;
+    else value = flags[++index];
+    if (value === undefined) problems.push(`flag ${name} needs a value (${entry.setting.form})`);
+    else given.set(entry.key, { value, origin: name });
+  }
+}
+
+function nest(values: ReadonlyMap<string, unknown>): Configuration {
+  const root: Record<string, unknown> = {};
+  for (const [key, value] of values) {
+    const [section, name] = key.includes('.') ? (key.split('.') as [string, string]) : [undefined, key];
+    if (section === undefined) root[name] = value;
+    else ((root[section] ??= {}) as Record<string, unknown>)[name] = value;
+  }
+  // The table is the type's only source: every key was set from its setting's schema or default.
+  return root as unknown as Configuration;
+}

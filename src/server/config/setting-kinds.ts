@@ -1,0 +1,233 @@
+/** What one setting is made of, and the kinds of values there are. */
+import { z } from 'zod';
+import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import type { Quantity } from '../../lib/base/units.js';
+
+export interface Setting<Value> {
+  /** Takes what a file, a flag or a variable gives; answers the value or issues that say what is wrong with it. */
+  readonly schema: z.ZodType<Value>;
+  readonly description: string;
+  readonly default: Value;
+  /** How values are written, for documentation and help texts: `size`, `duration`, `number` ... */
+  readonly form: string;
+  /** The default in words, for settings whose default depends on others. */
+  readonly defaultText: string;
+  /** A flag without a value means true. */
+  readonly isSwitch: boolean;
+  /** `~` at its beginning is the home directory. */
+  readonly isPath?: boolean;
+}
+
+interface Common<Value> {
+  readonly default: Value;
+  readonly description: string;
+  readonly defaultText?: string;
+}
+
+const scalar = z.union([z.string(), z.number(), z.boolean()]);
+
+function parsed<Value>(
+  parse: (raw: string | number | boolean) => Value | undefined,
+  expected: string,
+): z.ZodType<Value> {
+  return scalar.transform((raw, context): Value => {
+    const value = parse(raw);
+    if (value !== undefined) return value;
+    context.addIssue({ code: 'custom', message: `is not ${expected}` });
+    return z.NEVER;
+  });
+}
+
+function within(min: number, max: number, format: (value: number) => string): z.ZodType<number, number> {
+  return z.number().superRefine((value, context) => {
+    if (value < min) context.addIssue({ code: 'custom', message: `is below the minimum of ${format(min)}` });
+    if (value > max) context.addIssue({ code: 'custom', message: `is above the maximum of ${format(max)}` });
+  });
+}
+
+function numeric(
+  parse: (raw: string) => Quantity,
+  min: number,
+  max: number,
+  format: (value: number) => string,
+): z.ZodType<number> {
+  return scalar
+    .transform((raw, context): number => {
+      const value = parse(String(raw));
+      if (typeof value === 'number') return value;
+      context.addIssue({ code: 'custom', message: value.problem });
+      return z.NEVER;
+    })
+    .pipe(within(min, max, format));
+}
+
+function quantity(
+  form: string,
+  parse: (raw: string) => Quantity,
+  format: (value: number) => string,
+  options: Common<number> & { min: number; max: number },
+): Setting<number> {
+  const schema = numeric(parse, options.min, options.max, format);
+  return make(form, schema, options, options.defaultText ?? format(options.default));
+}
+
+function make<Value>(
+  form: string,
+  schema: z.ZodType<Value>,
+  options: Common<Value>,
+  defaultText: string,
+  isSwitch = false,
+): Setting<Value> {
+  return { schema, description: options.description, default: options.default, form, defaultText, isSwitch };
+}
+
+function parseInteger(raw: string): Quantity {
+  const isWhole = /^\d{1,16}$/.test(raw.trim()) && Number.isSafeInteger(Number(raw));
+  return isWhole ? Number(raw) : { problem: 'is not a whole number' };
+}
+
+/** A count or an id. */
+export function integer(options: Common<number> & { min: number; max: number }): Setting<number> {
+  return quantity('number', parseInteger, String, options);
+}
+
+/** A count or a port that is worked out from other settings while it is not set. */
+export function optionalInteger(
+  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
+): Setting<number | undefined> {
+  const schema = numeric(parseInteger, options.min, options.max, String);
+  return make<number | undefined>('number', schema, options, options.defaultText);
+}
+
+export function bytes(options: Common<number> & { min: number; max: number; multipleOf?: number }): Setting<number> {
+  const { multipleOf = 1 } = options;
+  const setting = quantity('size', parseBytes, formatBytes, options);
+  if (multipleOf === 1) return setting;
+  const schema = setting.schema.refine((value) => value % multipleOf === 0, {
+    error: `is not a multiple of ${formatBytes(multipleOf)}`,
+  });
+  return { ...setting, schema };
+}
+
+export function optionalBytes(
+  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
+): Setting<number | undefined> {
+  const schema = numeric(parseBytes, options.min, options.max, formatBytes);
+  return make<number | undefined>('size', schema, options, options.defaultText);
+}
+
+export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
+  return quantity('duration', (raw) => parseDurationMs(raw, 'ms'), formatDurationMs, options);
+}
+
+export function flag(options: Common<boolean>): Setting<boolean> {
+  return make('true or false', parsed(parseBoolean, 'true or false'), options, String(options.default), true);
+}
+
+export function flagOrAuto(options: Common<boolean | 'auto'>): Setting<boolean | 'auto'> {
+  const form = 'true, false or auto';
+  const parse = (raw: string | number | boolean): boolean | 'auto' | undefined =>
+    String(raw).trim().toLowerCase() === 'auto' ? 'auto' : parseBoolean(raw);
+  return make(form, parsed(parse, form), options, String(options.default), true);
+}
+
+/** A word, in any case; `synonyms` are what other programs call the same. */
+export function oneOf<const Value extends string>(
+  values: readonly Value[],
+  options: Common<Value> & { synonyms?: Readonly<Record<string, NoInfer<Value>>> },
+): Setting<Value> {
+  const words = new Map([...values.map((value) => [value, value] as const), ...Object.entries(options.synonyms ?? {})]);
+  const parse = (raw: string | number | boolean): Value | undefined => words.get(String(raw).trim().toLowerCase());
+  const form = values.join(', ');
+  return make(form, parsed(parse, `one of ${form}`), options, options.default);
+}
+
+/** Text without control characters; `lengthMax` in characters. */
+export function text(
+  options: Common<string> & { min?: number; lengthMax?: number; isPath?: boolean },
+): Setting<string> {
+  const { min = 0, lengthMax = 255, isPath = false } = options;
+  const parse = (raw: string | number | boolean): string | undefined => {
+    const value = String(raw);
+    // eslint-disable-next-line no-control-regex -- the very characters that must not be in it
+    return value.length >= min && value.length <= lengthMax && !/[\u0000-\u001f\u007f]/.test(value) ? value : undefined;
+  };
+  const expected = `text of ${min} to ${lengthMax} characters without control characters`;
+  const defaultText = options.defaultText ?? (options.default || 'empty');
+  return { ...make('text', parsed(parse, expected), options, defaultText), isPath };
+}
+
+/** A path; relative ones start at the working directory. Empty: none. */
+export function file(options: { readonly description: string; readonly defaultText?: string }): Setting<string> {
+  const setting = text({ default: '', lengthMax: 1024, defaultText: 'none', isPath: true, ...options });
+  return { ...setting, form: 'file' };
+}
+
+/** Some of a few words: a list in a file, comma-separated elsewhere; `true` stands for all of them and `false` for none. */
+export function someOf<const Value extends string>(
+  values: readonly Value[],
+  options: Common<readonly Value[]>,
+): Setting<readonly Value[]> {
+  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly Value[] => {
+    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim().toLowerCase());
+    const all = items.length === 1 ? parseBoolean(items[0] || false) : undefined;
+    if (all !== undefined) return all ? values : [];
+    const wrong = items.find((item) => !(values as readonly string[]).includes(item));
+    if (wrong === undefined) return values.filter((value) => items.includes(value));
+    const known = `${values.join(', ')}; true stands for all, false for none`;
+    context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(wrong)}, which is none of ${known}` });
+    return z.NEVER;
+  });
+  return make(`some of ${values.join(' ')}`, schema, options, 'none', true);
+}
+
+/** `HOST:PORT` items: a list in a file, comma-separated elsewhere. */
+export function addresses(options: Common<readonly string[]> & { defaultText: string }): Setting<readonly string[]> {
+  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly string[] => {
+    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
+    const wrong = items.find((item) => !isAddress(item));
+    if (wrong === undefined) return items;
+    context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(wrong)}, which is not HOST:PORT` });
+    return z.NEVER;
+  });
+  return make('HOST:PORT, ...', schema, options, options.defaultText);
+}
+
+/** Places for objects: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
+export function locations(options: Common<readonly string[]>): Setting<readonly string[]> {
+  const schema = z
+    .union([scalar, z.array(scalar).max(64)])
+    .transform((raw) => (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim()))
+    .transform((items): readonly string[] => items.filter((item) => item !== ''));
+  return make('URL, ...', schema, options, 'none');
+}
+
+/** A node as `cluster.nodes` names it. */
+export interface ListedNode {
+  readonly id: number;
+  /** `HOST:PORT` of its links. */
+  readonly linkAddress: string;
+}
+
+/** `ID@HOST:PORT` items, answered by id: a list in a file, comma-separated elsewhere. */
+export function listedNodes(options: Common<readonly ListedNode[]>): Setting<readonly ListedNode[]> {
+  const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly ListedNode[] => {
+    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
+    const nodes: ListedNode[] = [];
+    for (const item of items) {
+      const [, id, linkAddress = ''] = /^(\d{1,5})@(.*)$/.exec(item) ?? [];
+      if (id === undefined || Number(id) < 1 || Number(id) > 65_535 || !isAddress(linkAddress)) {
+        context.addIssue({ code: 'custom', message: `holds ${JSON.stringify(item)}, which is not ID@HOST:PORT` });
+        return z.NEVER;
+      }
+      nodes.push({ id: Number(id), linkAddress });
+    }
+    return nodes.toSorted((left, right) => left.id - right.id);
+  });
+  return make('ID@HOST:PORT, ...', schema, options, 'none');
+}
+
+export function isAddress(item: string): boolean {
+  const port = /^(?:[A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.%a-z]{2,64}\]):(\d{1,5})$/.exec(item)?.[1];
+  return port !== undefined && Number(port) >= 1 && Number(port) <= 65_535;
+}

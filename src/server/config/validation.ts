@@ -1,0 +1,419 @@
+/** Settings that are right by themselves and wrong together. */
+import path from 'node:path';
+import { formatBytes } from '../../lib/base/units.js';
+import { parseObjectStoreLocation } from '../../core/object-store/index.js';
+import { filesInTotalMin } from '../../lib/own-logs/limits.js';
+import { listenerViolations } from './listener-validation.js';
+import type { Violation } from './listener-validation.js';
+import type { Configuration } from './settings.js';
+import { isLoopback } from '../../lib/base/loopback.js';
+
+/** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
+export const entryOverheadBytes = 64 * 1024;
+
+const quantityRules: readonly {
+  readonly smaller: readonly [string, (configuration: Configuration) => number];
+  readonly larger: readonly [string, (configuration: Configuration) => number];
+  readonly slackBytes?: number;
+  /** `smaller` must fit into `larger` divided by this. */
+  readonly share?: number;
+  readonly because: string;
+}[] = [
+  {
+    smaller: ['limits.recordBytes', (c) => c.limits.recordBytes],
+    larger: ['limits.batchBytes', (c) => c.limits.batchBytes],
+    because: 'the largest record must fit into a batch',
+  },
+  {
+    smaller: ['limits.attributeBytesPerRecord', (c) => c.limits.attributeBytesPerRecord],
+    larger: ['limits.recordBytes', (c) => c.limits.recordBytes],
+    because: 'attributes are part of the record',
+  },
+  {
+    smaller: ['limits.batchBytes', (c) => c.limits.batchBytes],
+    larger: ['wal.segmentBytes', (c) => c.wal.segmentBytes],
+    share: 2,
+    slackBytes: entryOverheadBytes,
+    because: 'the largest batch must fit into half of a segment',
+  },
+  {
+    smaller: ['limits.batchBytes', (c) => c.limits.batchBytes],
+    larger: ['append.sessionInFlightBytes', (c) => c.append.sessionInFlightBytes],
+    because: 'the largest batch must be allowed in flight',
+  },
+  {
+    smaller: ['append.sessionInFlightBytes', (c) => c.append.sessionInFlightBytes],
+    larger: ['append.inFlightBytes', (c) => c.append.inFlightBytes],
+    because: 'one session must not be allowed more than the node',
+  },
+  {
+    smaller: ['append.sessionInFlightItems', (c) => c.append.sessionInFlightItems],
+    larger: ['append.inFlightItems', (c) => c.append.inFlightItems],
+    because: 'one session must not be allowed more than the node',
+  },
+  {
+    smaller: ['stateStore.flushBytes', (c) => c.stateStore.flushBytes],
+    larger: ['stateStore.dirtyBudgetBytes', (c) => c.stateStore.dirtyBudgetBytes],
+    because: 'a single store must be able to reach its threshold within the budget',
+  },
+  {
+    smaller: ['log.fileBytes', (c) => c.log.fileBytes],
+    larger: ['log.totalBytes', (c) => c.log.totalBytes],
+    share: filesInTotalMin,
+    because: 'it must hold three files: the current one, its compressed copy and a rotated one',
+  },
+];
+
+/** Everything that contradicts; empty when the configuration holds together. */
+export function findViolations(configuration: Configuration): Violation[] {
+  const found: Violation[] = [];
+  for (const { smaller, larger, slackBytes = 0, share = 1, because } of quantityRules) {
+    const [smallerKey, smallerOf] = smaller;
+    const [largerKey, largerOf] = larger;
+    const [least, given] = [smallerOf(configuration) + slackBytes, largerOf(configuration)];
+    if (least <= given / share) continue;
+    const format = largerKey.endsWith('Bytes') ? formatBytes : String;
+    const slack = slackBytes === 0 ? '' : ` plus ${formatBytes(slackBytes)} of overhead`;
+    found.push({
+      keys: [smallerKey, largerKey],
+      message: `${largerKey} (${format(given)}) is too small for ${smallerKey} (${format(smallerOf(configuration))})${slack}: ${because}`,
+    });
+  }
+  return [
+    ...found,
+    ...listenViolations(configuration),
+    ...securityViolations(configuration),
+    ...diskViolations(configuration),
+    ...snapshotViolations(configuration),
+    ...exportViolations(configuration),
+    ...logViolations(configuration),
+    ...clusterViolations(configuration),
+    ...listenerViolations(configuration, takenPorts(configuration)),
+  ];
+}
+
+function logViolations({ log, security, dataDir }: Configuration): Violation[] {
+  const found: Violation[] = [];
+  if (log.topic && security.tokensFile !== '' && log.tokenFile === '') {
+    found.push({
+      keys: ['log.topic', 'log.tokenFile'],
+      message:
+        'log.topic and security.tokensFile are set: put a token that may append to logboom.server into a file and set log.tokenFile',
+    });
+  }
+  // A new data directory must be empty, and the log is there first.
+  if (log.file !== '' && path.resolve(log.file).startsWith(path.join(path.resolve(dataDir), path.sep))) {
+    found.push({
+      keys: ['log.file', 'dataDir'],
+      message: `log.file is inside dataDir (${dataDir}), which must hold only the node's data: put the log in another directory`,
+    });
+  }
+  return found;
+}
+
+function takenPorts(configuration: Configuration): Map<number, string> {
+  const { port, httpPort } = configuration;
+  return new Map([
+    [linkListenAddress(configuration)?.port ?? 0, 'cluster.linkPort'],
+    [httpPort ?? (port === 0 ? 0 : port + 1), 'httpPort'],
+    [port, 'port'],
+  ]);
+}
+
+function listenViolations({ port, httpPort }: Configuration): Violation[] {
+  const found: Violation[] = [];
+  if (httpPort !== undefined && port !== 0 && httpPort === port) {
+    found.push({
+      keys: ['port', 'httpPort'],
+      message: `port and httpPort are both ${port}: gRPC and HTTP need different ports`,
+    });
+  }
+  if (httpPort === undefined && port === 65_535) {
+    found.push({
+      keys: ['port', 'httpPort'],
+      message: 'port is 65535, so httpPort would default to 65536, which is not a valid port: set httpPort',
+    });
+  }
+  return found;
+}
+
+function diskViolations({ disk, stateStore }: Configuration): Violation[] {
+  const least = stateStore.dirtyBudgetBytes;
+  if (disk.lowWaterMarkBytes === 0 || disk.lowWaterMarkBytes >= least) return [];
+  return [
+    {
+      keys: ['disk.lowWaterMarkBytes', 'stateStore.dirtyBudgetBytes'],
+      message:
+        `disk.lowWaterMarkBytes (${formatBytes(disk.lowWaterMarkBytes)}) is smaller than stateStore.dirtyBudgetBytes ` +
+        `(${formatBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
+    },
+  ];
+}
+
+/** What `trim.mode` auto stands for. */
+export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archived' | 'persisted' | 'none' {
+  if (trim.mode !== 'auto') return trim.mode;
+  return isListed({ cluster }) || snapshots.repository !== '' ? 'archived' : 'persisted';
+}
+
+function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violation[] {
+  const found: Violation[] = [];
+  if (trim.mode === 'persisted' && isListed({ cluster })) {
+    found.push({
+      keys: ['trim.mode', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
+      message:
+        'trim.mode is persisted, but the node belongs to a cluster. A cluster trims the Raft log only up to a snapshot in the ' +
+        'snapshot repository, because another node may need the entries. Leave trim.mode out, and set snapshots.repository',
+    });
+  }
+  if (trim.mode === 'archived' && !isListed({ cluster }) && snapshots.repository === '') {
+    found.push({
+      keys: ['trim.mode', 'snapshots.repository'],
+      message: 'trim.mode is archived, and snapshots.repository is not set: the log would never be trimmed. Set it',
+    });
+  }
+  if (snapshots.repository === '') return found;
+  try {
+    parseObjectStoreLocation('snapshots.repository', snapshots.repository, '/');
+  } catch (error) {
+    found.push({ keys: ['snapshots.repository'], message: error instanceof Error ? error.message : String(error) });
+  }
+  return found;
+}
+
+function exportViolations(configuration: Configuration): Violation[] {
+  const key = 'export.allowedLocations';
+  return configuration.export.allowedLocations.flatMap((text) => {
+    try {
+      if (parseObjectStoreLocation(key, text, '/').kind === 's3' || /^(\/|file:\/\/)/.test(text)) return [];
+      return [{ keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` }];
+    } catch (error) {
+      return [{ keys: [key], message: error instanceof Error ? error.message : String(error) }];
+    }
+  });
+}
+
+/** A listener that other machines can reach is secured, or the configuration says that it need not be. */
+function securityViolations(configuration: Configuration): Violation[] {
+  return [
+    ...incompleteFiles(configuration),
+    ...grpcViolations(configuration),
+    ...httpViolations(configuration),
+    ...linkViolations(configuration),
+  ];
+}
+
+/** Whether links are mutual TLS. */
+export const hasLinkTls = ({ cluster }: Configuration): boolean => cluster.linkCertificateFile !== '';
+
+function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
+  const groups: readonly (readonly (readonly [key: string, path: string])[])[] = [
+    [
+      ['tls.certificateFile', tls.certificateFile],
+      ['tls.keyFile', tls.keyFile],
+    ],
+    [
+      ['cluster.linkCertificateFile', cluster.linkCertificateFile],
+      ['cluster.linkKeyFile', cluster.linkKeyFile],
+      ['cluster.linkCaFile', cluster.linkCaFile],
+    ],
+  ];
+  const found = groups.flatMap((group): Violation[] => {
+    const set = group.filter(([, file]) => file !== '').map(([key]) => key);
+    const missing = group.filter(([, file]) => file === '').map(([key]) => key);
+    if (set.length === 0 || missing.length === 0) return [];
+    return [{ keys: [...set, ...missing], message: `${set.join(' and ')} needs ${missing.join(' and ')}` }];
+  });
+  const dependent: readonly (readonly [key: string, value: string, needed: string, neededValue: string])[] = [
+    ['tls.clientCaFile', tls.clientCaFile, 'tls.certificateFile', tls.certificateFile],
+    ['tls.nodeCaFile', tls.nodeCaFile, 'tls.certificateFile', tls.certificateFile],
+    ['cluster.linkServerName', cluster.linkServerName, 'cluster.linkCertificateFile', cluster.linkCertificateFile],
+  ];
+  for (const [key, value, needed, neededValue] of dependent) {
+    if (value !== '' && neededValue === '') found.push({ keys: [key, needed], message: `${key} needs ${needed}` });
+  }
+  return found;
+}
+
+function grpcViolations({ host, security, tls }: Configuration): Violation[] {
+  if (isLoopback(host) || security.allowInsecureListen.includes('grpc')) return [];
+  const isEncrypted = tls.certificateFile !== '';
+  const knowsCallers = security.tokensFile !== '' || (isEncrypted && tls.clientCaFile !== '');
+  if (isEncrypted && knowsCallers) return [];
+  const [missing, consequence] = isEncrypted
+    ? ['security.tokensFile or tls.clientCaFile', 'anyone who reaches the port can read, write and delete everything']
+    : knowsCallers
+      ? ['tls.certificateFile', 'anyone on the network path can read the tokens and the data']
+      : [
+          'tls.certificateFile and security.tokensFile',
+          'there is no encryption and no authentication: anyone who reaches the port can read, write and delete everything',
+        ];
+  return [
+    {
+      keys: ['host', 'security.allowInsecureListen'],
+      message:
+        `gRPC would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. Set ${missing}, ` +
+        'listen on 127.0.0.1, or add grpc to security.allowInsecureListen if the network is trusted',
+    },
+  ];
+}
+
+function httpViolations({ httpHost, security }: Configuration): Violation[] {
+  if (isLoopback(httpHost) || security.allowInsecureListen.includes('http')) return [];
+  return [
+    {
+      keys: ['httpHost', 'security.allowInsecureListen'],
+      message:
+        `HTTP would listen on ${httpHost}, which other machines can reach, and is never encrypted: anyone who reaches the port ` +
+        'can read metrics and health checks. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
+    },
+  ];
+}
+
+function linkViolations(configuration: Configuration): Violation[] {
+  if (hasLinkTls(configuration)) return [];
+  const host = linkListenAddress(configuration)?.host;
+  if (host === undefined || isLoopback(host) || configuration.security.allowInsecureListen.includes('links')) return [];
+  return [
+    {
+      keys: ['cluster.linkHost', 'security.allowInsecureListen'],
+      message:
+        `the peer port would listen on ${host}, which other machines can reach, without cluster.linkCertificateFile: peer connections are neither ` +
+        'encrypted nor authenticated, and anyone who reaches the port can read and replace the data. Set ' +
+        'cluster.linkCertificateFile, cluster.linkKeyFile and cluster.linkCaFile, listen on 127.0.0.1, or add links to ' +
+        'security.allowInsecureListen if the network is trusted',
+    },
+  ];
+}
+
+/** All founders vote in the metadata group, and a group of more voters is slower without being safer. */
+const nodesMax = 7;
+/** Fewer heartbeats an election timeout, and one that is late starts an election. */
+const heartbeatsPerElectionMin = 3;
+
+/** Any one of them can be lost; each more costs every append another copy. */
+const replicationFactorDefault = 3;
+
+const linkPortOffset = 2;
+const portMax = 65_535;
+
+/** One of several nodes, or to become one of them. */
+export const isListed = ({ cluster }: Pick<Configuration, 'cluster'>): boolean =>
+  cluster.nodes.length > 0 || cluster.join.length > 0;
+
+/**
+ * Where links listen; undefined: nowhere, and no other node can join. A node that was started alone listens for them unasked
+ * where that gives nobody more than its gRPC port does. Port 0: any free one.
+ */
+export function linkListenAddress(
+  configuration: Configuration,
+): { readonly host: string; readonly port: number } | undefined {
+  const { cluster, host, port, security, tls } = configuration;
+  const address = {
+    host: cluster.linkHost === '' ? host : cluster.linkHost,
+    port: cluster.linkPort ?? (port === 0 ? 0 : port + linkPortOffset),
+  };
+  const isAskedFor = isListed({ cluster }) || cluster.linkHost !== '' || cluster.linkPort !== undefined;
+  const isSecured = cluster.linkCertificateFile !== '' || security.allowInsecureListen.includes('links');
+  const isOpenAnyway =
+    isLoopback(host) && security.tokensFile === '' && tls.certificateFile === '' && address.port <= portMax;
+  return isAskedFor || isSecured || isOpenAnyway ? address : undefined;
+}
+
+/** Where other nodes find the links of this one: as the list says, else where it says itself; empty: not known before it listens. */
+export function advertisedLinkAddress(configuration: Configuration, advertised: readonly string[] = []): string {
+  const { cluster, nodeId } = configuration;
+  const listed = cluster.nodes.find(({ id }) => id === nodeId);
+  if (listed !== undefined) return listed.linkAddress;
+  const listens = linkListenAddress(configuration);
+  if (listens === undefined || listens.port === 0) return '';
+  const { host, port } = listens;
+  const [first = ''] = [...configuration.advertisedAddresses, ...advertised];
+  const isEverywhere = ['0.0.0.0', '::', '[::]'].includes(host);
+  return `${isEverywhere && first !== '' ? first.slice(0, first.lastIndexOf(':')) : host}:${port}`;
+}
+
+/** What a cluster is formed with; of a node alone, what it is to have when others have joined it. */
+export function replicationFactorOf({ cluster }: Configuration): number {
+  const { nodes, replicationFactor } = cluster;
+  return replicationFactor ?? Math.min(replicationFactorDefault, nodes.length === 0 ? Infinity : nodes.length);
+}
+
+function clusterViolations(configuration: Configuration): Violation[] {
+  const isAlone = configuration.cluster.nodes.length === 0;
+  return [
+    ...(isAlone ? [] : listViolations(configuration)),
+    ...portViolations(configuration),
+    ...timeViolations(configuration),
+  ];
+}
+
+function listViolations({ cluster, nodeId }: Configuration): Violation[] {
+  const { nodes, replicationFactor } = cluster;
+  const found: Violation[] = [];
+  const complain = (message: string, ...more: string[]): void => {
+    found.push({ keys: ['cluster.nodes', ...more], message });
+  };
+  for (const property of ['id', 'linkAddress'] as const) {
+    const values = nodes.map((node) => node[property]);
+    const twice = values.find((value, index) => values.indexOf(value) !== index);
+    if (twice !== undefined) complain(`cluster.nodes has ${property === 'id' ? 'node' : 'address'} ${twice} twice`);
+  }
+  // It forms no cluster, so the list only tells it whom to ask.
+  if (cluster.autoJoin && !nodes.some(({ id }) => id === nodeId)) return found;
+  if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a single node, or list three or more');
+  if (nodes.length > nodesMax) complain(`cluster.nodes has ${nodes.length} nodes; the maximum is ${nodesMax}`);
+  if (!nodes.some(({ id }) => id === nodeId)) {
+    complain(`nodeId is ${nodeId}, and cluster.nodes has only ${nodes.map(({ id }) => id).join(', ')}`, 'nodeId');
+  }
+  if (replicationFactor !== undefined && replicationFactor > nodes.length) {
+    complain(
+      `cluster.replicationFactor is ${replicationFactor}, and cluster.nodes has ${nodes.length} nodes: two replicas of a partition on one node would be lost together`,
+      'cluster.replicationFactor',
+    );
+  }
+  return found;
+}
+
+function portViolations(configuration: Configuration): Violation[] {
+  const { port, httpPort, cluster } = configuration;
+  const found: Violation[] = [];
+  if (port === 0) {
+    if (!isListed(configuration)) return found;
+    found.push({
+      keys: ['port', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
+      message:
+        `port is 0 and ${cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'} is set: other nodes forward requests to ` +
+        'this port, so it must be a fixed one',
+    });
+    return found;
+  }
+  const link = linkListenAddress(configuration);
+  if (link === undefined) return found;
+  const taken = [
+    ['port', port],
+    ['httpPort', httpPort ?? port + 1],
+  ] as const;
+  for (const [key, value] of taken) {
+    if (value === link.port)
+      found.push({ keys: [key, 'cluster.linkPort'], message: `${key} and the peer port are both ${value}` });
+  }
+  if (link.port > portMax) {
+    found.push({
+      keys: ['port', 'cluster.linkPort'],
+      message: `cluster.linkPort would default to ${link.port}, which is not a valid port: set it`,
+    });
+  }
+  return found;
+}
+
+function timeViolations({ cluster }: Configuration): Violation[] {
+  const { heartbeatMs, electionTimeoutMs } = cluster;
+  if (electionTimeoutMs >= heartbeatsPerElectionMin * heartbeatMs) return [];
+  return [
+    {
+      keys: ['cluster.electionTimeoutMs', 'cluster.heartbeatMs'],
+      message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one late heartbeat would start an election`,
+    },
+  ];
+}

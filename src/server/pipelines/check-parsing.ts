@@ -1,0 +1,138 @@
+/** Checks how a pipeline's lines become records by compiling it, so that what the server accepts is what an agent can run. */
+import { accessLogFields } from '../../lib/parsers/access-log.js';
+import { readApacheFormat } from '../../lib/parsers/apache-format.js';
+import { FormatError } from '../../lib/parsers/fields.js';
+import type { FieldParser } from '../../lib/parsers/fields.js';
+import { jsonFields } from '../../lib/parsers/json-fields.js';
+import { logfmtFields } from '../../lib/parsers/logfmt.js';
+import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
+import { Pattern, patternFields } from '../../lib/parsers/pattern.js';
+import { timeReader } from '../../lib/parsers/time-layout.js';
+import type { TimeReader } from '../../lib/parsers/time-layout.js';
+import { findTimeZone } from '../../lib/parsers/time-zone.js';
+import type { TimeZone } from '../../lib/parsers/time-zone.js';
+import { begins, continues, traceRules } from '../../lib/parsers/traces.js';
+import type { LineRule } from '../../lib/parsers/traces.js';
+import { FieldError } from './field.js';
+import type { FieldPath } from './field.js';
+import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
+
+export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time'>;
+
+export interface CompiledTime {
+  readonly field: string;
+  readonly read: TimeReader;
+}
+
+interface CompiledParsing {
+  readonly rule: LineRule | undefined;
+  /** Undefined also for CSV, whose parser depends on the file, and for a module. */
+  readonly parser: FieldParser | undefined;
+  readonly time: CompiledTime | undefined;
+}
+
+interface CompiledParser {
+  readonly parser?: FieldParser;
+  /** Where they are known before a line is seen. */
+  readonly names?: readonly string[] | undefined;
+  /** What the format itself says. */
+  readonly time?: EventTime | undefined;
+}
+
+export const jsonNestingMax = 64;
+
+/** Never loads a module. @throws FieldError */
+export function checkParsing(parsing: Parsing): void {
+  compileParsing(parsing);
+}
+
+/** @throws FieldError */
+export function compileParsing({ multiline, parser, time }: Parsing): CompiledParsing {
+  if (multiline !== undefined && parser?.type === 'csv')
+    throw new FieldError(
+      ['multiline'],
+      'cannot be used with CSV, which joins the lines of a quoted cell itself; remove it',
+    );
+  if (time !== undefined && parser === undefined)
+    throw new FieldError(['time'], 'a line has no fields without a parser; add one');
+  const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser));
+  return { rule: multiline && compileRule(multiline), parser: compiled.parser, time: compileTime(time, compiled) };
+}
+
+function compileRule({ preset, start }: Multiline): LineRule {
+  if (preset !== undefined) return traceRules[preset];
+  const pattern = at(['multiline', 'start'], () => new Pattern(start ?? ''));
+  return (_phase, bytes, from, to) => (pattern.test(bytes.toString('utf8', from, to)) ? begins : continues);
+}
+
+function compileParser(parser: Parser): CompiledParser {
+  switch (parser.type) {
+    case 'json':
+      return { parser: jsonFields(jsonNestingMax) };
+    case 'logfmt':
+      return { parser: logfmtFields() };
+    case 'csv':
+      checkCsv(parser);
+      return { names: parser.columns };
+    case 'regex': {
+      const pattern = new Pattern(parser.pattern);
+      if (pattern.groups.size === 0)
+        throw new FormatError('the regular expression has no named group; write (?<name>...) around each field');
+      return { parser: patternFields(pattern), names: [...pattern.groups.keys()] };
+    }
+    case 'nginx':
+    case 'apache': {
+      const format = parser.type === 'nginx' ? readNginxFormat(parser.format) : readApacheFormat(parser.format);
+      const fields = accessLogFields(format);
+      return { ...fields, time: format.time && fields.names.includes(format.time.field) ? format.time : undefined };
+    }
+    case 'module':
+      return {};
+  }
+}
+
+function checkCsv({ columns, delimiter }: Parser & { type: 'csv' }): void {
+  if (delimiter !== undefined && !/^[\t !#-~]$/.test(delimiter))
+    throw new FieldError(['parser', 'csv', 'delimiter'], 'must be "tab" or one ASCII character other than a quote');
+  const repeated = columns?.find((name, index) => columns.indexOf(name) < index);
+  if (columns?.length === 0 || repeated !== undefined) {
+    const problem = repeated === undefined ? 'is empty; leave it out to use the header' : `names "${repeated}" twice`;
+    throw new FieldError(['parser', 'csv', 'columns'], problem);
+  }
+}
+
+function compileTime(given: EventTime | undefined, { names, time: own }: CompiledParser): CompiledTime | undefined {
+  const field = (given ?? own)?.field;
+  if (field === undefined) return undefined;
+  if (names?.includes(field) === false)
+    throw new FieldError(['time', 'field'], `the parser has no field "${field}"; it has ${names.join(', ')}`);
+  const context = { zone: zoneNamed(given?.zone), nowMs: Date.now };
+  if (given?.layout !== undefined)
+    return { field, read: at(['time', 'layout'], () => timeReader(given.layout, context)) };
+  try {
+    return { field, read: timeReader(field === own?.field ? own.layout : undefined, context) };
+  } catch (error) {
+    // Apache can log a part of a time, such as the hour alone. The line is parsed all the same.
+    if (!(error instanceof FormatError)) throw error;
+    return given && { field, read: timeReader(undefined, context) };
+  }
+}
+
+function zoneNamed(name: string | undefined): TimeZone {
+  // Its tables take memory, and most times name their zone.
+  let zone = name === undefined ? undefined : findTimeZone(name);
+  if (name !== undefined && zone === undefined)
+    throw new FieldError(
+      ['time', 'zone'],
+      `"${name}" is not a time zone; write one such as Europe/Berlin, UTC, +05:30 or local`,
+    );
+  return (wallMs) => (zone ??= findTimeZone('local') as TimeZone)(wallMs);
+}
+
+function at<T>(path: FieldPath, compile: () => T): T {
+  try {
+    return compile();
+  } catch (error) {
+    throw error instanceof FormatError ? new FieldError(path, error.message) : error;
+  }
+}

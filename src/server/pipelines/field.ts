@@ -1,0 +1,147 @@
+/** Reads plain data that a person wrote. Not zod, which would cost every agent more memory than its sources do. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import type { Quantity } from '../../lib/base/units.js';
+import { nearestName } from '../../lib/base/suggest.js';
+
+export type FieldPath = readonly (string | number)[];
+
+/** Its reason is CONFIGURATION_INVALID. */
+export class FieldError extends LogboomError {
+  readonly path: FieldPath;
+  readonly problem: string;
+
+  constructor(path: FieldPath, problem: string) {
+    const field = path.map((step, at) => (typeof step === 'number' ? `[${step}]` : at ? `.${step}` : step)).join('');
+    const message = printable(field ? `${field}: ${problem}` : problem);
+    super('CONFIGURATION_INVALID', message, { facts: { field: printable(field).slice(0, 200) } });
+    this.path = path;
+    this.problem = problem;
+  }
+}
+
+function printable(text: string): string {
+  return text.replaceAll(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`);
+}
+
+const textLengthMax = 8192;
+const itemsMax = 1000;
+
+/** One value, and where it stands. Every method throws `FieldError`. */
+export class Field {
+  readonly value: unknown;
+  readonly path: FieldPath;
+
+  constructor(value: unknown, path: FieldPath = []) {
+    this.value = value;
+    this.path = path;
+  }
+
+  get isMap(): boolean {
+    return typeof this.value === 'object' && this.value !== null && !Array.isArray(this.value);
+  }
+
+  /** Another value in the same place. */
+  with(value: unknown): Field {
+    return new Field(value, this.path);
+  }
+
+  refuse(problem: string): never {
+    throw new FieldError(this.path, problem);
+  }
+
+  /** @param problem the rest of a sentence that begins with the value */
+  refuseValue(problem: string): never {
+    if (this.value === null || this.value === undefined) this.refuse('has no value');
+    if (typeof this.value === 'object') this.refuse(`${this.isMap ? 'a map' : 'a list'} ${problem}`);
+    const text = JSON.stringify(this.value);
+    this.refuse(`${text.length > 100 ? `${text.slice(0, 100)}...` : text} ${problem}`);
+  }
+
+  /** A map of any keys. */
+  entries(): [string, Field][] {
+    if (!this.isMap) this.refuseValue('is not a map: write "key: value", with a space after the colon');
+    const entries = Object.entries(this.value as object).filter(([, value]) => value !== undefined);
+    if (entries.length > itemsMax) this.refuse(`has more than ${itemsMax} keys`);
+    return entries.map(([key, value]) => [key, new Field(value, [...this.path, key])]);
+  }
+
+  /**
+   * A map of these keys.
+   *
+   * @param hints what to say of keys that belong elsewhere, or that other programs have
+   */
+  fields<const Key extends string>(
+    known: readonly Key[],
+    hints: Readonly<Record<string, string>> = {},
+  ): Partial<Record<Key, Field>> {
+    const entries = this.entries();
+    for (const [key, field] of entries) {
+      if ((known as readonly string[]).includes(key)) continue;
+      if (Object.hasOwn(hints, key)) field.refuse(`is unknown here; ${hints[key]}`);
+      field.refuse(`is unknown; ${choices(key, known)}`);
+    }
+    return Object.fromEntries(entries) as Partial<Record<Key, Field>>;
+  }
+
+  /** A single value stands for a list of one. */
+  items(): Field[] {
+    if (!Array.isArray(this.value)) return [this];
+    if (this.value.length > itemsMax) this.refuse(`has more than ${itemsMax} items`);
+    return this.value.map((item, index) => new Field(item, [...this.path, index]));
+  }
+
+  text({ mayBeEmpty = false } = {}): string {
+    const { value } = this;
+    if (typeof value === 'number' || typeof value === 'boolean') return String(value);
+    if (typeof value !== 'string') this.refuseValue("is not text; put text with [, { or : in 'single quotes'");
+    if (value === '' && !mayBeEmpty) this.refuse('is empty');
+    if (value.length > textLengthMax) this.refuse(`is longer than ${textLengthMax} characters`);
+    if (value.includes('\ufffd')) this.refuseValue('has bytes that are not UTF-8; save the file as UTF-8');
+    return value;
+  }
+
+  /** Text without control characters. */
+  line(options?: { mayBeEmpty: boolean }): string {
+    const text = this.text(options);
+    return /\p{Cc}/u.test(text) ? this.refuseValue('has a control character') : text;
+  }
+
+  word<const Word extends string>(
+    words: readonly Word[],
+    synonyms: Readonly<Record<string, NoInfer<Word>>> = {},
+  ): Word {
+    const text = this.text().trim().toLowerCase();
+    const written = new Map(Object.entries(synonyms)).get(text) ?? text;
+    return words.find((word) => word === written) ?? this.refuseValue(`is unknown; ${choices(written, words)}`);
+  }
+
+  flag(): boolean {
+    return parseBoolean(this.text()) ?? this.refuseValue('is neither true nor false');
+  }
+
+  count(min: number, max: number): number {
+    const text = this.text().trim();
+    return this.#within(/^\d{1,15}$/.test(text) ? Number(text) : { problem: 'is not a whole number' }, min, max);
+  }
+
+  bytes(min: number, max: number): number {
+    return this.#within(parseBytes(this.text()), min, max, formatBytes);
+  }
+
+  durationMs(min: number, max: number): number {
+    return this.#within(parseDurationMs(this.text()), min, max, formatDurationMs);
+  }
+
+  #within(value: Quantity, min: number, max: number, format: (value: number) => string = String): number {
+    if (typeof value !== 'number') this.refuseValue(value.problem);
+    if (value < min) this.refuseValue(`is below the minimum of ${format(min)}`);
+    if (value > max) this.refuseValue(`is above the maximum of ${format(max)}`);
+    return value;
+  }
+}
+
+function choices(written: string, known: readonly string[]): string {
+  const near = nearestName(written, known);
+  return near === undefined ? `use one of ${known.join(', ')}` : `did you mean ${near}?`;
+}

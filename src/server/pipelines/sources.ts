@@ -1,0 +1,80 @@
+/** The written form of a pipeline's source. */
+import { findTimeZone } from '../../lib/parsers/time-zone.js';
+import type { Field } from './field.js';
+import type { ContainerSelector, ContainersSource, FilesSource, ListenerSource } from './pipeline.js';
+import { byKey, readEncoding, readExclusion, readGlob, readListenAddress } from './values.js';
+import type { LocalPlace } from './values.js';
+
+export function readFilesSource(field: Field, place: LocalPlace | undefined): FilesSource {
+  const { paths, exclude, encoding, start } = field.isMap
+    ? field.fields(['paths', 'exclude', 'encoding', 'start'], { include: 'the globs to read are "paths"' })
+    : { paths: field };
+  const globs = paths?.items().map((glob) => readGlob(glob, place)) ?? [];
+  if (globs.length === 0) field.refuse('names no file; give "paths" a glob, such as /var/log/app/*.log');
+  return {
+    type: 'files',
+    paths: globs,
+    exclude: exclude?.items().map((glob) => readExclusion(glob, place)) ?? [],
+    encoding: encoding && readEncoding(encoding),
+    start: start?.word(['beginning', 'end']) ?? 'beginning',
+  };
+}
+
+const selectorKeys = ['env', 'labels', 'namespaces', 'names'] as const;
+
+export function readContainersSource(field: Field): ContainersSource {
+  const hints = Object.fromEntries(selectorKeys.map((key) => [key, 'put it under "include" or "exclude"']));
+  if (!field.isMap && field.value !== 'all')
+    field.refuse('write "all", or choose containers with "include" and "exclude"');
+  const { include, exclude, paths, excludePaths, encoding } = field.isMap
+    ? field.fields(['include', 'exclude', 'paths', 'excludePaths', 'encoding'], hints)
+    : {};
+  const source: ContainersSource = {
+    type: 'containers',
+    include: readSelector(include),
+    exclude: readSelector(exclude),
+    paths: paths?.items().map((glob) => readGlob(glob, undefined)) ?? [],
+    excludePaths: excludePaths?.items().map((glob) => readExclusion(glob, undefined)) ?? [],
+    encoding: encoding && readEncoding(encoding),
+  };
+  if (source.paths.length === 0) {
+    if (source.excludePaths.length > 0) excludePaths?.refuse('needs "paths": without them, stdout and stderr are read');
+    encoding?.refuse('needs "paths": stdout and stderr are always UTF-8');
+  }
+  return source;
+}
+
+function readSelector(field: Field | undefined): ContainerSelector {
+  const { env, labels, namespaces, names } = field?.fields(selectorKeys) ?? {};
+  const patternsByKey = (map: Field): Record<string, string> =>
+    Object.fromEntries(
+      map
+        .entries()
+        .sort(byKey)
+        .map(([key, value]) => [key, value.line({ mayBeEmpty: true })]),
+    );
+  const patterns = (list: Field): string[] =>
+    list.items().length > 0 ? list.items().map((item) => item.line()) : list.refuse('is empty; leave it out');
+  return {
+    ...(env && { env: patternsByKey(env) }),
+    ...(labels && { labels: patternsByKey(labels) }),
+    ...(namespaces && { namespaces: patterns(namespaces) }),
+    ...(names && { names: patterns(names) }),
+  };
+}
+
+export function readListenerSource(type: ListenerSource['type'], field: Field): ListenerSource {
+  const { listen, tls, udp, timeZone } = field.isMap
+    ? field.fields(['listen', 'tls', 'udp', 'timeZone'])
+    : { listen: field };
+  if (type === 'lumberjack') (udp ?? timeZone)?.refuse('is only for syslog');
+  if (timeZone && !findTimeZone(timeZone.line()))
+    timeZone.refuseValue('is not a time zone, such as local, UTC, +05:30 or Europe/Berlin');
+  return {
+    type,
+    listen: readListenAddress(listen ?? field.refuse('needs "listen", such as 127.0.0.1:5514')),
+    ...(tls && { tls: tls.flag() }),
+    ...(udp && { udp: udp.flag() }),
+    ...(timeZone && { timeZone: timeZone.line() }),
+  };
+}

@@ -1,0 +1,110 @@
+/** The kinds of values that pipelines share with the agent's configuration and flags. */
+import path from 'node:path';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { validateStreamName } from '../../lib/base/stream-name.js';
+import { encodingNamed } from '../../lib/content/encoding.js';
+import type { Field } from './field.js';
+
+/** Where an agent's own configuration is. A central pipeline has no such place. */
+export interface LocalPlace {
+  /** Relative paths begin here. */
+  readonly directory: string;
+  readonly home: string;
+}
+
+/** The name of a pipeline, a group or an agent. */
+export function readName(field: Field): string {
+  const name = field.text();
+  if (/^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._-]{0,99}$/u.test(name)) return name;
+  return field.refuseValue('is not a name: use up to 100 letters, digits and . _ -, with a letter or digit first');
+}
+
+export function readTopic(field: Field): string {
+  const topic = field.text();
+  try {
+    validateStreamName(topic);
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    field.refuse(`is not the name of a topic. ${error.message}`);
+  }
+  return topic;
+}
+
+/** They tell sources apart, so a fixed value would mix the sources in a search for context. */
+const sourceLabels = ['file', 'container', 'container_id', 'stream'];
+const labelsMax = 64;
+const labelBytesMax = 8192;
+
+export function readLabels(field: Field | undefined): Record<string, string> {
+  if (field === undefined || field.value === null) return {};
+  const labels = field.entries().map(([key, value]) => {
+    if (!/^[^\p{Cc}\s=]+$/u.test(key)) value.refuse('is not the name of a label: it has no spaces and no =');
+    if (key === 'topic' || sourceLabels.includes(key)) value.refuse('is set by the agent; choose another name');
+    return [key, withoutVariables(value)] as const;
+  });
+  if (labels.length > labelsMax || Buffer.byteLength(labels.flat().join('')) > labelBytesMax)
+    field.refuse(`there can be ${labelsMax} labels, of ${labelBytesMax} bytes together`);
+  return Object.fromEntries(labels.sort(byKey));
+}
+
+/** Other agents expand `${NAME}`. Taken literally it would label records wrongly, or match no file. */
+function withoutVariables(field: Field): string {
+  const text = field.line();
+  if (!/\$\{[A-Za-z_][^{},]*\}/.test(text)) return text;
+  return field.refuseValue('has a variable, and those are not expanded; write its value');
+}
+
+export function byKey([left]: readonly [string, unknown], [right]: readonly [string, unknown]): number {
+  return left < right ? -1 : 1;
+}
+
+export function readEncoding(field: Field): string {
+  return (
+    encodingNamed(field.text().trim()) ??
+    field.refuseValue('is not a known encoding, such as utf-8, utf-16le, gbk, shift_jis or latin1')
+  );
+}
+
+/** An absolute path. */
+export function readPath(field: Field, place: LocalPlace | undefined): string {
+  return resolve(field, place, (directory) => directory);
+}
+
+/** An absolute glob. */
+export function readGlob(field: Field, place: LocalPlace | undefined): string {
+  if (field.line().endsWith('/')) field.refuseValue(`is a directory; name its files, as in ${field.line()}*.log`);
+  return resolve(field, place, escapeGlob);
+}
+
+/** One without a slash is for a file's name in any directory. */
+export function readExclusion(field: Field, place: LocalPlace | undefined): string {
+  const glob = withoutVariables(field);
+  if (!glob.includes('/')) return `/**/${glob}`;
+  const whole = glob.endsWith('/') ? `${glob}**` : glob;
+  return whole.startsWith('**/') ? `/${whole}` : resolve(field, place, escapeGlob, whole);
+}
+
+/** The glob that matches this path alone. */
+export function escapeGlob(literal: string): string {
+  return literal.replaceAll(/[\\*?[\]{}()!]/g, '\\$&');
+}
+
+function resolve(
+  field: Field,
+  place: LocalPlace | undefined,
+  escape: (directory: string) => string,
+  written = withoutVariables(field),
+): string {
+  if (written.startsWith('/')) return path.posix.normalize(written);
+  if (place === undefined) field.refuseValue('is not an absolute path; begin it with /');
+  if (written === '~' || written.startsWith('~/')) return path.join(escape(place.home), written.slice(1));
+  if (/^~[\w.-]+\//.test(written)) field.refuseValue('is in another home directory; write the whole path');
+  return path.join(escape(place.directory), written);
+}
+
+/** `HOST:PORT`; a port alone is on 127.0.0.1. */
+export function readListenAddress(field: Field): string {
+  const [, host = '127.0.0.1', port] = /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{1,5})$/i.exec(field.text().trim()) ?? [];
+  if (port === undefined || Number(port) > 65_535) field.refuseValue('is not HOST:PORT, such as 127.0.0.1:5514');
+  return `${host}:${Number(port)}`;
+}

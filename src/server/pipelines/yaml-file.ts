@@ -1,0 +1,73 @@
+/** Files of YAML or JSON, with errors that name the line. */
+import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
+import type { Document, YAMLError } from 'yaml';
+import { LogboomError } from '../../lib/base/errors.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
+import { Field, FieldError } from './field.js';
+import type { FieldPath } from './field.js';
+
+/** @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
+export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {
+  // Text copied from a web page has no-break spaces, which look like the spaces that YAML needs around a key.
+  const text = decodeTextFile(bytes).replaceAll(/^[ \u00a0-]*(?:[\w.]+:[ \u00a0]*)?/gm, (start) =>
+    start.replaceAll('\u00a0', ' '),
+  );
+  const lineCounter = new LineCounter();
+  const at = (offset: number, problem: string): LogboomError => {
+    const { line } = lineCounter.linePos(offset);
+    return invalid(`${file}:${line}: ${problem}`, { line });
+  };
+  const [document, ...others] = parseAllDocuments(text, { lineCounter, merge: true, prettyErrors: false });
+  const [error] = document?.errors ?? [];
+  if (error) throw at(error.pos[0], `this is neither YAML nor JSON: ${syntaxProblem(error)}`);
+  const second = others.find(({ contents }) => !isScalar(contents) || contents.value !== null);
+  if (second) throw at(second.range[0], 'a second document begins here; make one list of all pipelines');
+  let value: unknown = null;
+  if (document) {
+    visit(document, {
+      // As written: the label 1.10 is not 1.1, and 007 not 7.
+      Scalar(_, node) {
+        if (typeof node.value === 'number' || typeof node.value === 'boolean') node.value = node.source;
+      },
+      Alias(_, node) {
+        if (!node.resolve(document)) throw at(node.range?.[0] ?? 0, aliasProblem);
+      },
+    });
+    try {
+      value = document.toJS({ maxAliasCount: 1000 });
+    } catch (cause) {
+      throw invalid(`${file}: ${(cause as Error).message}`);
+    }
+  }
+  try {
+    return read(new Field(value));
+  } catch (cause) {
+    throw cause instanceof FieldError ? at(offsetOf(document, cause.path), cause.message) : cause;
+  }
+}
+
+function invalid(message: string, facts = {}): LogboomError {
+  return new LogboomError('CONFIGURATION_INVALID', message, { facts });
+}
+
+const aliasProblem = "a value that begins with * needs quotes, as in '*.log'";
+
+function syntaxProblem({ code, message }: YAMLError): string {
+  if (code === 'BAD_ALIAS') return aliasProblem;
+  if (code === 'BAD_DQ_ESCAPE') return "put a pattern with backslashes in 'single quotes'";
+  if (code === 'TAB_AS_INDENT') return 'indent with spaces, not tabs';
+  if (code === 'DUPLICATE_KEY') return 'this key is given twice; each pipeline begins with "- "';
+  return `${message.replaceAll(/\p{Cc}/gu, ' ').slice(0, 200)}; check the indentation, and quote values that have : or #`;
+}
+
+/** Of the field, or of the nearest one above it that the file has. */
+function offsetOf(document: Document.Parsed | undefined, path: FieldPath): number {
+  let node: unknown = document?.contents;
+  let offset = document?.contents?.range[0] ?? 0;
+  for (const step of path) {
+    const pair = isMap(node) ? node.items.find(({ key }) => isScalar(key) && key.value === step) : undefined;
+    node = isSeq(node) ? node.items[Number(step)] : pair?.value;
+    offset = ((pair?.key ?? node) as { range?: number[] } | undefined)?.range?.[0] ?? offset;
+  }
+  return offset;
+}

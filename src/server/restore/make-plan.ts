@@ -1,0 +1,261 @@
+/** Plans a restore: chooses the newest confirmed and complete snapshot of each partition. */
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { asNodeId, asPartitionId } from '../../lib/base/ids.js';
+import { nextIdentity } from '../../lib/base/ports/random.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
+import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
+import { manifestSha256, readIndexEntries } from '../../core/snapshot/index.js';
+import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
+import { replicationFactorOf, type Configuration } from '../config/index.js';
+import { metadataPartition } from '../cluster/common/replicas.js';
+import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
+
+export interface PlanOptions {
+  /** May be undefined if the repository has snapshots of only one cluster. */
+  readonly sourceClusterId: string | undefined;
+  /** Names of manifests to exclude. */
+  readonly without: readonly string[];
+  /** Whether partitions without a usable snapshot may begin empty. */
+  readonly allowMissing: boolean;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * @throws LogboomError SNAPSHOT_NOT_FOUND if the cluster or one of its partitions has no usable snapshot;
+ * CONFIGURATION_INVALID if the configuration does not match the old cluster; INVALID_ARGUMENT if the source cluster is
+ * ambiguous
+ */
+export async function makePlan(
+  { clock, random }: Pick<Environment, 'clock' | 'random'>,
+  repository: SnapshotRepository,
+  configuration: Configuration,
+  options: PlanOptions,
+): Promise<RestorePlan> {
+  const { signal } = options;
+  const sourceClusterId = options.sourceClusterId ?? (await onlyCluster(repository, signal));
+  const layout = await readLayout(repository, sourceClusterId, options);
+  const partitions = await planPartitions(repository, layout, configuration.partitions, options);
+  const hex = (): string => nextIdentity(random).toString(16).padStart(14, '0');
+  return {
+    clusterId: hex(),
+    sourceClusterId,
+    repositoryId: repository.id,
+    createdUnixMs: Math.floor(clock.wallMs()),
+    salt: nextIdentity(random),
+    partitionCount: configuration.partitions,
+    replicationFactor: replicationFactorOf(configuration),
+    nodes: nodesOf(configuration)
+      .map(({ id, linkAddress }) => ({ id: asNodeId(id), linkAddress, incarnation: hex() }))
+      .toSorted((one, other) => one.id - other.id),
+    partitions,
+  };
+}
+
+/**
+ * The error with which a restore would refuse the snapshots of a cluster, or undefined when it would take them.
+ *
+ * @param configuredPartitions asked only when no snapshot of the metadata says how many partitions the cluster had
+ */
+export async function findRestoreRefusal(
+  repository: SnapshotRepository,
+  clusterId: string,
+  configuredPartitions: () => Promise<number>,
+  signal: AbortSignal,
+): Promise<{ readonly error: LogboomError; readonly assumedPartitions: number | undefined } | undefined> {
+  const options = { without: [], allowMissing: false, signal };
+  const layout = await readLayout(repository, clusterId, options);
+  const assumedPartitions =
+    layout.slots === undefined ? Math.max(layout.lastPartition, await configuredPartitions()) : undefined;
+  try {
+    await planPartitions(repository, layout, assumedPartitions ?? layout.lastPartition, options);
+    return undefined;
+  } catch (error) {
+    const refusals = ['SNAPSHOT_NOT_FOUND', 'CONFIGURATION_INVALID'];
+    if (!isLogboomError(error) || !refusals.includes(error.reason)) throw error;
+    return { error, assumedPartitions };
+  }
+}
+
+type ChoiceOptions = Omit<PlanOptions, 'sourceClusterId'>;
+
+/** A cluster's partitions, as far as the repository shows them. */
+interface Layout {
+  readonly clusterId: string;
+  /** Without `slots` there may have been more partitions. */
+  readonly lastPartition: number;
+  /** The partition of each hash slot; undefined when the metadata has no usable snapshot. */
+  readonly slots: Uint16Array | undefined;
+}
+
+async function readLayout(repository: SnapshotRepository, clusterId: string, options: ChoiceOptions): Promise<Layout> {
+  const found = await repository.partitions(clusterId, { signal: options.signal });
+  if (found.length === 0) throw nothing(repository, clusterId);
+  const metadata = repository.partition(clusterId, metadataPartition);
+  const state = found.includes(metadataPartition) ? await newestClusterState(metadata, options) : undefined;
+  return { clusterId, lastPartition: Math.max(...(state?.partitions.keys() ?? []), ...found), slots: state?.slots };
+}
+
+/** Decides whether a cluster can be restored. Shared by `snapshot restore` and `snapshot verify`, so they agree. */
+async function planPartitions(
+  repository: SnapshotRepository,
+  layout: Layout,
+  count: number,
+  options: ChoiceOptions,
+): Promise<PlannedPartition[]> {
+  checkPartitions(count, layout);
+  const partitions: PlannedPartition[] = [];
+  for (let number = 1; number <= count; number++) {
+    const id = asPartitionId(number);
+    const { chosen, skipped } = await chooseSnapshot(repository.partition(layout.clusterId, id), options);
+    partitions.push({ id, snapshot: chosen && factsOf(chosen), skipped: [...skipped] });
+  }
+  checkMissing(layout.clusterId, partitions, options);
+  return partitions;
+}
+
+/** The nodes of the new cluster: the configured list, or only this node. */
+export function nodesOf({ cluster, nodeId }: Configuration): Configuration['cluster']['nodes'] {
+  return cluster.nodes.length > 0 ? cluster.nodes : [{ id: nodeId, linkAddress: '' }];
+}
+
+async function onlyCluster(repository: SnapshotRepository, signal: AbortSignal): Promise<string> {
+  const clusters: string[] = [];
+  for (const id of await repository.clusters({ signal })) {
+    if ((await repository.partitions(id, { signal })).length > 0) clusters.push(id);
+  }
+  const [only, ...others] = clusters;
+  if (only === undefined) {
+    throw new LogboomError('SNAPSHOT_NOT_FOUND', `${repository.description} has no snapshot of any cluster`, {
+      facts: { repository: repository.description },
+    });
+  }
+  if (others.length === 0) return only;
+  throw new LogboomError(
+    'INVALID_ARGUMENT',
+    `${repository.description} has snapshots of clusters ${clusters.join(', ')}: choose one with --cluster`,
+    { facts: { clusters: clusters.join(' ') } },
+  );
+}
+
+interface Choice {
+  readonly chosen: { readonly name: string; readonly manifest: Manifest } | undefined;
+  readonly skipped: readonly SkippedSnapshot[];
+}
+
+async function chooseSnapshot(
+  archive: PartitionArchive,
+  { without, signal }: Pick<PlanOptions, 'without' | 'signal'>,
+): Promise<Choice> {
+  const confirmed = await archive.confirmations({ signal });
+  const skipped: SkippedSnapshot[] = [];
+  for (const { name, lsn } of await archive.manifests({ signal })) {
+    const skip = (problem: string): void => void skipped.push({ manifest: name, lsn, problem });
+    if (without.includes(name)) skip('excluded by --without');
+    else if (!confirmed.has(name)) skip('no majority has confirmed it');
+    else {
+      try {
+        const manifest = await archive.readBack(name, { signal });
+        await archive.requireConfirmed(manifest, name, { signal });
+        return { chosen: { name, manifest }, skipped };
+      } catch (error) {
+        const isUnusable = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'] as const;
+        if (!isUnusable.some((reason) => isLogboomError(error, reason))) throw error;
+        skip((error as LogboomError).message);
+      }
+    }
+  }
+  return { chosen: undefined, skipped };
+}
+
+function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
+  const { lsn, term, createdUnixMs, chunks } = manifest;
+  const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
+  return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes };
+}
+
+/** Streams are located by hash slot, so every slot must map to the same partition as before. */
+function checkPartitions(partitions: number, { clusterId, lastPartition: last, slots }: Layout): void {
+  const isOther = slots === undefined ? last > partitions : last !== partitions;
+  if (isOther) {
+    throw new LogboomError(
+      'CONFIGURATION_INVALID',
+      `partitions is ${partitions}, and cluster ${clusterId} had ${slots === undefined ? 'at least ' : ''}${last}: set ` +
+        `partitions to ${last}`,
+      { facts: { partitions, cluster_partitions: last } },
+    );
+  }
+  const pattern = initialSlotPattern(partitions);
+  if (slots === undefined || slots.every((id, slot) => id === pattern[slot % pattern.length])) return;
+  throw new LogboomError(
+    'CONFIGURATION_INVALID',
+    `cluster ${clusterId} maps hash slots to partitions in a way that this build cannot restore`,
+    { facts: { cluster: clusterId } },
+  );
+}
+
+/** Uses the newest readable snapshot. A chunk may be corrupt even though its size is right. */
+async function newestClusterState(
+  metadata: PartitionArchive,
+  options: ChoiceOptions,
+): Promise<MetadataMachine['state']> {
+  const without = [...options.without];
+  for (;;) {
+    const { chosen } = await chooseSnapshot(metadata, { ...options, without });
+    if (chosen === undefined) return undefined;
+    try {
+      return await clusterStateOf(metadata, chosen.manifest, options.signal);
+    } catch (error) {
+      if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
+      without.push(chosen.name);
+    }
+  }
+}
+
+async function clusterStateOf(
+  archive: PartitionArchive,
+  manifest: Manifest,
+  signal: AbortSignal,
+): Promise<MetadataMachine['state']> {
+  const machine = new MetadataMachine();
+  await machine.load(readerOf(await readIndexEntries(archive, manifest, { signal }), manifest));
+  return machine.state;
+}
+
+/** An in-memory reader for a small state. */
+function readerOf(entries: readonly IndexEntry[], { lsn }: Manifest): StateReader {
+  const isIn = (key: Uint8Array, from: Uint8Array, to: Uint8Array): boolean =>
+    Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0;
+  return {
+    appliedLsn: lsn,
+    getIndex: (key) => entries.find((entry) => Buffer.compare(entry.key, key) === 0)?.value,
+    scanIndex: ({ from, to, limit }) =>
+      Promise.resolve(entries.filter(({ key }) => isIn(key, from, to)).slice(0, limit)),
+    getRecords: (lsns) => Promise.resolve(lsns.map(() => undefined)),
+  };
+}
+
+function checkMissing(
+  clusterId: string,
+  partitions: readonly PlannedPartition[],
+  { allowMissing }: Pick<PlanOptions, 'allowMissing'>,
+): void {
+  const missing = partitions.filter(({ snapshot }) => snapshot === undefined);
+  if (missing.length === 0 || (allowMissing && missing.length < partitions.length)) return;
+  const which = missing.map(({ id, skipped }) => {
+    const [newest] = skipped;
+    return newest === undefined ? `${id}` : `${id} (LSN ${newest.lsn}: ${newest.problem})`;
+  });
+  throw new LogboomError(
+    'SNAPSHOT_NOT_FOUND',
+    `cluster ${clusterId} has no usable snapshot of partition ${which.join(', ')}. With ` +
+      '--allow-missing, such partitions are restored empty, and their streams are lost',
+    { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
+  );
+}
+
+function nothing({ description }: SnapshotRepository, clusterId: string): LogboomError {
+  return new LogboomError('SNAPSHOT_NOT_FOUND', `${description} has no snapshot of cluster ${clusterId}`, {
+    facts: { repository: description, cluster: clusterId },
+  });
+}

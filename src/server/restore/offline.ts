@@ -1,0 +1,39 @@
+/** Access to a snapshot repository without a running node. */
+import { noLogger } from '../../lib/base/ports/logger.js';
+import { noMetrics } from '../../lib/base/ports/metrics.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import { openObjectStore, parseObjectStoreLocation } from '../../core/object-store/index.js';
+import { onObjectStore, SnapshotRepository } from '../../core/snapshot/index.js';
+import { nodeEnvironmentParts } from '../../lib/platform/node-environment.js';
+import { ServerZstd } from '../../lib/zstd/server-zstd.js';
+
+/**
+ * Opens an existing repository, calls `use`, and closes the repository.
+ *
+ * @param url in the format of the setting snapshots.repository
+ * @param writes whether `use` writes to the repository; if not, it may be full or read-only
+ * @throws LogboomError CONFIGURATION_INVALID, SNAPSHOT_NOT_FOUND if there is no repository, REPOSITORY_UNAVAILABLE,
+ * REPOSITORY_REFUSED
+ */
+export async function withRepository<Result>(
+  url: string,
+  { signal, writes }: { readonly signal: AbortSignal; readonly writes: boolean },
+  use: (repository: SnapshotRepository, environment: Environment) => Promise<Result>,
+): Promise<Result> {
+  const location = parseObjectStoreLocation('snapshots.repository', url, process.cwd());
+  const compressor = new ServerZstd();
+  const environment: Environment = { ...nodeEnvironmentParts, compressor, logger: noLogger, metrics: noMetrics };
+  try {
+    const store = await onObjectStore(url, () =>
+      openObjectStore(location, environment, { signal, withoutProbe: !writes }),
+    );
+    try {
+      const repository = await SnapshotRepository.find({ ...environment, store }, { signal });
+      return await use(repository, environment);
+    } finally {
+      await store.close();
+    }
+  } finally {
+    await compressor.stop();
+  }
+}

@@ -1,0 +1,425 @@
+/**
+ * Builds a node's data directory from a snapshot repository, after the cluster is lost.
+ *
+ * ```
+ *   restored.json    written first: the plan and this directory's mark. Without node.json, no other file counts
+ *   partitions/7     each replica's store, restored (src/core/partition/install/restored-replica.ts)
+ *   wal/             each replica's log, empty, beginning after its store's LSN
+ *   cluster.json     the new cluster
+ *   node.json        written last: from here on a node can use the directory
+ * ```
+ *
+ * Safety:
+ *
+ * - A directory without node.json belongs to no node, so an interrupted restore never serves. Repeating the restore
+ *   resumes it.
+ * - The new cluster shares nothing with the old one. It has a new id, so peer connections between the two are refused.
+ *   It also has a new prefix in the repository, and new stream epochs.
+ * - Each node has at most one directory. Before node.json is written, the node is claimed in the repository with this
+ *   directory's random mark. A second directory from the same plan is rejected, because it would lack the votes and
+ *   acknowledged entries of the first.
+ */
+import { hostname } from 'node:os';
+import path from 'node:path';
+import { z } from 'zod';
+import { assert } from '../../lib/base/assert.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { asNodeId, asReplicaId, type NodeId, type PartitionId } from '../../lib/base/ids.js';
+import { nextIdentity } from '../../lib/base/ports/random.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import { beginLogs, restoreReplica } from '../../core/partition/index.js';
+import type { ReplicaPlacement, RestoredLog, RestoredReplica } from '../../core/partition/index.js';
+import { manifestSha256, restoreSnapshot } from '../../core/snapshot/index.js';
+import type { Manifest, PartitionArchive, SnapshotProgress, SnapshotRepository } from '../../core/snapshot/index.js';
+import { LevelDbProvider, openStateStore } from '../../core/state-store/index.js';
+import { StreamsStateMachine } from '../../core/streams/index.js';
+import { initialCommand } from '../cluster/formation/cluster-start.js';
+import { writeFormationRecord } from '../cluster/common/formation-record.js';
+import { confStateOf } from '../cluster/common/own-replicas.js';
+import { replicationFactorOf, type Configuration } from '../config/index.js';
+import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
+import { partitionManagerOptions } from '../cluster/common/partition-options.js';
+import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
+import { makePlan, nodesOf, type PlanOptions } from './make-plan.js';
+import { claimName, encodePlan, parsePlan, planName, planSchema, recordOf } from './plan.js';
+import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
+
+export interface RestoreOptions extends PlanOptions {
+  /** Id of the new cluster, when another node has made the plan. */
+  readonly joinPlan: string | undefined;
+  /** Called once, before anything is restored. */
+  readonly onPlan?: (plan: RestorePlan, isResumed: boolean) => Promise<void>;
+  readonly onProgress?: (partition: PartitionId, progress: SnapshotProgress) => void;
+  readonly onRestored?: (partition: RestoredPartition) => Promise<void>;
+}
+
+export interface RestoredPartition extends PlannedPartition {
+  /** Number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
+  readonly streams: number | undefined;
+}
+
+const formatVersion = 1;
+const advice = 'Empty the directory, and start the restore again';
+
+interface Held {
+  readonly plan: RestorePlan;
+  readonly nodeId: NodeId;
+  /** Random id of this directory; 14 hexadecimal digits. */
+  readonly mark: string;
+}
+
+/**
+ * Returns the plan that a restore would follow, without changing the repository.
+ *
+ * @throws LogboomError as {@link makePlan} does; CONFIGURATION_INVALID if the node is configured to join a cluster
+ */
+export async function planRestore(
+  environment: Environment,
+  repository: SnapshotRepository,
+  configuration: Configuration,
+  options: RestoreOptions,
+): Promise<RestorePlan> {
+  const { joinPlan } = options;
+  if (joinPlan === undefined) {
+    checkBegins(configuration);
+    return makePlan(environment, repository, configuration, options);
+  }
+  const bytes = await repository.readDocument(joinPlan, planName, options).catch((error: unknown) => {
+    throw isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ? noPlan(repository, joinPlan) : error;
+  });
+  const plan = parsePlan(`${joinPlan}/${planName}`, bytes);
+  checkConfiguration(configuration, plan);
+  return plan;
+}
+
+/**
+ * Restores this node. Resolves when its directory can be started with the same configuration.
+ *
+ * @throws LogboomError as {@link makePlan} does; DATA_DIRECTORY_MISMATCH if the directory is not empty;
+ * CLUSTER_MISMATCH if the node was already restored into another directory; SNAPSHOT_CORRUPT if a snapshot of the plan
+ * is corrupt; DISK_FULL
+ */
+export async function restoreNode(
+  environment: Environment,
+  repository: SnapshotRepository,
+  configuration: Configuration,
+  options: RestoreOptions,
+): Promise<RestorePlan> {
+  const directory = path.resolve(configuration.dataDir);
+  const holder = { pid: process.pid, hostname: hostname() };
+  const lock = await lockForRestore(environment, { path: directory, holder });
+  try {
+    const begun = await readHeld(environment, directory);
+    const held = begun ?? (await begin(environment, repository, configuration, options, directory));
+    checkResumed(held, configuration, options, directory);
+    // The node may have been restored into another directory since the interruption.
+    if (begun !== undefined) await checkClaim(repository, held, options.signal);
+    await options.onPlan?.(held.plan, begun !== undefined);
+    await new NodeRestore({ environment, repository, configuration, options, directory, held }).run();
+    return held.plan;
+  } finally {
+    await lock.release();
+  }
+}
+
+async function readHeld(environment: Environment, directory: string): Promise<Held | undefined> {
+  const file = `${directory}/${restoredFile}`;
+  const fields = await readChecksummedJson(environment, file, { versionMax: formatVersion, advice });
+  if (fields === undefined) return undefined;
+  const plan = planSchema.safeParse(fields['plan']);
+  const { nodeId, mark } = fields;
+  if (!plan.success || typeof nodeId !== 'number' || typeof mark !== 'string') {
+    throw damaged(file, 'a field is missing', advice);
+  }
+  return { plan: plan.data, nodeId: asNodeId(nodeId), mark };
+}
+
+async function begin(
+  environment: Environment,
+  repository: SnapshotRepository,
+  configuration: Configuration,
+  options: RestoreOptions,
+  directory: string,
+): Promise<Held> {
+  const plan = await planRestore(environment, repository, configuration, options);
+  const mark = nextIdentity(environment.random).toString(16).padStart(14, '0');
+  const held = { plan, nodeId: asNodeId(configuration.nodeId), mark };
+  // Fail early if the node was already restored from this plan, before downloading any snapshot.
+  await checkClaim(repository, held, options.signal);
+  await writeChecksummedJson(environment, `${directory}/${restoredFile}`, { formatVersion, ...held });
+  return held;
+}
+
+function checkResumed(
+  { plan, nodeId }: Held,
+  configuration: Configuration,
+  { joinPlan, sourceClusterId }: RestoreOptions,
+  directory: string,
+): void {
+  const isOther =
+    nodeId !== configuration.nodeId ||
+    (joinPlan !== undefined && joinPlan !== plan.clusterId) ||
+    (sourceClusterId !== undefined && sourceClusterId !== plan.sourceClusterId);
+  if (isOther) {
+    throw new LogboomError(
+      'DATA_DIRECTORY_MISMATCH',
+      `${directory} holds an unfinished restore of node ${nodeId} of cluster ${plan.clusterId}, from snapshots of cluster ` +
+        `${plan.sourceClusterId}: resume that restore, or empty the directory`,
+      { facts: { directory, cluster: plan.clusterId } },
+    );
+  }
+  checkConfiguration(configuration, plan);
+}
+
+/** Rejects a node configured with only cluster.join, which would be restored as a separate cluster. */
+function checkBegins({ nodeId, cluster }: Configuration): void {
+  if (cluster.join.length === 0 || cluster.nodes.length > 0) return;
+  throw new LogboomError(
+    'CONFIGURATION_INVALID',
+    `node ${nodeId} has cluster.join and no cluster.nodes: it would join an existing cluster, but a restore creates a new one. List the initial members in ` +
+      'cluster.nodes, the same on all of them, or leave out cluster.join for a single node. When the cluster is running, start the others with empty ' +
+      'data directories and cluster.join',
+    { facts: { node: nodeId, setting: 'cluster.join' } },
+  );
+}
+
+/** All nodes of the new cluster must have the same configuration, as when a cluster forms normally. */
+function checkConfiguration(configuration: Configuration, plan: RestorePlan): void {
+  const { nodeId } = configuration;
+  if (!plan.nodes.some(({ id }) => id === nodeId)) {
+    const planned = plan.nodes.map(({ id }) => id).join(', ');
+    throw new LogboomError(
+      'CONFIGURATION_INVALID',
+      `node ${nodeId} cannot be restored: it is not an initial member of cluster ${plan.clusterId} (${planned}). ` +
+        'When the cluster is running, start this node with an empty data directory and cluster.join',
+      { facts: { node: nodeId, cluster: plan.clusterId } },
+    );
+  }
+  const { partitions } = configuration;
+  const listOf = (nodes: readonly { readonly id: number; readonly linkAddress: string }[]): string =>
+    nodes.map(({ id, linkAddress }) => (linkAddress === '' ? `${id}` : `${id}@${linkAddress}`)).join(',');
+  const factor = replicationFactorOf(configuration);
+  const differences: [string, string | number, string | number][] = [
+    ['cluster.nodes', listOf(nodesOf(configuration).toSorted((one, other) => one.id - other.id)), listOf(plan.nodes)],
+    ['partitions', partitions, plan.partitionCount],
+    ['cluster.replicationFactor', factor, plan.replicationFactor],
+  ];
+  for (const [setting, here, planned] of differences) {
+    if (here === planned) continue;
+    throw new LogboomError(
+      'CONFIGURATION_INVALID',
+      `${setting} is ${here}, and cluster ${plan.clusterId} is restored with ${planned}: configure all of its nodes alike`,
+      { facts: { setting, cluster: plan.clusterId } },
+    );
+  }
+}
+
+class NodeRestore {
+  readonly #environment: Environment;
+  readonly #repository: SnapshotRepository;
+  readonly #options: RestoreOptions;
+  readonly #directory: string;
+  readonly #held: Held;
+  readonly #sizing: Pick<
+    ReturnType<typeof partitionManagerOptions>,
+    'storeProvider' | 'storeSizes' | 'wal' | 'importReserveBytes'
+  >;
+
+  constructor(parts: {
+    readonly environment: Environment;
+    readonly repository: SnapshotRepository;
+    readonly configuration: Configuration;
+    readonly options: RestoreOptions;
+    readonly directory: string;
+    readonly held: Held;
+  }) {
+    this.#environment = parts.environment;
+    this.#repository = parts.repository;
+    this.#options = parts.options;
+    this.#directory = parts.directory;
+    this.#held = parts.held;
+    const storeProvider = new LevelDbProvider(parts.environment);
+    const transport = { send: () => {}, ask: () => Promise.reject(new Error('a restore asks no other node')) };
+    const nobody = { replicas: [], transport, nodesKnown: () => 1, clusterId: this.#held.plan.clusterId };
+    this.#sizing = partitionManagerOptions(parts.configuration, parts.held.nodeId, storeProvider, () => {}, nobody);
+  }
+
+  async run(): Promise<void> {
+    const { plan, nodeId } = this.#held;
+    const { signal, onRestored } = this.#options;
+    const { disk } = this.#environment;
+    const directory = this.#directory;
+    await this.#repository.writeDocument(plan.clusterId, planName, encodePlan(plan), { signal });
+    if (!(await disk.exists(`${directory}/partitions`))) {
+      checkSpace(plan, nodeId, directory, await disk.freeBytes(directory));
+      await disk.makeDirectory(`${directory}/partitions`);
+    }
+    await disk.syncDirectory(directory);
+    const logs: RestoredLog[] = [];
+    for (const partition of plan.partitions) {
+      const placement = placementOf(plan, nodeId, partition.id);
+      let streams: number | undefined;
+      if (placement !== undefined && partition.snapshot !== undefined) {
+        const restored = await this.#restore(placement, partition.snapshot);
+        logs.push({ partitionId: partition.id, replicaId: placement.replicaId, start: restored.start });
+        streams = restored.streams;
+      }
+      await onRestored?.({ ...partition, streams });
+    }
+    signal.throwIfAborted();
+    await beginLogs(this.#environment, this.#sizing.wal ?? {}, `${directory}/wal`, logs);
+    await claim(this.#repository, this.#held, signal);
+    await writeFormationRecord(this.#environment, directory, recordOf(plan));
+    await this.#writeIdentity();
+  }
+
+  async #restore({ partitionId, confState }: ReplicaPlacement, snapshot: PlannedSnapshot): Promise<RestoredReplica> {
+    const { disk, crc32, clock } = this.#environment;
+    const { plan } = this.#held;
+    const { signal, onProgress } = this.#options;
+    const { storeProvider, storeSizes, importReserveBytes } = this.#sizing;
+    const sizes = storeSizes === undefined ? {} : { sizes: storeSizes };
+    const archive = this.#repository.partition(plan.sourceClusterId, partitionId);
+    const manifest = await readPlanned(archive, snapshot, signal);
+    return restoreReplica({
+      disk,
+      crc32,
+      manifest,
+      directory: `${this.#directory}/partitions/${partitionId}`,
+      confState,
+      salt: plan.salt,
+      createMachine: () => new StreamsStateMachine(),
+      openStore: (directory) => openStateStore({ directory, provider: storeProvider, clock, crc32, ...sizes }),
+      restore: (directory) =>
+        restoreSnapshot({
+          source: archive,
+          manifest,
+          directory,
+          disk,
+          storeProvider,
+          crc32,
+          ...sizes,
+          reserveBytes: importReserveBytes?.(partitionId) ?? 0,
+          logicalView: (state) => new StreamsStateMachine().logicalView(state),
+          signal,
+          onProgress: (progress) => onProgress?.(partitionId, progress),
+        }).catch((error: unknown) => {
+          throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? isDamaged(error, snapshot, this.#held.plan) : error;
+        }),
+    });
+  }
+
+  /** Writes node.json, which makes the directory usable by a node. */
+  async #writeIdentity(): Promise<void> {
+    const { plan, nodeId } = this.#held;
+    const planned = plan.nodes.find(({ id }) => id === nodeId);
+    assert(planned !== undefined, () => `the plan of cluster ${plan.clusterId} has no node ${nodeId}`);
+    await writeIdentity(this.#environment, this.#directory, {
+      clusterId: undefined,
+      nodeId,
+      incarnation: planned.incarnation,
+      partitionCount: plan.partitionCount,
+      createdUnixMs: Math.floor(this.#environment.clock.wallMs()),
+    });
+  }
+}
+
+/** This node's replica of the partition, as the new cluster's first command will place it; undefined if it has none. */
+function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId): ReplicaPlacement | undefined {
+  const partition = initialCommand(recordOf(plan)).partitions.find(({ id }) => id === partitionId);
+  const own = partition?.replicas.find((replica) => replica.nodeId === nodeId);
+  if (partition === undefined || own === undefined) return undefined;
+  const voters = partition.replicas
+    .map(({ replicaId }) => asReplicaId(replicaId))
+    .toSorted((one, other) => one - other);
+  return { partitionId, replicaId: asReplicaId(own.replicaId), confState: confStateOf(voters) };
+}
+
+/** Reads the manifest, and checks that it is exactly the one that the plan names. */
+async function readPlanned(
+  archive: PartitionArchive,
+  snapshot: PlannedSnapshot,
+  signal: AbortSignal,
+): Promise<Manifest> {
+  const { manifest: name, manifestSha256: expected } = snapshot;
+  const manifest = await archive.read(name, { signal });
+  if (manifestSha256(manifest) === expected) return manifest;
+  throw new LogboomError('SNAPSHOT_CORRUPT', `${name} is not the snapshot that the restore plan names`, {
+    facts: { object: name },
+  });
+}
+
+const claimSchema = z.object({ formatVersion: z.literal(1), nodeId: z.int(), mark: z.string() });
+
+/** The mark of the directory that has claimed the node; undefined if none has. */
+async function readClaim(
+  repository: SnapshotRepository,
+  { plan, nodeId }: Held,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const object = `${plan.clusterId}/${claimName(nodeId)}`;
+  try {
+    const bytes = await repository.readDocument(plan.clusterId, claimName(nodeId), { signal });
+    return claimSchema.parse(JSON.parse(new TextDecoder().decode(bytes))).mark;
+  } catch (error) {
+    if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return undefined;
+    if (isLogboomError(error)) throw error;
+    throw new LogboomError('SNAPSHOT_CORRUPT', `${object} of the snapshot repository is damaged`, {
+      facts: { object },
+    });
+  }
+}
+
+async function checkClaim(repository: SnapshotRepository, held: Held, signal: AbortSignal): Promise<void> {
+  const mark = await readClaim(repository, held, signal);
+  if (mark === undefined || mark === held.mark) return;
+  const { plan, nodeId } = held;
+  throw new LogboomError(
+    'CLUSTER_MISMATCH',
+    `node ${nodeId} of cluster ${plan.clusterId} was restored before, into another directory: its votes and writes since then ` +
+      'are not in the repository. Start it with that directory. If the directory is lost, treat the node as lost: see docs/operate/recovery.md',
+    { facts: { node: nodeId, cluster: plan.clusterId } },
+  );
+}
+
+/** Claims the node with put-if-absent, so that exactly one of several directories succeeds. */
+async function claim(repository: SnapshotRepository, held: Held, signal: AbortSignal): Promise<void> {
+  const { plan, nodeId, mark } = held;
+  const bytes = new TextEncoder().encode(`${JSON.stringify({ formatVersion: 1, nodeId, mark })}\n`);
+  await repository.writeDocument(plan.clusterId, claimName(nodeId), bytes, { signal });
+  await checkClaim(repository, held, signal);
+}
+
+/**
+ * Checks the space for all partitions together, before hours are spent on restoring the first ones.
+ *
+ * @throws LogboomError DISK_FULL
+ */
+export function checkSpace(plan: RestorePlan, nodeId: NodeId, directory: string, freeBytes: number): void {
+  const own = plan.partitions.filter(({ id }) => placementOf(plan, nodeId, id) !== undefined);
+  const neededBytes = own.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
+  if (neededBytes <= freeBytes) return;
+  throw new LogboomError(
+    'DISK_FULL',
+    `the snapshots for this node have ${neededBytes} bytes together, and ${directory} has ${freeBytes} free: restore it on a larger disk`,
+    { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes } },
+  );
+}
+
+function isDamaged(error: LogboomError, { manifest }: PlannedSnapshot, { nodes }: RestorePlan): LogboomError {
+  const { reason, message, facts } = error;
+  const advice =
+    nodes.length === 1
+      ? `Empty the directory, and restore again from an older snapshot: --without ${manifest}`
+      : `Empty the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
+        'others to it';
+  return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
+}
+
+function noPlan({ description }: SnapshotRepository, clusterId: string): LogboomError {
+  return new LogboomError(
+    'SNAPSHOT_NOT_FOUND',
+    `${description} has no restore plan for cluster ${clusterId}: give --join the id that the restore of the first node printed`,
+    { facts: { repository: description, cluster: clusterId } },
+  );
+}

@@ -1,0 +1,172 @@
+/** Reads what exports have stored: pages for the API, batches for SQL. Any node can, for all see the same locations. */
+import type { ArchiveMethods } from '../../../server/api/common/archive-methods.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { withTimeout } from '../../../server/api/common/timeout.js';
+import { shardsAtOnce } from '../../../server/api/topic-reads/each-shard.js';
+import { queuedPagesMax } from '../../../server/api/topic-reads/merged-page.js';
+import { decodeReadArchiveRequest } from '../../../server/api/wire/requests.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { Semaphore, waitingReads } from '../../../lib/async/semaphore.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import type { Configuration } from '../../../server/config/index.js';
+import type { Workers } from '../../../lib/platform/worker-pool.js';
+import { readArchiveResponse } from '../../../lib/proto/hot-messages.js';
+import { forkSeqOf, pageBytes, pageLimit } from '../../../core/streams/index.js';
+import { readArchivePage } from './archive-pages.js';
+import { storeFailure } from './errors.js';
+import { LruCache } from './lru-cache.js';
+import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
+import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedTopic } from './types.js';
+
+export interface ArchiveServiceParts {
+  readonly catalog: ExportCatalog;
+  /** They serve `fileTasks`. */
+  readonly workers: Workers;
+  readonly environment: Pick<Environment, 'clock' | 'compressor' | 'crc32'>;
+  readonly configuration: Pick<Configuration, 'read' | 'limits' | 'export'>;
+  readonly readBudget: Semaphore;
+}
+
+const mib = 1024 * 1024;
+/** Pieces that are fetched and decoded at a time. */
+const loadsMax = 4;
+
+export class ArchiveService implements ArchiveMethods, Archives {
+  readonly #parts: ArchiveServiceParts;
+  readonly #shared: Pick<ShardArchiveParts, 'workers' | 'loads' | 'listings' | 'entries' | 'pieces'>;
+  /** Of pages that are being made. Apart from the read budget: a slow store must not hold up live reads. */
+  readonly #making: Semaphore;
+
+  constructor(parts: ArchiveServiceParts) {
+    const { clock } = parts.environment;
+    const { inFlightBytes, waitingItems } = parts.configuration.read;
+    this.#parts = parts;
+    this.#making = new Semaphore(inFlightBytes, waitingReads(waitingItems));
+    this.#shared = {
+      workers: parts.workers,
+      loads: new Semaphore(loadsMax, waitingReads(waitingItems)),
+      // Objects never change, but old ones may be deleted.
+      listings: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 10_000 }),
+      entries: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 600_000 }),
+      pieces: new LruCache(clock, { bytesMax: 64 * mib, ageMsMax: 600_000 }),
+    };
+  }
+
+  async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
+    const { catalog, environment, configuration, readBudget } = this.#parts;
+    const { signal } = context;
+    const { archive, oneShard, ...request } = decodeReadArchiveRequest(bytes);
+    const limit = Math.min(pageLimit(request.limit), configuration.limits.pageRecords);
+    const exported = await catalog.get(archive, context);
+    requireTopic(exported, oneShard ? topicOfStream(request.stream) : request.stream);
+    const release = await this.#making.acquire((1 + queuedPagesMax) * pageBytes(request.maxBytes), signal);
+    try {
+      const opened: Promise<ShardArchive>[] = [];
+      const shard = (index: number): Promise<ShardArchive> => (opened[index] ??= this.#shard(exported, index, signal));
+      const shardCount = exported.shards.length;
+      const { filter } = exported.spec;
+      const source = { environment, shardCount, shard, isFiltered: filter !== '' };
+      const page = await readArchivePage(source, { ...request, limit }, oneShard);
+      const answer = readArchiveResponse.encode({ ...page, shardCount, filter });
+      context.onFinished(await readBudget.acquire(answer.length, signal, { alwaysWaits: true }));
+      return answer;
+    } catch (error) {
+      throw storeFailure(archive, error);
+    } finally {
+      release();
+    }
+  }
+
+  async open(name: string, context: CallContext): Promise<Archive> {
+    const exported = await this.#parts.catalog.get(name, context);
+    context.caller.require({ on: 'stream', anyOf: ['read'] }, exported.topic);
+    const open = async (shard: number): Promise<ArchivedShard> => {
+      const archive = await this.#shard(exported, shard, context.signal);
+      const { epoch, firstSeq: fromSeq, nextSeq: toSeq } = archive.stream;
+      return {
+        shard,
+        epoch,
+        fromSeq,
+        toSeq,
+        async *batches(time, options) {
+          try {
+            yield* archive.batches(time, options);
+          } catch (error) {
+            throw storeFailure(name, error);
+          }
+        },
+      };
+    };
+    const shards = await inParallel([...exported.shards.keys()], { width: shardsAtOnce }, open).catch(
+      (error: unknown) => {
+        throw storeFailure(name, error);
+      },
+    );
+    return { topic: exported.topic, filter: exported.spec.filter, shards };
+  }
+
+  async pointToExport(trimmed: LogboomError, stream: string, context: CallContext): Promise<LogboomError> {
+    // Such a node can open no archive, so it does not wait for the coordinator.
+    if (this.#parts.configuration.export.allowedLocations.length === 0) return trimmed;
+    const { facts } = trimmed;
+    const search = (signal: AbortSignal): Promise<ExportedTopic | undefined> => {
+      // Facts that came from another node are text.
+      const record = { seq: Number(facts['seq']), epoch: Number(facts['stream_epoch']) };
+      const shard = Number(facts['shard'] ?? shardIndexOf(stream));
+      return orAborted(this.#exportWith(topicOfStream(stream), shard, record, { ...context, signal }), signal);
+    };
+    // The hint is not worth a long wait, or another error.
+    const found = await withTimeout(this.#parts.environment.clock, context, () => trimmed, search).catch(
+      () => undefined,
+    );
+    if (found === undefined) return trimmed;
+    const has = found.spec.filter === '' ? 'has it' : 'has what its filter let pass';
+    const advice = `Export ${JSON.stringify(found.name)} ${has}: read on with --archive ${found.name} (ReadArchive), from the same seq or page token.`;
+    return new LogboomError('RECORD_TRIMMED', `${trimmed.message} ${advice}`, {
+      facts: { ...facts, archive: found.name },
+    });
+  }
+
+  /** One without a filter, if there is one. */
+  async #exportWith(
+    topic: string,
+    shard: number,
+    { seq, epoch }: { readonly seq: number; readonly epoch: number },
+    context: CallContext,
+  ): Promise<ExportedTopic | undefined> {
+    const exports = await this.#parts.catalog.ofTopic(topic, context);
+    for (const exported of exports.toSorted((a, b) => Number(a.spec.filter !== '') - Number(b.spec.filter !== ''))) {
+      if (seq >= (exported.shards[shard]?.nextSeq ?? 0)) continue;
+      try {
+        const archive = await this.#shard(exported, shard, context.signal);
+        const isSame = archive.stream.epoch === epoch || seq < (forkSeqOf(archive.stream, epoch) ?? 0);
+        if (isSame && (await archive.has(seq))) return exported;
+      } catch {
+        // Another export's location may be in better shape.
+      }
+    }
+    return undefined;
+  }
+
+  async #shard(exported: ExportedTopic, shard: number, signal: AbortSignal): Promise<ShardArchive> {
+    const { name: archive, topic, spec, shards } = exported;
+    const stream = shardName(topic, shard);
+    const end = shards[shard];
+    if (end === undefined) {
+      const message = `Export ${JSON.stringify(archive)} has ${shards.length} shards, and no stream ${JSON.stringify(stream)}.`;
+      throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream, archive } });
+    }
+    const store = await exported.store();
+    return ShardArchive.open({ ...this.#shared, store, spec, signal, place: { archive, stream } }, shard, end);
+  }
+}
+
+/** The caller's right was checked for the topic that the request names. */
+function requireTopic({ name, topic }: ExportedTopic, named: string): void {
+  if (topic === named) return;
+  const message = `Export ${JSON.stringify(name)} is not of topic ${JSON.stringify(named)}. \`logboom export list\` shows each export's topic.`;
+  throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'archive', archive: name } });
+}

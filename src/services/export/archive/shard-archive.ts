@@ -1,0 +1,219 @@
+/** One shard of an export, read piece by piece. */
+import { asSeq } from '../../../lib/base/ids.js';
+import type { Semaphore } from '../../../lib/async/semaphore.js';
+import { isObjectStoreError } from '../../../core/object-store/index.js';
+import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
+import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
+import { unpackBatches } from '../../query/scan/packing.js';
+import { forkSeqOf, type StreamBounds, type StreamFork } from '../../../core/streams/index.js';
+import type { Piece } from '../files/index-entry.js';
+import type * as tasks from '../files/tasks.js';
+import type { FileSpec } from '../files/types.js';
+import { damagedObject, isLack, missingObject, notIndexed } from './errors.js';
+import type { LruCache } from './lru-cache.js';
+import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
+import type { ExportedShard, FeedOptions } from './types.js';
+
+const decodeTask: TaskName<typeof tasks.decodeTask> = { name: 'decode-piece' };
+/** What a cached batch costs beside its payload. */
+const batchBytes = 256;
+
+export interface ShardArchiveParts extends ShardIndexParts {
+  readonly spec: FileSpec;
+  readonly workers: Workers;
+  /** Turns to fetch and decode a piece. */
+  readonly loads: Semaphore;
+  readonly pieces: LruCache<readonly Batch[]>;
+}
+
+/** The records that were exported under one epoch. A restore begins another. */
+interface History extends SeqRange {
+  readonly index: ShardIndex;
+}
+
+/** All that the archive has of a range. */
+interface Records extends SeqRange {
+  readonly batches: readonly Batch[];
+  readonly lastAppendMs: number;
+}
+
+interface PieceChoice {
+  /** False when what the index says of a piece is enough to pass over it. */
+  readonly isWanted?: (piece: Piece) => boolean;
+  /** Set by a scan. It gets nothing outside of its range, and caches nothing: that would only push the pieces of pages out. */
+  readonly scanToSeq?: number;
+}
+
+export class ShardArchive {
+  /** The stream as far as the archive has it. */
+  readonly stream: StreamBounds;
+  readonly #parts: ShardArchiveParts;
+  /** Oldest first. */
+  readonly #histories: readonly History[];
+
+  private constructor(
+    parts: ShardArchiveParts,
+    end: ExportedShard,
+    forks: readonly StreamFork[],
+    histories: History[],
+  ) {
+    this.#parts = parts;
+    this.#histories = histories;
+    const firstSeq = asSeq(histories[0]?.fromSeq ?? end.nextSeq);
+    this.stream = { name: parts.place.stream, epoch: end.epoch, forks, firstSeq, nextSeq: asSeq(end.nextSeq) };
+  }
+
+  /** The archive begins with its oldest index entry, so that old objects can be deleted with their entries. */
+  static async open(parts: ShardArchiveParts, shard: number, end: ExportedShard): Promise<ShardArchive> {
+    const histories: History[] = [];
+    const add = async (epoch: number, toSeq: number): Promise<void> => {
+      const index = new ShardIndex(parts, { shard, epoch }, toSeq);
+      const [first] = await index.from(0);
+      if (first !== undefined && first.fromSeq < toSeq) histories.unshift({ index, fromSeq: first.fromSeq, toSeq });
+    };
+    await add(end.epoch, end.nextSeq);
+    const forks = end.forks?.[0] === undefined ? await forksOf(histories[0]) : end.forks;
+    for (const { epoch } of forks.toReversed()) {
+      await add(epoch, Math.min(histories[0]?.fromSeq ?? end.nextSeq, forkSeqOf({ forks }, epoch) ?? 0));
+    }
+    return new ShardArchive(parts, end, forks, histories);
+  }
+
+  /** Whether the index has the record. Its object is not looked at. */
+  async has(seq: number): Promise<boolean> {
+    const history = this.#histories.find(({ fromSeq, toSeq }) => fromSeq <= seq && seq < toSeq);
+    return (await history?.index.from(seq))?.some(({ fromSeq }) => fromSeq <= seq) ?? false;
+  }
+
+  /**
+   * Of the oldest record that was appended at or after the time; the end when there is none. Where lacking records may be of
+   * that time it is the first of those, so that the read tells of them.
+   */
+  async seqAtTime(timeMs: number): Promise<number> {
+    const isBefore = ({ lastAppendMs }: { readonly lastAppendMs: number }): boolean => lastAppendMs < timeMs;
+    let seq: number = this.stream.firstSeq;
+    for (const { index, fromSeq, toSeq } of this.#histories) {
+      const end = await index.endOfLast(fromSeq, toSeq, isBefore);
+      if (end > fromSeq) seq = end;
+    }
+    let lackingSeq: number | undefined;
+    while (seq < this.stream.nextSeq) {
+      try {
+        const { batches, toSeq, lastAppendMs } = await this.recordsAt(seq, { isWanted: (piece) => !isBefore(piece) });
+        const index = batches.findIndex(({ appendTimeMs }) => appendTimeMs >= timeMs);
+        if (lastAppendMs >= timeMs) return (index > 0 ? undefined : lackingSeq) ?? batches[index]?.firstSeq ?? toSeq;
+        lackingSeq = undefined;
+        seq = toSeq;
+      } catch (error) {
+        if (!isLack(error)) throw error;
+        lackingSeq ??= seq;
+        seq = Number(error.facts['next_seq']);
+      }
+    }
+    return lackingSeq ?? this.stream.nextSeq;
+  }
+
+  async *batches(time?: TimeRange, { seqs, onGap }: FeedOptions = {}): AsyncGenerator<readonly Batch[]> {
+    const isWanted = ({ minNanos, maxNanos }: Piece): boolean =>
+      time === undefined || (BigInt(maxNanos) >= time.startNanos && BigInt(minNanos) < time.endNanos);
+    const whole = { fromSeq: this.stream.firstSeq, toSeq: this.stream.nextSeq };
+    const scan = overlap(whole, seqs ?? whole);
+    for (let seq = scan.fromSeq; seq < scan.toSeq;) {
+      try {
+        const { batches, toSeq } = await this.recordsAt(seq, { isWanted, scanToSeq: scan.toSeq });
+        if (batches.length > 0) yield batches;
+        seq = toSeq;
+      } catch (error) {
+        if (onGap === undefined || !isLack(error)) throw error;
+        const toSeq = Math.min(Number(error.facts['next_seq']), scan.toSeq);
+        onGap({ fromSeq: seq, toSeq }, error);
+        seq = toSeq;
+      }
+    }
+  }
+
+  /**
+   * The piece that holds `seq`, which lies within the archive. An entry is stored before its object, and of writers that raced
+   * for the object only one has won: so every entry for the seq is tried, and the checksum tells which is right.
+   *
+   * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT; ObjectStoreError
+   */
+  async recordsAt(seq: number, { isWanted = () => true, scanToSeq }: PieceChoice = {}): Promise<Records> {
+    const history = this.#histories.find(({ fromSeq, toSeq }) => fromSeq <= seq && seq < toSeq);
+    const ranges = (await history?.index.from(seq))?.filter(({ fromSeq }) => fromSeq <= seq) ?? [];
+    const isScan = scanToSeq !== undefined;
+    let failure: unknown;
+    for (const indexed of ranges) {
+      try {
+        const { object, pieces } = await (history as History).index.entry(indexed);
+        const piece = pieces.find(({ toSeq }) => toSeq > seq) as Piece;
+        const range = overlap(overlap(piece, history as History), {
+          fromSeq: isScan ? seq : 0,
+          toSeq: scanToSeq ?? Infinity,
+        });
+        const batches =
+          piece.rows > 0 && isWanted(piece) ? await this.#load(object, indexed, piece, range, !isScan) : [];
+        return { ...range, batches, lastAppendMs: piece.lastAppendMs };
+      } catch (error) {
+        if (!isLack(error)) throw error;
+        failure ??= error;
+      }
+    }
+    throw (failure as Error | undefined) ?? notIndexed(this.#parts.place, await this.#gapAt(seq));
+  }
+
+  async #load(
+    object: string,
+    whole: SeqRange,
+    piece: Piece,
+    range: SeqRange,
+    keeps: boolean,
+  ): Promise<readonly Batch[]> {
+    const { store, place, spec, workers, loads, pieces, signal } = this.#parts;
+    const key = cacheKey(this.#parts, `${object} ${piece.crc32} ${range.fromSeq} ${range.toSeq}`);
+    const known = pieces.get(key);
+    if (known !== undefined) return known;
+    const release = await loads.acquire(1, signal);
+    try {
+      const bytes = await store.get(object, { offset: piece.offset, bytesMax: piece.bytes, signal });
+      const packed = await workers.run(decodeTask, { spec, piece, bytes, range }, [], signal);
+      if (packed === undefined) throw damagedObject(place, range, object);
+      const batches = unpackBatches(packed);
+      return keeps ? pieces.set(key, batches, packed.payloads.length + batchBytes * batches.length) : batches;
+    } catch (error) {
+      if (isObjectStoreError(error, 'NOT_FOUND')) throw missingObject(place, whole, object);
+      throw isObjectStoreError(error, 'CORRUPT') ? damagedObject(place, range, object) : error;
+    } finally {
+      release();
+    }
+  }
+
+  /** The range around `seq` that the index does not have. */
+  async #gapAt(seq: number): Promise<SeqRange> {
+    const before = this.#histories.findLast(({ fromSeq }) => fromSeq <= seq) as History;
+    const endSeq = this.#histories.find(({ fromSeq }) => fromSeq > seq)?.fromSeq ?? this.stream.nextSeq;
+    const last = Math.min(seq, before.toSeq);
+    const fromSeq = await before.index.endOfLast(before.fromSeq, last, ({ toSeq }) => toSeq <= seq);
+    const [next] = await before.index.from(seq);
+    const isOfHistory = next !== undefined && next.fromSeq > seq && next.fromSeq < before.toSeq;
+    return { fromSeq, toSeq: isOfHistory ? next.fromSeq : endSeq };
+  }
+}
+
+const overlap = (a: SeqRange, b: SeqRange): SeqRange => ({
+  fromSeq: Math.max(a.fromSeq, b.fromSeq),
+  toSeq: Math.min(a.toSeq, b.toSeq),
+});
+
+/** Every entry of a history tells them. One that is damaged must not keep the others from being read. */
+async function forksOf(history: History | undefined): Promise<readonly StreamFork[]> {
+  if (history === undefined) return [];
+  for (const range of await history.index.from(0)) {
+    try {
+      return (await history.index.entry(range)).forks;
+    } catch (error) {
+      if (!isLack(error)) throw error;
+    }
+  }
+  return [];
+}

@@ -1,0 +1,96 @@
+/** The index entries of one history of one shard, found by listing their names. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
+import { decodeIndexEntry, entryBytesMax, indexVersion, type IndexEntry } from '../files/index-entry.js';
+import { indexBefore, indexName, indexPrefix, parseIndexName, type IndexedRange } from '../files/names.js';
+import { damagedObject, missingObject, type ArchivePlace } from './errors.js';
+import type { LruCache } from './lru-cache.js';
+
+/** The entries whose last seq is `fromSeq` or above, in order. */
+export interface Listing {
+  readonly fromSeq: number;
+  readonly ranges: readonly IndexedRange[];
+  /** There are no others. */
+  readonly isWhole: boolean;
+}
+
+export interface ShardIndexParts {
+  readonly store: ObjectStore;
+  readonly place: ArchivePlace;
+  readonly signal: AbortSignal;
+  readonly listings: LruCache<Listing>;
+  readonly entries: LruCache<IndexEntry>;
+}
+
+/** A description leaves out the endpoint, and a name can be used again for another location. */
+export const cacheKey = ({ place, store }: ShardIndexParts, name: string): string =>
+  `${place.archive} ${store.description} ${name}`;
+
+const listLimit = 100;
+/** Entries of one range, by writers that took over from each other, that a listing must show together. */
+const variantsMax = 16;
+const listedBytes = 128;
+
+export class ShardIndex {
+  readonly #parts: ShardIndexParts;
+  readonly #history: { readonly shard: number; readonly epoch: number };
+  readonly #key: string;
+
+  /** @param nextSeq below it every entry is stored, so that a listing that was made since stays true */
+  constructor(parts: ShardIndexParts, history: { readonly shard: number; readonly epoch: number }, nextSeq: number) {
+    this.#parts = parts;
+    this.#history = history;
+    this.#key = cacheKey(parts, indexBefore(history, nextSeq));
+  }
+
+  /** The next few entries, from the one that holds `seq` or comes after it. */
+  async from(seq: number): Promise<readonly IndexedRange[]> {
+    const { store, signal, listings } = this.#parts;
+    // Every call asks for the oldest entry, wherever it then reads.
+    const [oldest, latest] = [`${this.#key} oldest`, `${this.#key} read last`];
+    for (const known of [listings.get(oldest), listings.get(latest)]) {
+      if (known === undefined || known.fromSeq > seq) continue;
+      const ranges = known.ranges.filter(({ toSeq }) => toSeq > seq);
+      if (known.isWhole || ranges.length >= variantsMax) return ranges;
+    }
+    const after = indexBefore(this.#history, seq);
+    const found = await store.list(indexPrefix(this.#history), { after, limit: listLimit, signal });
+    const ranges = found.flatMap(({ name }) => parseIndexName(name) ?? []);
+    const listing = { fromSeq: Math.min(seq, ranges[0]?.fromSeq ?? seq), ranges, isWhole: found.length < listLimit };
+    listings.set(seq === 0 ? oldest : latest, listing, listedBytes * ranges.length);
+    return ranges;
+  }
+
+  /** The end of the last entry for which `isBefore` holds, given that all such come first; `fromSeq` when there is none. */
+  async endOfLast(fromSeq: number, toSeq: number, isBefore: (range: IndexedRange) => boolean): Promise<number> {
+    let low = fromSeq;
+    for (let high = toSeq; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const [range] = await this.from(middle);
+      if (range !== undefined && isBefore(range)) low = range.toSeq;
+      else high = Math.max(low, Math.min(middle, range?.fromSeq ?? middle));
+    }
+    return Math.min(low, toSeq);
+  }
+
+  /** @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_REFUSED */
+  async entry(range: IndexedRange): Promise<IndexEntry> {
+    const { store, place, signal, entries } = this.#parts;
+    const name = indexName(this.#history, range);
+    const key = cacheKey(this.#parts, name);
+    const known = entries.get(key);
+    if (known !== undefined) return known;
+    const bytes = await store.get(name, { bytesMax: entryBytesMax, signal }).catch((error: unknown) => {
+      if (isObjectStoreError(error, 'NOT_FOUND')) throw missingObject(place, range, name);
+      const isDamaged = isObjectStoreError(error, 'CORRUPT') || isObjectStoreError(error, 'TOO_LARGE');
+      throw isDamaged ? damagedObject(place, range, name) : error;
+    });
+    const entry = decodeIndexEntry(bytes, range.checksum);
+    if (entry === undefined) throw damagedObject(place, range, name);
+    if (entry.version !== indexVersion) {
+      const message = `The object ${name} has version ${entry.version}, and this node reads ${indexVersion}. Upgrade the node.`;
+      throw new LogboomError('ARCHIVE_REFUSED', message, { facts: { archive: place.archive } });
+    }
+    return entries.set(key, entry, 2 * bytes.length);
+  }
+}

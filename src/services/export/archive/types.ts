@@ -1,0 +1,70 @@
+/** What an archive needs to know of exports, and what it offers to its readers. */
+import type { CallContext } from '../../../server/api/common/context.js';
+import type { LogboomError } from '../../../lib/base/errors.js';
+import type { ObjectStore } from '../../../core/object-store/index.js';
+import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
+import type { StreamFork } from '../../../core/streams/index.js';
+import type { FileSpec } from '../files/types.js';
+
+/** How far one shard is exported: every object below `nextSeq` is stored. */
+export interface ExportedShard {
+  readonly epoch: number;
+  readonly nextSeq: number;
+  /** Of the stream. Without any they are taken from the index, which outlives the stream. */
+  readonly forks?: readonly StreamFork[] | undefined;
+}
+
+/** An export, as of one moment. */
+export interface ExportedTopic {
+  readonly name: string;
+  readonly topic: string;
+  readonly spec: FileSpec;
+  /** One for each shard of the topic. A shard of which nothing is exported yet has its present epoch, and any `nextSeq`. */
+  readonly shards: readonly ExportedShard[];
+  /** At the export's location. It stays its owner's, who closes it. */
+  store(): Promise<ObjectStore>;
+}
+
+/** Implemented by the core of exports. Both work on any node. */
+export interface ExportCatalog {
+  /** @throws LogboomError when there is no such export, or none that the caller may see */
+  get(name: string, context: CallContext): Promise<ExportedTopic>;
+  ofTopic(topic: string, context: CallContext): Promise<readonly ExportedTopic[]>;
+}
+
+export interface FeedOptions {
+  /** Only these records. */
+  readonly seqs?: SeqRange;
+  /** Hears of records that were never exported, or whose object is missing or damaged. Without it they fail the feed. */
+  readonly onGap?: (gap: SeqRange, cause: LogboomError) => void;
+}
+
+/** One shard of an archive, with the end that it had when the archive was opened. */
+export interface ArchivedShard extends SeqRange {
+  readonly shard: number;
+  readonly epoch: number;
+  /**
+   * Batches in the stored form, by seq, a few MiB of text at a time. A filtered export has holes between batches.
+   *
+   * @param time only narrows the feed: what cannot have an event time in it may be left out
+   * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_UNAVAILABLE, ARCHIVE_REFUSED
+   */
+  batches(time?: TimeRange, options?: FeedOptions): AsyncIterable<readonly Batch[]>;
+}
+
+export interface Archive {
+  readonly topic: string;
+  /** The export's; '' when the archive has every record as it was appended. */
+  readonly filter: string;
+  readonly shards: readonly ArchivedShard[];
+}
+
+/** What SQL reads archives through. */
+export interface Archives {
+  /**
+   * Checks that the caller may read the export's topic. Reading ends with `context.signal`.
+   *
+   * @throws LogboomError PERMISSION_DENIED, and as `ExportCatalog.get`
+   */
+  open(name: string, context: CallContext): Promise<Archive>;
+}

@@ -1,0 +1,46 @@
+/** The messages between the coordinator of exports and the leaders of shards. docs/formats/links.md */
+import { z } from 'zod';
+import { asSeq } from '../../../lib/base/ids.js';
+import { positionSchema } from '../../groups/shards/shard-probe.js';
+import { definitionSchema, shardStateSchema } from './state.js';
+
+const shardOrderSchema = z.object({
+  stream: z.string(),
+  state: shardStateSchema,
+  /** A flush waits for the records below it. */
+  until: positionSchema.optional(),
+});
+
+/** `export-shards`: the leader begins what is due, and reports at once. */
+export const orderSchema = z.object({
+  partition: z.int().min(0),
+  /** The reports are linearizable, which wakes a partition that is quiesced. */
+  isConfirmed: z.boolean(),
+  tableEpoch: z.int(),
+  definition: definitionSchema,
+  shards: z.array(shardOrderSchema),
+});
+
+const factsSchema = z.object({
+  epoch: z.int(),
+  forks: z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly(),
+  firstSeq: z.int(),
+  endSeq: z.int(),
+  shardCount: z.int(),
+  lagMs: z.int(),
+});
+
+export const reportSchema = z.object({
+  /** Missing if the stream does not exist. */
+  facts: factsSchema.optional(),
+  /** Of the last attempt, with the number of attempts that have failed in a row. */
+  failure: z.object({ message: z.string(), count: z.int() }).optional(),
+});
+
+/** `export-step`: stores `state`, if its revision follows the stored one. The answer says whether it did. */
+export const stepSchema = z.object({ name: z.string(), id: z.int(), stream: z.string(), state: shardStateSchema });
+
+export type Order = z.infer<typeof orderSchema>;
+export type ShardOrder = z.infer<typeof shardOrderSchema>;
+export type Report = z.infer<typeof reportSchema>;
+export type Step = z.infer<typeof stepSchema>;

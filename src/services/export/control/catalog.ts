@@ -1,0 +1,90 @@
+/** Tells the reader of archives, on any node, which exports there are and how far they have got. */
+import { z } from 'zod';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
+import { rightsToSee } from '../../groups/access.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../groups/shards/leader-call.js';
+import type { GroupTable } from '../../groups/table/draft.js';
+import type { ObjectStore } from '../../../core/object-store/index.js';
+import type { ExportCatalog, ExportedTopic } from '../archive/types.js';
+import { definitionSchema } from '../common/state.js';
+import type { Places } from '../places/places.js';
+import { definitionsOf } from './export-table.js';
+import { exportNotFound } from './methods.js';
+import { nextSeqOf, type Survey, type ShardPoller } from './survey.js';
+
+export interface CatalogParts extends LeaderCallParts {
+  readonly table: GroupTable;
+  readonly poller: ShardPoller;
+  readonly places: Places;
+  readonly featureLevel: () => number;
+  readonly partitionId: () => PartitionId;
+  readonly requireCoordinator: () => void;
+}
+
+const questionSchema = z.object({ by: z.enum(['name', 'topic']), value: z.string() });
+const forksSchema = z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly();
+const entrySchema = z.object({
+  definition: definitionSchema,
+  shards: z.array(z.object({ epoch: z.int(), forks: forksSchema, nextSeq: z.int() })),
+});
+type Question = z.infer<typeof questionSchema>;
+type Entry = z.infer<typeof entrySchema>;
+
+export class Catalog implements ExportCatalog {
+  readonly #parts: CatalogParts;
+  readonly #call: LeaderCall<Question, Entry[]>;
+
+  constructor(parts: CatalogParts) {
+    this.#parts = parts;
+    this.#call = serveLeaderCall(parts, {
+      name: 'export-catalog',
+      request: questionSchema,
+      answer: z.array(entrySchema),
+      handle: async ({ by, value }, signal) => {
+        parts.requireCoordinator();
+        // Every read of a trimmed record asks by topic, for a hint. That is not worth waking a partition.
+        const table = await (by === 'topic' ? parts.table.readApplied() : parts.table.read(signal));
+        const asked = definitionsOf(table).filter((definition) => definition[by] === value);
+        const surveys = await Promise.all(asked.map(({ name }) => parts.poller.survey(table, name, { signal })));
+        return surveys.filter((survey) => survey !== undefined).map(entryOf);
+      },
+    });
+  }
+
+  async get(name: string, context: CallContext): Promise<ExportedTopic> {
+    const [found] = await this.#find({ by: 'name', value: name.slice(0, 256) }, context);
+    if (found === undefined) throw exportNotFound(name);
+    return found;
+  }
+
+  ofTopic(topic: string, context: CallContext): Promise<readonly ExportedTopic[]> {
+    return this.#find({ by: 'topic', value: topic }, context);
+  }
+
+  async #find(question: Question, { caller, signal }: CallContext): Promise<ExportedTopic[]> {
+    const { featureLevel, partitionId, places } = this.#parts;
+    if (featureLevel() < secondFeatureLevel) return [];
+    return (await this.#call(partitionId(), question, signal))
+      .filter(({ definition }) => caller.mayOn(definition.topic, rightsToSee))
+      .map(({ definition, shards }) => {
+        const { name, topic, spec } = definition;
+        // The marker is read once, not for each shard.
+        let opened: Promise<ObjectStore> | undefined;
+        return { name, topic, spec, shards, store: () => (opened ??= places.open(definition, 'read', signal)) };
+      });
+  }
+}
+
+/** Of a topic that is deleted, or does not answer, the stored positions count. */
+function entryOf({ definition, shards }: Survey): Entry {
+  return {
+    definition,
+    shards: shards.slice(0, shards[0]?.facts?.shardCount).map((shard) => ({
+      epoch: shard.facts?.epoch ?? shard.state.position?.epoch ?? 0,
+      forks: shard.facts?.forks ?? [],
+      nextSeq: nextSeqOf(shard),
+    })),
+  };
+}

@@ -1,0 +1,105 @@
+/** Creates an export: checks it, has the other nodes look at its location, claims that, and stores the export. */
+import { z } from 'zod';
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { shardName } from '../../../lib/base/shards.js';
+import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
+import type { ClusterNodes } from '../../../server/api/admin/cluster-nodes.js';
+import { requireReport, type ShardProbe } from '../../groups/shards/shard-probe.js';
+import type { GroupTable } from '../../groups/table/draft.js';
+import type { Position } from '../../groups/table/group-entries.js';
+import { isObjectStoreError } from '../../../core/object-store/index.js';
+import type { FileWriters } from '../files/types.js';
+import { unusable, type MarkerKind, type Places } from '../places/places.js';
+import type { Wanted } from './definition.js';
+import { creationEdits, requireRoom } from './export-table.js';
+
+export interface CreationParts {
+  readonly environment: Environment;
+  readonly table: GroupTable;
+  readonly probe: ShardProbe;
+  readonly places: Places;
+  readonly writers: FileWriters;
+  readonly peers: PeerCalls;
+  readonly nodes: ClusterNodes;
+}
+
+const checkCalls = { final: 'export-check-location', trial: 'export-try-location' };
+const checkSchema = z.object({ location: z.string(), markerId: z.int() });
+
+export class Creation {
+  readonly #parts: CreationParts;
+
+  constructor(parts: CreationParts) {
+    this.#parts = parts;
+    this.#serveCheck('final');
+    this.#serveCheck('trial');
+  }
+
+  /** The answer is the problem as text, and empty if there is none. */
+  #serveCheck(kind: MarkerKind): void {
+    const { peers, places } = this.#parts;
+    peers.handle(checkCalls[kind], {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax: 16 * 1024,
+      handle: async (bytes, { signal }) => {
+        try {
+          await places.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal, kind);
+          return new Uint8Array();
+        } catch (error) {
+          if (!isLocationError(error)) throw error;
+          return Buffer.from(error.message);
+        }
+      },
+    });
+  }
+
+  async create(wanted: Wanted, how: { fromNewest: boolean; adopt: boolean }, signal: AbortSignal): Promise<void> {
+    const { environment, table, places, writers } = this.#parts;
+    const { location } = wanted;
+    places.resolve(location);
+    await writers.check(wanted.spec, signal);
+    requireRoom(await table.read(signal), wanted);
+    const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
+    const id = nextIdentity(environment.random);
+    const confirm = (markerId: number, kind: MarkerKind): Promise<void> =>
+      this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal);
+    const markerId = await places.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
+      throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
+    });
+    const createdUnixMs = Math.floor(environment.clock.wallMs());
+    await table.change(signal, (state) => {
+      requireRoom(state, wanted);
+      const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
+      return { edits: creationEdits(definition, starts), result: undefined };
+    });
+  }
+
+  async #starts(topic: string, isFromNewest: boolean, signal: AbortSignal): Promise<Position[]> {
+    const { probe } = this.#parts;
+    const { shardCount } = requireReport(topic, (await probe.ask([{ stream: topic }], signal))[0]);
+    const questions = Array.from({ length: shardCount }, (_, shard) => ({ stream: shardName(topic, shard) }));
+    const answers = await probe.ask(questions, signal);
+    return questions.map(({ stream }, shard) => {
+      const { epoch, firstSeq, endSeq } = requireReport(stream, answers[shard]);
+      return { epoch, seq: isFromNewest ? endSeq : firstSeq };
+    });
+  }
+
+  /** A node that does not answer is no obstacle: it reads the marker too before it writes. */
+  async #checkOtherNodes(call: string, check: z.infer<typeof checkSchema>, signal: AbortSignal): Promise<void> {
+    const { peers, nodes } = this.#parts;
+    const problems = nodes.known.map(async ({ id }) => {
+      const answer = await peers.call(id, call, Buffer.from(JSON.stringify(check))).catch(() => new Uint8Array());
+      return answer.length === 0 ? [] : [`node ${id} cannot use the location: ${new TextDecoder().decode(answer)}`];
+    });
+    const [problem] = (await orAborted(Promise.all(problems), signal)).flat();
+    if (problem !== undefined) throw unusable(problem);
+  }
+}
+
+const isLocationError = (error: unknown): error is Error =>
+  isObjectStoreError(error) || (isLogboomError(error) && error.reason.startsWith('EXPORT_'));

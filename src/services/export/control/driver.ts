@@ -1,0 +1,107 @@
+/** The coordinator's rounds: it surveys every export, which also keeps them going, and reports lag as metrics. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { Gauge, MetricLabels } from '../../../lib/base/ports/metrics.js';
+import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
+import type { Definition } from '../common/state.js';
+import { definitionsOf } from './export-table.js';
+import { describe, type Description, type ShardPoller } from './survey.js';
+
+export interface DriverParts {
+  readonly environment: Environment;
+  readonly table: GroupTable;
+  readonly poller: ShardPoller;
+  readonly isCoordinator: () => boolean;
+  readonly signal: AbortSignal;
+}
+
+interface Driven {
+  readonly labels: MetricLabels;
+  isBusy: boolean;
+  newest?: Description;
+}
+
+export class Driver {
+  readonly #parts: DriverParts;
+  /** By id. */
+  readonly #driven = new Map<number, Driven>();
+  readonly #gauges: Readonly<Record<'records' | 'seconds' | 'lost' | 'failing' | 'paused', Gauge>>;
+
+  constructor(parts: DriverParts) {
+    this.#parts = parts;
+    const { metrics } = parts.environment;
+    this.#gauges = {
+      records: metrics.gauge(
+        'logboom_export_lag_records',
+        'Stored records that are not exported, by export and topic. Only the node that coordinates groups reports the gauges of exports.',
+      ),
+      seconds: metrics.gauge(
+        'logboom_export_lag_seconds',
+        'Age of the oldest record that is not exported, by export and topic.',
+      ),
+      lost: metrics.gauge(
+        'logboom_export_lost_records',
+        'Records that retention has deleted before they were exported, by export and topic.',
+      ),
+      failing: metrics.gauge(
+        'logboom_export_failing_shards',
+        'Shards whose last attempt failed, or whose leader does not answer, by export and topic.',
+      ),
+      paused: metrics.gauge('logboom_export_paused', '1 while an export is paused, by export and topic.'),
+    };
+  }
+
+  /** As of the last round. */
+  get descriptions(): Description[] {
+    return [...this.#driven.values()].flatMap(({ newest }) => newest ?? []);
+  }
+
+  /** It confirms no leader, and without exports it sends nothing. So it keeps no partition from quiescing. */
+  async round(): Promise<void> {
+    const { table, isCoordinator, environment } = this.#parts;
+    try {
+      const state = isCoordinator() ? await table.readApplied() : undefined;
+      const definitions = state === undefined ? [] : definitionsOf(state);
+      for (const [id, { labels }] of this.#driven) {
+        if (definitions.some((definition) => definition.id === id)) continue;
+        this.#driven.delete(id);
+        environment.metrics.forget(labels);
+      }
+      if (state !== undefined) for (const definition of definitions) void this.#drive(state, definition);
+    } catch (error) {
+      this.#onFailure(error);
+    }
+  }
+
+  /** No round waits for it: a partition without a leader holds up only the exports that have a shard there. */
+  async #drive(state: GroupsState, { id, name, topic }: Definition): Promise<void> {
+    const { poller, environment, signal } = this.#parts;
+    const driven: Driven = this.#driven.get(id) ?? { labels: { export: name, topic }, isBusy: false };
+    this.#driven.set(id, driven);
+    if (driven.isBusy) return;
+    driven.isBusy = true;
+    try {
+      const survey = await poller.survey(state, name, { signal });
+      if (survey === undefined || this.#driven.get(id) !== driven) return;
+      driven.newest = describe(survey, environment.clock.wallMs());
+      this.#report(driven.newest, driven.labels);
+    } catch (error) {
+      this.#onFailure(error);
+    } finally {
+      driven.isBusy = false;
+    }
+  }
+
+  #report({ export: summary, shards }: Description, labels: MetricLabels): void {
+    if (summary.lagRecords !== undefined) this.#gauges.records.set(summary.lagRecords, labels);
+    if (summary.lagMs !== undefined) this.#gauges.seconds.set(summary.lagMs / 1000, labels);
+    this.#gauges.lost.set(summary.lostRecords, labels);
+    this.#gauges.failing.set(shards.filter(({ error }) => error !== '').length, labels);
+    this.#gauges.paused.set(Number(summary.state === 'paused'), labels);
+  }
+
+  #onFailure(error: unknown): void {
+    if (this.#parts.signal.aborted || (isLogboomError(error) && error.retryable)) return;
+    this.#parts.environment.logger.warn('export scheduling failed', { error });
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the group's checkpoints,
+ * so retention waits for an export just as it does for a group.
+ */
+import type { Edits } from '../../../server/api/streams/system-table.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
+import type { GroupsState } from '../../groups/table/draft.js';
+import { exportGroupOf, keyOf, kinds, type Position, type Value } from '../../groups/table/group-entries.js';
+import type { Step } from '../common/calls.js';
+import { firstProgress, type Definition, type Progress, type ShardState } from '../common/state.js';
+import { overlap, parseLocation } from '../places/allowed.js';
+import { unusable } from '../places/places.js';
+
+const exportsMax = 100;
+
+export function definitionOf({ entries }: GroupsState, name: string): Definition | undefined {
+  const [definition] = entries.group(exportGroupOf(name)).export.values();
+  return definition as Definition | undefined;
+}
+
+/** Ascending by name. */
+export function definitionsOf({ entries }: GroupsState): Definition[] {
+  return [...entries.exportGroups].sort().flatMap((group) => [...entries.group(group).export.values()] as Definition[]);
+}
+
+export function stateOf({ entries }: GroupsState, definition: Definition, stream: string): ShardState {
+  const stored = entries.group(exportGroupOf(definition.name));
+  const checkpoint = stored.checkpoint.get(stream);
+  return {
+    position: checkpoint && { seq: checkpoint.seq, epoch: checkpoint.epoch },
+    progress: (stored.progress.get(stream) as Progress | undefined) ?? firstProgress(definition),
+  };
+}
+
+/** The shards that have a position, and those below them. */
+export function knownShardCount({ entries }: GroupsState, { name }: Definition): number {
+  return 1 + Math.max(0, ...[...entries.group(exportGroupOf(name)).checkpoint.keys()].map(shardIndexOf));
+}
+
+/** @throws LogboomError EXPORT_ALREADY_EXISTS, EXPORT_LIMIT_REACHED, EXPORT_LOCATION_UNUSABLE */
+export function requireRoom(state: GroupsState, { name, location }: Pick<Definition, 'name' | 'location'>): void {
+  if (definitionOf(state, name) !== undefined)
+    throw new LogboomError('EXPORT_ALREADY_EXISTS', `there is an export ${name} already`, { facts: { export: name } });
+  const others = definitionsOf(state);
+  if (others.length >= exportsMax) {
+    const message = `there can be ${exportsMax} exports; delete one that is no longer used`;
+    throw new LogboomError('EXPORT_LIMIT_REACHED', message, { facts: { max: exportsMax } });
+  }
+  if (others.some((other) => overlap(parseLocation(other.location), parseLocation(location))))
+    throw unusable('the location overlaps that of another export; give each export a directory or prefix of its own');
+}
+
+export const definitionEdit = (definition: Definition): [string, Value] => [
+  keyOf('export', definition.topic, exportGroupOf(definition.name)),
+  definition,
+];
+
+/** @param starts by shard */
+export function creationEdits(definition: Definition, starts: readonly Position[]): Edits<Value> {
+  const { name, topic, holdBytes, createdUnixMs: timeMs } = definition;
+  const group = exportGroupOf(name);
+  const edits = new Map([definitionEdit(definition)]);
+  if (holdBytes > 0) edits.set(keyOf('hold', topic, group), holdBytes);
+  for (const [shard, start] of starts.entries())
+    edits.set(keyOf('checkpoint', shardName(topic, shard), group), { ...start, timeMs });
+  return edits;
+}
+
+/** All at once: an export that had lost only its positions would begin again. */
+export function deletionEdits({ entries }: GroupsState, name: string): Edits<Value> {
+  const group = exportGroupOf(name);
+  const keys = kinds.flatMap((kind) => [...entries.group(group)[kind].keys()].map((each) => keyOf(kind, each, group)));
+  return new Map(keys.map((key) => [key, undefined]));
+}
+
+/** None if the step is refused. */
+export function stepEdits(table: GroupsState, { name, id, stream, state }: Step, timeMs: number): Edits<Value> {
+  const edits = new Map<string, Value>();
+  const definition = definitionOf(table, name);
+  if (definition?.id !== id || (definition.isPaused && state.progress.intent !== undefined)) return edits;
+  if (state.progress.revision !== stateOf(table, definition, stream).progress.revision + 1) return edits;
+  const group = exportGroupOf(name);
+  if (state.position !== undefined) edits.set(keyOf('checkpoint', stream, group), { ...state.position, timeMs });
+  return edits.set(keyOf('progress', stream, group), state.progress);
+}

@@ -1,0 +1,162 @@
+/** The methods of ExportService, on the node that leads `@groups`. An export has no rights of its own: those on its topic decide. */
+import type { CallContext } from '../../../server/api/common/context.js';
+import type { ExportMethods } from '../../../server/api/common/export-methods.js';
+import type { Caller } from '../../../server/auth/authenticator.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
+import { requireOnTopics, rightsToSee } from '../../groups/access.js';
+import { seqIn } from '../../groups/shards/positions.js';
+import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
+import { invalid } from '../../groups/table/limits.js';
+import type { RequestOf } from '../../../lib/proto/methods.js';
+import type { Definition } from '../common/state.js';
+import type { Creation } from './creation.js';
+import { wantedOf } from './definition.js';
+import { definitionEdit, definitionOf, definitionsOf, deletionEdits } from './export-table.js';
+import { describe, nextSeqOf, type Description, type Survey, type SurveyOptions, type ShardPoller } from './survey.js';
+
+export interface MethodsParts {
+  readonly clock: Clock;
+  readonly table: GroupTable;
+  readonly poller: ShardPoller;
+  readonly creation: Creation;
+  readonly featureLevel: () => number;
+  /** @throws LogboomError NOT_LEADER */
+  readonly requireCoordinator: () => void;
+}
+
+type Named = { readonly name: string };
+type Summary = Pick<Description, 'export'>;
+
+const flushPollMs = 100;
+
+export const exportNotFound = (name: string): LogboomError =>
+  new LogboomError('EXPORT_NOT_FOUND', `there is no export ${JSON.stringify(name.slice(0, 128))}`, {
+    facts: { export: name.slice(0, 128) },
+  });
+
+function requireVisible(table: GroupsState, name: string, caller: Caller): Definition {
+  const definition = definitionOf(table, name);
+  if (definition === undefined || !caller.mayOn(definition.topic, rightsToSee)) throw exportNotFound(name);
+  return definition;
+}
+
+function requireToChange(table: GroupsState, name: string, caller: Caller): Definition {
+  const definition = requireVisible(table, name, caller);
+  requireOnTopics(caller, [definition.topic], 'admin');
+  return definition;
+}
+
+export class OperatorMethods implements ExportMethods {
+  readonly #parts: MethodsParts;
+
+  constructor(parts: MethodsParts) {
+    this.#parts = parts;
+  }
+
+  async create({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
+    if (definition === undefined) throw invalid('definition', 'is missing');
+    const wanted = wantedOf(definition);
+    // It copies the records to where others can read them, and its hold uses disk space.
+    requireOnTopics(context.caller, [wanted.topic], 'read');
+    requireOnTopics(context.caller, [wanted.topic], 'admin');
+    requireFeatureLevel('an export', secondFeatureLevel, this.#parts.featureLevel());
+    this.#parts.requireCoordinator();
+    await this.#parts.creation.create(wanted, how, context.signal);
+    return this.#summary(wanted.name, context);
+  }
+
+  async list({ topic }: RequestOf<'ListExports'>, context: CallContext): Promise<{ exports: Summary['export'][] }> {
+    const { poller, clock } = this.#parts;
+    const table = await this.#read(context);
+    const surveys = definitionsOf(table)
+      .filter((each) => (topic === '' || each.topic === topic) && context.caller.mayOn(each.topic, rightsToSee))
+      .map(({ name }) => poller.survey(table, name, { signal: context.signal, isConfirmed: true }));
+    const found = (await Promise.all(surveys)).filter((survey) => survey !== undefined);
+    return { exports: found.map((survey) => describe(survey, clock.wallMs()).export) };
+  }
+
+  async describe({ name }: Named, context: CallContext): Promise<Description> {
+    const table = await this.#read(context);
+    requireVisible(table, name, context.caller);
+    return describe(await this.#survey(table, name, { ...context, isConfirmed: true }), this.#parts.clock.wallMs());
+  }
+
+  pause({ name }: Named, context: CallContext): Promise<Summary> {
+    return this.#setPaused(name, true, context);
+  }
+
+  resume({ name }: Named, context: CallContext): Promise<Summary> {
+    return this.#setPaused(name, false, context);
+  }
+
+  async flush({ name }: Named, context: CallContext): Promise<Summary> {
+    const { clock } = this.#parts;
+    const { signal, caller } = context;
+    const table = await this.#read(context);
+    const { id } = requireToChange(table, name, caller);
+    const first = await this.#survey(table, name, { signal, isConfirmed: true });
+    const silence = first.shards.find((shard) => shard.silence !== undefined)?.silence;
+    if (silence !== undefined) throw new LogboomError('NODE_UNREACHABLE', silence, { retryAfterMs: 200 });
+    const until = first.shards.map(({ facts }) => facts && { epoch: facts.epoch, seq: facts.endSeq });
+    for (;;) {
+      const newest = await this.#read(context);
+      if (definitionOf(newest, name)?.id !== id) throw exportNotFound(name);
+      const survey = await this.#survey(newest, name, { signal, until, isConfirmed: true });
+      const waiting = survey.shards.filter((shard, index) => {
+        if (shard.facts === undefined) return shard.silence !== undefined;
+        return nextSeqOf(shard) < (seqIn(shard.facts, until[index]) ?? 0);
+      });
+      if (waiting.length === 0) return { export: describe(survey, clock.wallMs()).export };
+      if (survey.definition.isPaused) throw cannotFlush(name, 'it is paused; resume it first');
+      // A failure from before the call may be over.
+      for (const { stream, failure } of waiting) {
+        const before = first.shards.find((shard) => shard.stream === stream)?.failure;
+        if (failure !== undefined && failure.count !== before?.count) throw cannotFlush(name, failure.message);
+      }
+      await sleep(clock, flushPollMs, signal);
+    }
+  }
+
+  async delete({ name }: Named, { signal, caller }: CallContext): Promise<object> {
+    this.#parts.requireCoordinator();
+    return this.#parts.table.change(signal, (table) => {
+      requireToChange(table, name, caller);
+      return { edits: deletionEdits(table, name), result: {} };
+    });
+  }
+
+  async #setPaused(name: string, isPaused: boolean, context: CallContext): Promise<Summary> {
+    this.#parts.requireCoordinator();
+    await this.#parts.table.change(context.signal, (table) => {
+      const definition = requireToChange(table, name, context.caller);
+      const edits = definition.isPaused === isPaused ? [] : [definitionEdit({ ...definition, isPaused })];
+      return { edits: new Map(edits), result: undefined };
+    });
+    return this.#summary(name, context);
+  }
+
+  /** After a change. It must not fail with NOT_LEADER, which says that nothing was changed. */
+  async #summary(name: string, { signal, caller }: CallContext): Promise<Summary> {
+    const table = await this.#parts.table.readApplied();
+    requireVisible(table, name, caller);
+    const survey = await this.#survey(table, name, { signal, isConfirmed: true });
+    return { export: describe(survey, this.#parts.clock.wallMs()).export };
+  }
+
+  async #survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey> {
+    const survey = await this.#parts.poller.survey(table, name, options);
+    if (survey === undefined) throw exportNotFound(name);
+    return survey;
+  }
+
+  #read({ signal }: CallContext): Promise<GroupsState> {
+    signal.throwIfAborted();
+    this.#parts.requireCoordinator();
+    return this.#parts.table.read(signal);
+  }
+}
+
+const cannotFlush = (name: string, cause: string): LogboomError =>
+  new LogboomError('EXPORT_FAILED', `export ${name} cannot be flushed: ${cause}`, { facts: { export: name } });

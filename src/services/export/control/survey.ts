@@ -1,0 +1,151 @@
+/** Sends the leaders of an export's shards their orders, and makes the export's description of what they report. */
+import { setMaxListeners } from 'node:events';
+import type { Router } from '../../../server/api/common/routing.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
+import type { LeaderCall } from '../../groups/shards/leader-call.js';
+import { seqIn } from '../../groups/shards/positions.js';
+import type { GroupsState } from '../../groups/table/draft.js';
+import type { Position } from '../../groups/table/group-entries.js';
+import type { Export, ExportShard } from '../../../lib/proto/generated/logboom/v1/exports.js';
+import type { Order, Report, ShardOrder } from '../common/calls.js';
+import { needsRecovery, withGap, type Definition, type Progress } from '../common/state.js';
+import { definitionMessage } from './definition.js';
+import { definitionOf, knownShardCount, stateOf } from './export-table.js';
+
+export interface SurveyedShard extends ShardOrder, Report {
+  /** Why its leader did not answer. */
+  readonly silence?: string;
+}
+
+export interface Survey {
+  readonly definition: Definition;
+  readonly tableEpoch: number;
+  /** By shard. Those that an earlier topic of the same name had are among them. */
+  readonly shards: readonly SurveyedShard[];
+}
+
+export interface SurveyOptions {
+  readonly signal: AbortSignal;
+  readonly isConfirmed?: boolean;
+  /** By shard: what a flush waits for. */
+  readonly until?: readonly (Position | undefined)[];
+}
+
+export class ShardPoller {
+  readonly #router: Router;
+  readonly #order: LeaderCall<Order, Report[]>;
+
+  constructor(router: Router, order: LeaderCall<Order, Report[]>) {
+    this.#router = router;
+    this.#order = order;
+  }
+
+  /** Undefined if there is no such export. */
+  async survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey | undefined> {
+    const definition = definitionOf(table, name);
+    if (definition === undefined) return undefined;
+    // One signal serves the calls to all partitions, and those of all exports in a list.
+    setMaxListeners(0, options.signal);
+    const shards = await this.#ask(table, definition, 0, knownShardCount(table, definition), options);
+    // The entries change in place, and may be those of another export by now.
+    if (definitionOf(table, name)?.id === definition.id)
+      shards.push(...(await this.#ask(table, definition, shards.length, shards[0]?.facts?.shardCount ?? 0, options)));
+    return { definition, tableEpoch: table.epoch, shards };
+  }
+
+  async #ask(
+    table: GroupsState,
+    definition: Definition,
+    fromShard: number,
+    toShard: number,
+    { signal, isConfirmed = false, until }: SurveyOptions,
+  ): Promise<SurveyedShard[]> {
+    const byPartition = new Map<PartitionId, ShardOrder[]>();
+    for (let shard = fromShard; shard < toShard; shard++) {
+      const stream = shardName(definition.topic, shard);
+      const partition = this.#router.partitionOf(stream);
+      if (!byPartition.has(partition)) byPartition.set(partition, []);
+      byPartition.get(partition)?.push({ stream, state: stateOf(table, definition, stream), until: until?.[shard] });
+    }
+    const askLeader = async ([partition, shards]: [PartitionId, ShardOrder[]]): Promise<SurveyedShard[]> => {
+      try {
+        const order = { partition, isConfirmed, tableEpoch: table.epoch, definition, shards };
+        const reports = await this.#order(partition, order, signal);
+        return shards.map((shard, index) => ({ ...shard, ...reports[index] }));
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        const silence = `the leader of partition ${partition}, which holds the shard, does not answer: ${error.message}`;
+        return shards.map((shard) => ({ ...shard, silence }));
+      }
+    };
+    const answers = await Promise.all([...byPartition].map(askLeader));
+    signal.throwIfAborted();
+    return answers.flat().sort((left, right) => shardIndexOf(left.stream) - shardIndexOf(right.stream));
+  }
+}
+
+/** In the stream as it is now; as it is stored if nothing is known of the stream. */
+export const nextSeqOf = ({ facts, state }: SurveyedShard): number =>
+  (facts === undefined ? state.position?.seq : seqIn(facts, state.position)) ?? 0;
+
+/** With the gap that an export which is paused, or cannot reach its store, has yet to store. */
+function progressOf(shard: SurveyedShard, tableEpoch: number, nowMs: number): Progress {
+  const { facts, state } = shard;
+  if (facts === undefined || needsRecovery(state, facts.epoch, tableEpoch)) return state.progress;
+  const fromSeq = state.progress.intent?.toSeq ?? nextSeqOf(shard);
+  if (fromSeq >= facts.firstSeq) return state.progress;
+  return withGap(state.progress, { epoch: facts.epoch, fromSeq, toSeq: facts.firstSeq, timeMs: Math.floor(nowMs) });
+}
+
+function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number): ExportShard {
+  const { epoch = 0, firstSeq = 0, endSeq = 0, lagMs = 0 } = shard.facts ?? {};
+  const { objects, objectBytes, lastObject, lostRecords, gaps } = progressOf(shard, tableEpoch, nowMs);
+  const nextSeq = nextSeqOf(shard);
+  return {
+    shard: shardIndexOf(shard.stream),
+    nextSeq,
+    streamEpoch: epoch,
+    endSeq,
+    lagRecords: Math.max(0, endSeq - Math.max(nextSeq, firstSeq)),
+    lagMs,
+    objects,
+    objectBytes,
+    lastObject,
+    lostRecords,
+    gaps: gaps.map((gap) => ({
+      streamEpoch: gap.epoch,
+      firstSeq: gap.fromSeq,
+      endSeq: gap.toSeq,
+      timeUnixMs: gap.timeMs,
+    })),
+    error: shard.silence ?? shard.failure?.message ?? '',
+  };
+}
+
+export interface Description {
+  readonly export: Export;
+  readonly shards: ExportShard[];
+}
+
+export function describe({ definition, tableEpoch, shards: surveyed }: Survey, nowMs: number): Description {
+  const shards = surveyed.map((shard) => describeShard(shard, tableEpoch, nowMs));
+  const sum = (field: 'lagRecords' | 'objects' | 'objectBytes' | 'lostRecords'): number =>
+    shards.reduce((total, shard) => total + shard[field], 0);
+  const failure = surveyed.find((shard) => shard.failure !== undefined)?.failure;
+  const silence = surveyed.find((shard) => shard.silence !== undefined)?.silence;
+  const active = failure === undefined ? 'running' : 'failing';
+  const summary = {
+    definition: definitionMessage(definition),
+    state: definition.isPaused ? 'paused' : active,
+    createdUnixMs: definition.createdUnixMs,
+    lagRecords: silence === undefined ? sum('lagRecords') : undefined,
+    lagMs: silence === undefined ? Math.max(...shards.map(({ lagMs }) => lagMs)) : undefined,
+    objects: sum('objects'),
+    objectBytes: sum('objectBytes'),
+    lostRecords: sum('lostRecords'),
+    error: failure?.message ?? silence ?? '',
+  };
+  return { export: summary, shards };
+}

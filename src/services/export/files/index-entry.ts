@@ -1,0 +1,38 @@
+/** The index entry of a data object: where its pieces are, and their checksums. docs/formats/export.md has the format. */
+import { crc32 } from 'node:zlib';
+import type { SeqRange } from '../../query/common/records.js';
+import type { StreamFork } from '../../../core/streams/index.js';
+import type { PieceLayout } from './rows.js';
+
+export const indexVersion = 1;
+export const entryBytesMax = 64 * 1024 * 1024;
+
+/** Pieces follow each other without a hole. One whose records the filter left out has no rows and no bytes. */
+export interface Piece extends SeqRange, PieceLayout {
+  readonly offset: number;
+  readonly bytes: number;
+  readonly crc32: number;
+  /** Of the last record of the range, whether or not it is a row. */
+  readonly lastAppendMs: number;
+  /** The least and the greatest event time of its rows, as decimal text. */
+  readonly minNanos: string;
+  readonly maxNanos: string;
+}
+
+export interface IndexEntry {
+  readonly version: number;
+  /** The name of the data object. There is none when no piece has rows. */
+  readonly object: string;
+  readonly forks: readonly StreamFork[];
+  readonly pieces: readonly Piece[];
+}
+
+export function encodeIndexEntry(entry: IndexEntry): { readonly bytes: Uint8Array; readonly checksum: number } {
+  const bytes = Buffer.from(`${JSON.stringify(entry)}\n`);
+  return { bytes, checksum: crc32(bytes) };
+}
+
+/** Undefined when the bytes fail the checksum. */
+export function decodeIndexEntry(bytes: Uint8Array, checksum: number): IndexEntry | undefined {
+  return crc32(bytes) === checksum ? (JSON.parse(new TextDecoder().decode(bytes)) as IndexEntry) : undefined;
+}

@@ -1,0 +1,76 @@
+/** What an export's files hold, and the port through which they are written. docs/formats/export.md has the formats. */
+import type { Batch, SeqRange } from '../../query/common/records.js';
+import type { StreamFork } from '../../../core/streams/index.js';
+
+export type FileFormat = 'parquet' | 'csv' | 'json';
+export type FileCompression = 'none' | 'gzip' | 'zstd' | 'snappy';
+
+/** The part of an export's definition that shapes its files. Plain data, which never changes once an object is stored. */
+export interface FileSpec {
+  readonly format: FileFormat;
+  readonly compression: FileCompression;
+  /** A LogQL log query, whose selector may be left out; '' takes every record. */
+  readonly filter: string;
+  /** Labels, attributes or parsed fields, by their LogQL names, that get a column each. */
+  readonly fields: readonly string[];
+  /** CSV only: cells that a spreadsheet would take for formulas are written as they are. */
+  readonly allowsFormulas: boolean;
+  /** The last of the Hive-style prefixes. */
+  readonly partitionBy: 'hour' | 'day';
+}
+
+/** One history of one shard. */
+export interface FileShard {
+  readonly topic: string;
+  readonly shard: number;
+  readonly epoch: number;
+  /** Of the StreamView. With them the archive reaches back over a restore. */
+  readonly forks?: readonly StreamFork[] | undefined;
+}
+
+/** As `ObjectStore.putIfAbsent` takes it. */
+export interface ObjectToPut {
+  readonly name: string;
+  readonly parts: readonly Uint8Array[];
+}
+
+export interface FinishedFile extends SeqRange {
+  /** Fewer than the range has when a filter left records out. */
+  readonly rows: number;
+  /** Of the data object. */
+  readonly bytes: number;
+  /**
+   * To be put if absent, one after the other: the index entry, then the data object. A range without rows has only the first.
+   * `exists` is success, also when another writer's bytes for the same name differ.
+   */
+  readonly objects: readonly ObjectToPut[];
+}
+
+/** Encodes one range of one shard, in memory. One call at a time; a writer that has thrown is dropped. */
+export interface FileWriter {
+  /** The first record that was not added yet. */
+  readonly nextSeq: number;
+  /** What the data object has so far, roughly. */
+  readonly bytes: number;
+  /**
+   * Adds the records from `nextSeq` on and below `toSeq`. The batches are consecutive, and the first holds `nextSeq`.
+   *
+   * @throws LogboomError DATA_CORRUPT, and those of `Workers.run`
+   */
+  add(batches: readonly Batch[], toSeq?: number): Promise<void>;
+  /** @param name of the data object, from `objectName` */
+  finish(name: string): Promise<FinishedFile>;
+}
+
+export interface FileWriters {
+  /** @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written */
+  check(spec: FileSpec, signal?: AbortSignal): Promise<void>;
+  open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): FileWriter;
+}
+
+/** What each format can be compressed with; the first is its default. */
+export const compressionsOf: Readonly<Record<FileFormat, readonly [FileCompression, ...FileCompression[]]>> = {
+  parquet: ['zstd', 'snappy', 'gzip', 'none'],
+  csv: ['gzip', 'zstd', 'none'],
+  json: ['gzip', 'zstd', 'none'],
+};

@@ -1,0 +1,71 @@
+/** Decides whether a location is within `export.allowedLocations`. Only parsed forms are compared, and only they are opened. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { parseObjectStoreLocation, type ObjectStoreLocation } from '../../../core/object-store/location.js';
+
+export interface AllowedLocation {
+  readonly location: ObjectStoreLocation;
+  /** The entry of the setting that allows it. */
+  readonly entry: ObjectStoreLocation;
+}
+
+const locationCharactersMax = 1024;
+
+/** Whole names, so that `/logs` does not hold `/logs-old`. */
+function partsOf(location: ObjectStoreLocation): string[] {
+  const path = location.kind === 'file' ? location.directory : `${location.bucket}/${location.prefix}`;
+  return [location.kind, ...path.split('/').filter((part) => part !== '')];
+}
+
+/** Endpoints are not compared, because one store can have several. */
+function holds(outer: ObjectStoreLocation, inner: ObjectStoreLocation): boolean {
+  const parts = partsOf(inner);
+  return partsOf(outer).every((part, index) => part === parts[index]);
+}
+
+export const overlap = (one: ObjectStoreLocation, other: ObjectStoreLocation): boolean =>
+  holds(one, other) || holds(other, one);
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function parseLocation(text: string): ObjectStoreLocation {
+  const invalid = (message: string): LogboomError =>
+    new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'location' } });
+  if (text.length > locationCharactersMax || !/^(\/|[a-z0-9]+:\/\/)/i.test(text)) {
+    throw invalid(
+      `location must be an absolute path, file:///path or s3://bucket/prefix, of at most ${locationCharactersMax} characters`,
+    );
+  }
+  let location: ObjectStoreLocation;
+  try {
+    location = parseObjectStoreLocation('location', text, '/');
+  } catch (error) {
+    throw isLogboomError(error) ? invalid(error.message) : error;
+  }
+  if (/\p{Cc}/u.test(text + partsOf(location).join(''))) throw invalid('location must have no control character');
+  return location;
+}
+
+/**
+ * An S3 location gets the options of its entry. It may repeat them, but not change them: another endpoint would be sent the
+ * records, in requests that are signed with the server's credentials.
+ *
+ * @throws LogboomError INVALID_ARGUMENT, EXPORT_LOCATION_NOT_ALLOWED
+ */
+export function requireAllowed(text: string, entries: readonly ObjectStoreLocation[]): AllowedLocation {
+  const given = parseLocation(text);
+  const holding = entries.filter((entry) => holds(entry, given));
+  // The most specific entry knows best where the prefix is.
+  for (const entry of holding.toSorted((left, right) => partsOf(right).length - partsOf(left).length)) {
+    if (given.kind === 'file' || entry.kind === 'file') return { location: given, entry };
+    const isSame =
+      given.region === entry.region && given.endpoint === entry.endpoint && given.pathStyle === entry.pathStyle;
+    if (isSame || !text.includes('?')) return { location: { ...entry, prefix: given.prefix }, entry };
+  }
+  if (entries.length === 0) throw notAllowed('export.allowedLocations is empty; set it on every node');
+  throw notAllowed(
+    holding.length > 0
+      ? "the location's options differ from those in export.allowedLocations; leave them out"
+      : 'the location is not at or below an entry of export.allowedLocations; choose another, or add it on every node',
+  );
+}
+
+export const notAllowed = (message: string): LogboomError => new LogboomError('EXPORT_LOCATION_NOT_ALLOWED', message);

@@ -1,0 +1,144 @@
+/** When a shard's next file is begun, and where it ends. */
+import { assert } from '../../../lib/base/assert.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { seqIn } from '../../groups/shards/positions.js';
+import { localShard } from '../../query/common/local-shard.js';
+import type { Batch } from '../../query/common/records.js';
+import { batchHolding, type StreamView } from '../../../core/streams/index.js';
+import type { ShardOrder } from '../common/calls.js';
+import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
+import { objectName, prefixEndMs } from '../files/names.js';
+import type { FileWriter, FileWriters, FinishedFile } from '../files/types.js';
+import { historyOf } from './histories.js';
+
+/** One shard of one export. */
+export interface Task extends ShardOrder {
+  readonly definition: Definition;
+  readonly tableEpoch: number;
+}
+
+export interface ExportInput {
+  readonly replica: StreamsReplica;
+  readonly stream: StreamView;
+  readonly definition: Definition;
+  readonly writers: FileWriters;
+  readonly signal: AbortSignal;
+}
+
+/** Of stored batches. */
+const readBytesMax = 2 * 1024 * 1024;
+/** A filter that leaves little would never fill a file. So the position still moves after so many times `fileBytes`. */
+const scannedFilesMax = 16;
+
+/**
+ * Whether there is a step to take, and how long ago the oldest record that is not exported was appended.
+ *
+ * @param idleMs how long this node has taken no step for the shard
+ */
+export async function assess(
+  replica: StreamsReplica,
+  stream: StreamView | undefined,
+  { definition, state, until, tableEpoch }: Task,
+  nowMs: number,
+  idleMs: number,
+): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
+  const hasIntent = state.progress.intent !== undefined;
+  if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
+  const position = seqIn(stream, state.position) ?? 0;
+  // A shard without a position gets one at once, so that its deletion would be reported.
+  const isUnsettled =
+    hasIntent ||
+    state.position === undefined ||
+    position < stream.firstSeq ||
+    needsRecovery(state, stream.epoch, tableEpoch);
+  const seq = Math.max(position, stream.firstSeq);
+  if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
+  const oldest = await batchHolding(replica.reader, stream, seq);
+  const newest = await batchHolding(replica.reader, stream, stream.nextSeq - 1);
+  // Retention was faster.
+  if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
+  const { fileBytes, fileAgeMs, holdBytes, spec } = definition;
+  const waitingBytes = newest.bytesThrough - oldest.bytesThrough + oldest.storedBytes;
+  const ageMs = Math.floor(nowMs) - oldest.appendTimeMs;
+  const isDue =
+    isUnsettled ||
+    seq < (seqIn(stream, until) ?? 0) ||
+    ageMs >= fileAgeMs ||
+    // After the clock has gone back, append times are in the future and say nothing about age.
+    (ageMs <= -fileAgeMs && idleMs >= fileAgeMs) ||
+    waitingBytes >= fileBytes ||
+    (holdBytes > 0 && waitingBytes >= holdBytes / 2) ||
+    newest.appendTimeMs >= prefixEndMs(spec, oldest.appendTimeMs);
+  return { isDue, lagMs: Math.max(0, ageMs) };
+}
+
+/** From `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws LogboomError RECORD_TRIMMED */
+export async function buildFile(
+  source: ExportInput,
+  fromSeq: number,
+): Promise<FinishedFile & { readonly name: string }> {
+  const { stream, definition, writers, signal } = source;
+  const { spec, fileBytes } = definition;
+  const history = historyOf(stream, fromSeq);
+  const endSeq = Math.min(stream.nextSeq, history.endSeq);
+  assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
+  const writer = writers.open(spec, history, fromSeq, signal);
+  let batches = await read(source, fromSeq, endSeq);
+  const firstMs = (batches[0] as Batch).appendTimeMs;
+  const isInPrefix = ({ appendTimeMs }: Batch): boolean =>
+    prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
+  for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
+    const piece = takePiece(batches, fileBytes, isInPrefix);
+    scannedBytes += piece.reduce((sum, { payload }) => sum + payload.length, 0);
+    await writer.add(piece, endSeq);
+    if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
+    if (batches.length === 0) batches = await readUnlessTrimmed(source, writer, endSeq);
+  }
+  assert(writer.nextSeq > fromSeq, () => `the file of ${stream.name} at ${fromSeq} has no records`);
+  assert(writer.nextSeq <= endSeq, () => `a file of ${stream.name} ends at ${writer.nextSeq}, beyond ${endSeq}`);
+  const name = objectName(spec, history, { fromSeq, toSeq: writer.nextSeq }, firstMs);
+  return { ...(await writer.finish(name)), name };
+}
+
+/** The file of a stored intent; undefined if retention has deleted some of its records. */
+export async function rebuildFile(
+  source: ExportInput,
+  fromSeq: number,
+  { toSeq, name }: { readonly toSeq: number; readonly name: string },
+): Promise<FinishedFile | undefined> {
+  const { stream, definition, writers, signal } = source;
+  const writer = writers.open(definition.spec, historyOf(stream, fromSeq), fromSeq, signal);
+  while (writer.nextSeq < toSeq) {
+    const batches = await readUnlessTrimmed(source, writer, toSeq);
+    if (batches.length === 0) return undefined;
+    await writer.add(batches, toSeq);
+  }
+  return writer.finish(name);
+}
+
+/** Removes the first batches, of about `bytes` of text, so that a small file ends near its size. */
+function takePiece(batches: Batch[], bytes: number, belongs: (batch: Batch) => boolean): Batch[] {
+  let count = 0;
+  let taken = 0;
+  for (const batch of batches) {
+    if (taken >= bytes || !belongs(batch)) break;
+    taken += batch.uncompressedBytes;
+    count += 1;
+  }
+  return batches.splice(0, count);
+}
+
+function read({ replica, stream, signal }: ExportInput, fromSeq: number, toSeq: number): Promise<Batch[]> {
+  signal.throwIfAborted();
+  return localShard(replica, stream.id).load({ fromSeq, toSeq }, readBytesMax);
+}
+
+async function readUnlessTrimmed(source: ExportInput, writer: FileWriter, toSeq: number): Promise<Batch[]> {
+  try {
+    return await read(source, writer.nextSeq, toSeq);
+  } catch (error) {
+    if (isLogboomError(error, 'RECORD_TRIMMED')) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,227 @@
+/** Exports the shards that this node leads. It has no timer: the coordinator's orders start all of its work. */
+import type { Router } from '../../../server/api/common/routing.js';
+import { InvariantViolation } from '../../../lib/base/assert.js';
+import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { asPartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { Counter } from '../../../lib/base/ports/metrics.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { shardIndexOf } from '../../../lib/base/shards.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { Leaders } from '../../../server/cluster/leadership/leaders.js';
+import type { Order, Report, Step } from '../common/calls.js';
+import type { Definition, ShardState } from '../common/state.js';
+import type { FileWriters } from '../files/types.js';
+import type { Places } from '../places/places.js';
+import { assess, type Task } from './cutting.js';
+import { ShardStep, type StepParts } from './steps.js';
+
+export interface ExporterParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly leaders: Leaders;
+  readonly places: Places;
+  readonly writers: FileWriters;
+  readonly concurrentFiles: number;
+  readonly save: (step: Step) => Promise<boolean>;
+  /** Aborts when the node stops. */
+  readonly signal: AbortSignal;
+}
+
+interface Job {
+  /** The newest. */
+  task: Task;
+  running: Promise<void> | undefined;
+  failure: Report['failure'];
+  retryAtMs: number;
+  /** When its last step ended, or it was first ordered. */
+  steppedMs: number;
+}
+
+interface LocalExport {
+  readonly name: string;
+  /** Its share of the node's files, so that a store that hangs does not hold up other exports. */
+  readonly slots: Semaphore;
+  /** By stream. */
+  readonly jobs: Map<string, Job>;
+  orderedMs: number;
+}
+
+const retryLimits = { minMs: 1000, maxMs: 15_000 };
+/** An export without orders for so long is deleted, or its shards are led elsewhere. */
+const forgetAfterMs = 10 * 60_000;
+const failureCharactersMax = 1000;
+
+export class Exporter {
+  readonly #parts: ExporterParts;
+  readonly #slots: Semaphore;
+  readonly #exports = new Map<number, LocalExport>();
+  readonly #counters: Readonly<Record<'objects' | 'bytes' | 'records' | 'failures', Counter>>;
+
+  constructor(parts: ExporterParts) {
+    this.#parts = parts;
+    this.#slots = new Semaphore(parts.concurrentFiles);
+    const { metrics } = parts.environment;
+    this.#counters = {
+      objects: metrics.counter('logboom_export_objects_total', 'Data objects that this node has written, by export.'),
+      bytes: metrics.counter(
+        'logboom_export_bytes_total',
+        'Bytes of the data objects that this node has written, by export.',
+      ),
+      records: metrics.counter(
+        'logboom_export_records_total',
+        'Rows in the data objects that this node has written, by export.',
+      ),
+      failures: metrics.counter(
+        'logboom_export_failures_total',
+        'Failed attempts by this node to export a shard, by export.',
+      ),
+    };
+  }
+
+  /** Answers in the order of the shards. @throws LogboomError NOT_LEADER */
+  async handle({ partition, isConfirmed, shards, ...shared }: Order, signal: AbortSignal): Promise<Report[]> {
+    const replica = this.#parts.router.replica(asPartitionId(partition));
+    if (!replica.isLeader) throw this.#parts.leaders.notLeader(replica.partitionId);
+    if (isConfirmed) await replica.awaitLinearizable(signal);
+    const local = this.#localOf(shared.definition);
+    return Promise.all(shards.map((shard) => this.#handleShard(replica, local, { ...shared, ...shard })));
+  }
+
+  /** After the signal has aborted. */
+  async stop(): Promise<void> {
+    for (const { jobs } of this.#exports.values()) for (const { running } of jobs.values()) await running;
+  }
+
+  #localOf({ id, name }: Definition): LocalExport {
+    const { environment, concurrentFiles } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const share = Math.max(1, Math.floor(concurrentFiles / 2));
+    const local = this.#exports.get(id) ?? {
+      name,
+      slots: new Semaphore(share),
+      jobs: new Map<string, Job>(),
+      orderedMs: 0,
+    };
+    local.orderedMs = nowMs;
+    this.#exports.set(id, local);
+    for (const [otherId, other] of this.#exports) {
+      if (nowMs - other.orderedMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running !== undefined))
+        continue;
+      this.#exports.delete(otherId);
+      environment.metrics.forget({ export: other.name });
+    }
+    return local;
+  }
+
+  async #handleShard(replica: StreamsReplica, local: LocalExport, task: Task): Promise<Report> {
+    const { clock } = this.#parts.environment;
+    const stream = replica.machine.streamByName(task.stream);
+    const fresh = { task, running: undefined, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
+    const job = local.jobs.get(task.stream) ?? fresh;
+    local.jobs.set(task.stream, job);
+    const { isDue, lagMs } = await assess(replica, stream, task, clock.wallMs(), clock.monotonicMs() - job.steppedMs);
+    job.task = task;
+    if (!isDue || task.definition.isPaused) job.failure = undefined;
+    else if (task.until !== undefined || clock.monotonicMs() >= job.retryAtMs)
+      job.running ??= this.#run(replica, local, job).finally(() => (job.running = undefined));
+    if (stream === undefined) return { failure: job.failure };
+    const { epoch, forks, firstSeq, nextSeq: endSeq, sharding } = stream;
+    const facts = { epoch, forks, firstSeq, endSeq, shardCount: sharding?.shardCount ?? 1, lagMs };
+    return { facts, failure: job.failure };
+  }
+
+  async #run(replica: StreamsReplica, local: LocalExport, job: Job): Promise<void> {
+    const { signal, environment } = this.#parts;
+    const { clock } = environment;
+    try {
+      // An order that was read while a step was stored is older than the step's result.
+      for (let state: ShardState | undefined = job.task.state; ;) {
+        const release = await local.slots.acquire(1, signal);
+        try {
+          const ordered = job.task.state;
+          const newest: ShardState = ordered.progress.revision > state.progress.revision ? ordered : state;
+          state = await this.#step(replica, { ...job.task, state: newest }, clock.monotonicMs() - job.steppedMs);
+        } finally {
+          release();
+        }
+        if (state === undefined) break;
+        job.failure = undefined;
+        job.steppedMs = clock.monotonicMs();
+      }
+    } catch (error) {
+      if (error instanceof InvariantViolation) replica.fail(error);
+      else if (!signal.aborted && !isRace(error)) this.#fail(job, error);
+    }
+  }
+
+  /** Answers the new state; undefined if there is nothing to do now. */
+  async #step(replica: StreamsReplica, task: Task, idleMs: number): Promise<ShardState | undefined> {
+    const { places, signal, environment } = this.#parts;
+    const isDue = async (stream: StepParts['stream']): Promise<boolean> =>
+      (await assess(replica, stream, task, environment.clock.wallMs(), idleMs)).isDue;
+    if (task.definition.isPaused || !replica.isLeader) return undefined;
+    if (!(await isDue(replica.machine.streamByName(task.stream)))) return undefined;
+    const store = await places.open(task.definition, 'write', signal);
+    const release = await this.#slots.acquire(1, signal);
+    try {
+      await replica.awaitLinearizable(signal);
+      const stream = replica.machine.streamByName(task.stream);
+      if (!(await isDue(stream))) return undefined;
+      return await new ShardStep({ ...this.#partsFor(task), replica, stream, store }, task).take();
+    } finally {
+      release();
+    }
+  }
+
+  #partsFor({ definition: { name, id }, stream }: Task): Omit<StepParts, 'replica' | 'stream' | 'store'> {
+    const { writers, signal, save, environment } = this.#parts;
+    const labels = { export: name };
+    return {
+      writers,
+      signal,
+      nowMs: () => environment.clock.wallMs(),
+      save: (state) =>
+        save({ name, id, stream, state }).catch((error: unknown) => {
+          // The coordinator is gone. The next one's order tells whether the step was stored.
+          if (isLogboomError(error, 'DEADLINE_EXCEEDED')) return false;
+          throw error;
+        }),
+      onObject: ({ bytes, rows }) => {
+        this.#counters.objects.add(1, labels);
+        this.#counters.bytes.add(bytes, labels);
+        this.#counters.records.add(rows, labels);
+      },
+      onGap: ({ fromSeq, toSeq }) => {
+        const what = toSeq === undefined ? 'the stream of an export was deleted' : 'an export has lost records';
+        environment.logger.warn(what, { export: name, stream, fromSeq, toSeq });
+      },
+    };
+  }
+
+  #fail(job: Job, error: unknown): void {
+    const { clock, random, logger } = this.#parts.environment;
+    const { definition, stream } = job.task;
+    const message = (error instanceof Error ? error.message : String(error)).slice(0, failureCharactersMax);
+    const count = (job.failure?.count ?? 0) + 1;
+    if (count === 1)
+      logger.warn('export failed; retrying', {
+        export: definition.name,
+        shard: shardIndexOf(stream),
+        error,
+      });
+    job.failure = { message, count };
+    job.retryAtMs = clock.monotonicMs() + jitteredBackoffMs(retryLimits, count, random);
+    this.#counters.failures.add(1, { export: definition.name });
+  }
+}
+
+/** Retryable, but they can last: a worker's time limit, and no room for the positions. */
+const lastingReasons: readonly string[] = ['DEADLINE_EXCEEDED', 'DISK_FULL'];
+
+/** An election, retention or a deletion came between. The next order finds things as they are then. */
+const isRace = (error: unknown): boolean =>
+  isLogboomError(error) &&
+  !lastingReasons.includes(error.reason) &&
+  (error.retryable || error.reason === 'RECORD_TRIMMED' || error.reason === 'STREAM_NOT_FOUND');

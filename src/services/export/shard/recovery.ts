@@ -1,0 +1,97 @@
+/**
+ * Finds where a shard's objects end, when the table cannot know: a restore has set it back, or the export has adopted them. Every
+ * data object has an index entry, which was stored before it. An entry without its object was begun, or given up.
+ */
+import type { ObjectStore } from '../../../core/object-store/index.js';
+import type { SeqRange } from '../../query/common/records.js';
+import type { Intent } from '../common/state.js';
+import { decodeIndexEntry, entryBytesMax } from '../files/index-entry.js';
+import { indexBefore, indexName, indexPrefix, objectName, parseIndexName, type IndexedRange } from '../files/names.js';
+import type { FileSpec } from '../files/types.js';
+import type { History } from './histories.js';
+
+export interface Recovered {
+  readonly seq: number;
+  /** An object that was begun at `seq`. It is finished as it was planned, so that no two ranges overlap. */
+  readonly intent: Intent | undefined;
+  /** Ranges below `seq` that were skipped as gaps. */
+  readonly holes: readonly SeqRange[];
+}
+
+export async function hasObject(store: ObjectStore, name: string, signal: AbortSignal): Promise<boolean> {
+  const [first] = await store.list(name, { limit: 1, signal });
+  return first?.name === name;
+}
+
+/** @param fromSeq all records below it are known to be done with */
+export async function recover(
+  store: ObjectStore,
+  spec: FileSpec,
+  histories: readonly History[],
+  fromSeq: number,
+  signal: AbortSignal,
+): Promise<Recovered> {
+  let seq = fromSeq;
+  let intent: Intent | undefined;
+  const holes: SeqRange[] = [];
+  for (const history of histories) {
+    if (seq >= history.endSeq) continue;
+    for await (const entry of entriesFrom(store, history, seq, signal)) {
+      const name = objectName(spec, history, entry, entry.lastAppendMs);
+      const isStored = (await hasObject(store, name, signal)) || (await hasNoRows(store, spec, history, entry, signal));
+      const start = Math.min(entry.fromSeq, history.endSeq);
+      const end = isStored ? Math.min(entry.toSeq, history.endSeq) : start;
+      if (start > seq) holes.push({ fromSeq: seq, toSeq: start });
+      if (end > seq) [seq, intent] = [end, undefined];
+      // If the restore has cut its records off, those before the fork go into another object.
+      if (!isStored && entry.fromSeq === seq && entry.toSeq <= history.endSeq) intent ??= { toSeq: entry.toSeq, name };
+    }
+  }
+  return { seq, holes, intent };
+}
+
+/** Where the newest range of the index begins; undefined if there is none. */
+export async function startOfLastRange(
+  store: ObjectStore,
+  histories: readonly History[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  for (const history of histories.toReversed()) {
+    let seq: number | undefined;
+    for await (const { fromSeq } of entriesFrom(store, history, 0, signal)) if (fromSeq < history.endSeq) seq = fromSeq;
+    if (seq !== undefined) return seq;
+  }
+  return undefined;
+}
+
+/** Such a range is complete without a data object. */
+async function hasNoRows(
+  store: ObjectStore,
+  { filter }: FileSpec,
+  history: History,
+  range: IndexedRange,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (filter === '') return false;
+  const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal });
+  return decodeIndexEntry(bytes, range.checksum)?.pieces.every(({ rows }) => rows === 0) ?? false;
+}
+
+/** Those that end above `seq`, ascending by their ends. */
+async function* entriesFrom(
+  store: ObjectStore,
+  history: History,
+  seq: number,
+  signal: AbortSignal,
+): AsyncIterable<IndexedRange> {
+  const limit = store.pageObjects ?? 1000;
+  for (let after = indexBefore(history, seq); ;) {
+    const page = await store.list(indexPrefix(history), { after, limit, signal });
+    for (const { name } of page) {
+      const entry = parseIndexName(name);
+      if (entry !== undefined) yield entry;
+      after = name;
+    }
+    if (page.length < limit) return;
+  }
+}

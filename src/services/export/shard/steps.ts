@@ -1,0 +1,158 @@
+/**
+ * The steps of one shard's export: build a file, store the intent, put if absent, advance.
+ *
+ * Why each record is in exactly one object: a step is stored only on top of the revision that it began with, so all writers agree
+ * on one sequence of ranges and names. A writer puts only under the name of a stored intent, and only all of its records. So a
+ * writer that is deposed, or a request that arrives late, can at most create the object that its successor would create. The
+ * position passes a range only when the object is stored, or together with a gap that reports it.
+ */
+import { assert } from '../../../lib/base/assert.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { seqIn } from '../../groups/shards/positions.js';
+import type { Position } from '../../groups/table/group-entries.js';
+import type { ObjectStore } from '../../../core/object-store/index.js';
+import type { StreamView } from '../../../core/streams/index.js';
+import { hasEnded, needsRecovery, withGap } from '../common/state.js';
+import type { Gap, Intent, Progress, ShardState } from '../common/state.js';
+import type { FileWriters, FinishedFile } from '../files/types.js';
+import { buildFile, rebuildFile, type ExportInput, type Task } from './cutting.js';
+import { historiesOf } from './histories.js';
+import { hasObject, recover, startOfLastRange } from './recovery.js';
+
+export interface StepParts {
+  readonly replica: StreamsReplica;
+  /** As of a moment after the task's state was read. Otherwise a newer stream would be taken for a deleted one. */
+  readonly stream: StreamView | undefined;
+  readonly store: ObjectStore;
+  readonly writers: FileWriters;
+  readonly nowMs: () => number;
+  /** Answers false if another writer was faster, or the export is paused or deleted. */
+  readonly save: (state: ShardState) => Promise<boolean>;
+  readonly onObject: (file: FinishedFile) => void;
+  readonly onGap: (gap: Gap) => void;
+  readonly signal: AbortSignal;
+}
+
+export class ShardStep {
+  readonly #parts: StepParts;
+  readonly #task: Task;
+  #state: ShardState;
+
+  constructor(parts: StepParts, task: Task) {
+    this.#parts = parts;
+    this.#task = task;
+    this.#state = task.state;
+  }
+
+  /** For a task that `assess` finds due. Answers the new state; undefined if the step was refused. */
+  async take(): Promise<ShardState | undefined> {
+    return (await this.#next()) ? this.#state : undefined;
+  }
+
+  async #next(): Promise<boolean> {
+    const { stream } = this.#parts;
+    const { tableEpoch } = this.#task;
+    const { position, progress } = this.#state;
+    // An intent from before a restore may have been finished long ago. The store's index tells.
+    if (position !== undefined && progress.intent !== undefined && progress.tableEpoch === tableEpoch)
+      return this.#resume(position, progress.intent);
+    const isDeleted = stream === undefined || seqIn(stream, position) === undefined;
+    if (position !== undefined && isDeleted && !hasEnded(this.#state))
+      return this.#save(position, progress, [{ epoch: position.epoch, fromSeq: position.seq }]);
+    if (stream === undefined) return this.#save(position, progress);
+    const seq = seqIn(stream, position) ?? 0;
+    if (position === undefined || needsRecovery(this.#state, stream.epoch, tableEpoch))
+      return this.#recover(stream, seq);
+    if (seq < stream.firstSeq) return this.#skip({ epoch: stream.epoch, seq }, stream.firstSeq);
+    return this.#writeFile(stream, seq);
+  }
+
+  async #writeFile(stream: StreamView, seq: number): Promise<boolean> {
+    const built = await buildFile(this.#source(stream), seq);
+    const position = { epoch: stream.epoch, seq };
+    const intent = { toSeq: built.toSeq, name: built.name, bytes: built.bytes };
+    const isStored = await this.#save(position, this.#state.progress, [], intent);
+    if (!isStored) return false;
+    return this.#upload(position, intent, built);
+  }
+
+  async #resume(position: Position, intent: Intent): Promise<boolean> {
+    const { stream, store, signal } = this.#parts;
+    if (await hasObject(store, intent.name, signal)) return this.#advance(position, intent);
+    const hasRecords = stream?.epoch === position.epoch;
+    const file = hasRecords ? await rebuildFile(this.#source(stream), position.seq, intent) : undefined;
+    if (file !== undefined) return this.#upload(position, intent, file);
+    // The whole range is given up. The first writer's put may still arrive, so no other object may hold a part of it.
+    return intent.bytes === 0 ? this.#advance(position, intent) : this.#skip(position, intent.toSeq);
+  }
+
+  async #upload(position: Position, intent: Intent, file: FinishedFile): Promise<boolean> {
+    const { store, signal } = this.#parts;
+    assert(file.fromSeq === position.seq, () => `${intent.name} begins at ${file.fromSeq}, not at ${position.seq}`);
+    assert(file.toSeq === intent.toSeq, () => `${intent.name} ends at ${file.toSeq}, not at ${intent.toSeq}`);
+    const stored = this.#state.progress.intent?.name;
+    assert(stored === intent.name, () => `${intent.name} is uploaded, and the stored intent is ${stored}`);
+    const [entry, data] = file.objects;
+    if (entry !== undefined) await store.putIfAbsent(entry.name, entry.parts, { signal });
+    if (data !== undefined) {
+      assert(data.name === intent.name, () => `${intent.name} is uploaded as ${data.name}`);
+      // An export that adopts these objects knows of this one only if the entry was there when this export was deleted.
+      if (!(await this.#save(position, this.#state.progress, [], intent))) return false;
+      await store.putIfAbsent(data.name, data.parts, { signal });
+      this.#parts.onObject(file);
+    }
+    return this.#advance(position, { ...intent, bytes: file.bytes });
+  }
+
+  async #advance({ epoch }: Position, { toSeq, name, bytes }: Intent): Promise<boolean> {
+    const { progress } = this.#state;
+    const counted = {
+      objects: progress.objects + 1,
+      objectBytes: progress.objectBytes + (bytes ?? 0),
+      lastObject: name,
+    };
+    const isAdvanced = await this.#save({ epoch, seq: toSeq }, bytes === 0 ? progress : { ...progress, ...counted });
+    return isAdvanced;
+  }
+
+  #skip({ epoch, seq }: Position, toSeq: number): Promise<boolean> {
+    return this.#save({ epoch, seq: toSeq }, this.#state.progress, [{ epoch, fromSeq: seq, toSeq }]);
+  }
+
+  async #recover(stream: StreamView, storedSeq: number): Promise<boolean> {
+    const { store, signal } = this.#parts;
+    const { definition, tableEpoch } = this.#task;
+    const { epoch } = stream;
+    const histories = historiesOf(stream);
+    // Adopted objects are continued where they end, unless records were to be left out. What retention has deleted since is a gap.
+    const lastSeq =
+      this.#state.progress.tableEpoch === 0 ? await startOfLastRange(store, histories, signal) : undefined;
+    const fromSeq =
+      lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq) ? lastSeq : storedSeq;
+    const { seq, holes, intent } = await recover(store, definition.spec, histories, fromSeq, signal);
+    assert(seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${seq}`);
+    const gaps = holes.map((hole) => ({ epoch, ...hole }));
+    return this.#save({ epoch, seq }, { ...this.#state.progress, tableEpoch }, gaps, intent);
+  }
+
+  async #save(
+    position: Position | undefined,
+    progress: Progress,
+    found: readonly Omit<Gap, 'timeMs'>[] = [],
+    intent?: Intent,
+  ): Promise<boolean> {
+    const gaps = found.map((gap) => ({ ...gap, timeMs: Math.floor(this.#parts.nowMs()) }));
+    const state = {
+      position,
+      progress: { ...gaps.reduce(withGap, progress), revision: progress.revision + 1, intent },
+    };
+    if (!(await this.#parts.save(state))) return false;
+    this.#state = state;
+    for (const gap of gaps) this.#parts.onGap(gap);
+    return true;
+  }
+
+  #source(stream: StreamView): ExportInput {
+    return { ...this.#parts, stream, definition: this.#task.definition };
+  }
+}

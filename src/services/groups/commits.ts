@@ -1,0 +1,112 @@
+/** Which commits count. They are judged against the stored state, in the change that stores them. */
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { shardName, topicShardsMax } from '../../lib/base/shards.js';
+import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
+import type { Coordinator } from './members/coordinator.js';
+import { seqIn } from './shards/positions.js';
+import { isReport, requireReport, type ShardAnswer } from './shards/shard-probe.js';
+import { leaseOf, type Draft } from './table/draft.js';
+import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } from './table/limits.js';
+
+export interface Commit {
+  readonly checkpoint: GroupCheckpoint;
+  /** Of a native member. Only such a commit is tied to a lease, and cannot move a checkpoint back. */
+  readonly lease?: { readonly member: string; readonly generation: number };
+  /** Kafka stores any offset. For others it is a mistake, which would make the group skip records that are yet to come. */
+  readonly allowBeyondEnd?: boolean;
+  readonly remove?: boolean;
+}
+
+export interface Commits {
+  readonly group: string;
+  readonly commits: readonly Commit[];
+  /** Throws if none of them counts. */
+  readonly admit: (draft: Draft) => void;
+}
+
+const metadataBytesMax = 4096;
+
+/** In the order of the commits. @throws LogboomError of `admit`; GROUP_LIMIT_REACHED, NOT_LEADER, and as an append */
+export async function storeCommits(
+  coordinator: Coordinator,
+  { group, commits, admit }: Commits,
+  signal: AbortSignal,
+): Promise<CommitResult[]> {
+  requireWithin('the number of commits', commits.length, 0, commitsMax);
+  const topics = new Set(commits.map(({ checkpoint }) => checkpoint.topic));
+  requireWithin('the number of topics', topics.size, 0, groupLimits.topicsOfGroup);
+  const streams = commits.map(({ checkpoint }) => shardName(checkpoint.topic, checkpoint.shard));
+  const failures = await Promise.all(commits.map(({ checkpoint }) => lookUp(coordinator, checkpoint)));
+  return coordinator.change(group, signal, (draft) => {
+    admit(draft);
+    const results = commits.map((commit, index): CommitResult => {
+      const stream = streams[index] as string;
+      try {
+        judge(draft, stream, commit, failures[index] ?? coordinator.shards.get(stream));
+        return { reason: '', message: '' };
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        return { reason: error.reason, message: error.message };
+      }
+    });
+    draft.requireRoom(streams);
+    return results;
+  });
+}
+
+/** Brings what is known of the shard up to the commit. Answers why the commit cannot be judged, if so. */
+async function lookUp({ shards }: Coordinator, checkpoint: GroupCheckpoint): Promise<LogboomError | undefined> {
+  const { topic, shard, nextSeq, streamEpoch, metadata } = checkpoint;
+  try {
+    requireTopicName(topic);
+    if (!Number.isSafeInteger(nextSeq) || nextSeq < 0) throw invalid('next_seq', `cannot be ${nextSeq}`);
+    const stream = shardName(topic, shard);
+    if (!(shard >= 0 && shard < topicShardsMax)) requireReport(stream, 'missing');
+    if (Buffer.byteLength(metadata) > metadataBytesMax) {
+      const message = `the metadata of a checkpoint has at most ${metadataBytesMax} bytes`;
+      throw new LogboomError('CHECKPOINT_TOO_LARGE', message, { facts: { max: metadataBytesMax } });
+    }
+    const known = shards.get(stream);
+    if (isReport(known) && known.epoch === streamEpoch && nextSeq <= known.endSeq) return undefined;
+    const answer = await shards.refresh(stream);
+    return isLogboomError(answer) ? answer : undefined;
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    return error;
+  }
+}
+
+/** Drafts the checkpoint, or throws why it is refused. */
+function judge(draft: Draft, stream: string, commit: Commit, answer: ShardAnswer | undefined): void {
+  const { checkpoint, lease, allowBeyondEnd = false } = commit;
+  if (lease !== undefined && isFenced(draft, stream, lease)) throw fenced(stream);
+  const shard = requireReport(stream, answer);
+  const stored = draft.checkpoint(stream);
+  // The lease is one of an earlier stream of this name, and is about to be revoked.
+  if (lease !== undefined && stored?.epoch !== shard.epoch) throw fenced(stream);
+  if (commit.remove) return stored && draft.set('checkpoint', stream, undefined);
+  const { nextSeq: seq, metadata } = checkpoint;
+  if (seqIn(shard, { seq, epoch: checkpoint.streamEpoch || shard.epoch }) !== seq) {
+    const message = `${stream} was created again, or restored from a snapshot, since the position was read`;
+    throw new LogboomError('STREAM_EPOCH_MISMATCH', message);
+  }
+  if (seq > shard.endSeq && !allowBeyondEnd) {
+    throw new LogboomError('SEQ_BEYOND_END', `${stream} ends at ${shard.endSeq}, so a checkpoint cannot be ${seq}`);
+  }
+  const before = stored?.epoch === shard.epoch ? stored : undefined;
+  // A later commit has overtaken this one, and covers it.
+  const goesBack = before !== undefined && seq < before.seq;
+  if (lease !== undefined && goesBack) return;
+  // Idle Kafka consumers repeat their commits for ever.
+  if (before?.seq === seq && (before.metadata ?? '') === metadata) return;
+  const position = { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs };
+  draft.set('checkpoint', stream, metadata === '' ? position : { ...position, metadata });
+}
+
+function isFenced(draft: Draft, stream: string, { member, generation }: NonNullable<Commit['lease']>): boolean {
+  const stored = leaseOf(draft.state, draft.name, stream);
+  return stored?.member !== member || stored.generation !== generation;
+}
+
+const fenced = (stream: string): LogboomError =>
+  new LogboomError('MEMBER_FENCED', `the member's lease of ${stream} has ended; its next heartbeat says what it owns`);

@@ -1,0 +1,147 @@
+/** Whether this node coordinates groups, and who the members of a group are, whatever their protocol. */
+import type { CallContext } from '../../server/api/common/context.js';
+import type { Caller } from '../../server/auth/authenticator.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import { shardName } from '../../lib/base/shards.js';
+import type { Leaders } from '../../server/cluster/leadership/leaders.js';
+import { GroupProtocol } from '../../lib/proto/generated/logboom/v1/groups.js';
+import { otherTopicsDenied, rightsToSee } from './access.js';
+import type { ExternalMember, ExternalMembership } from './external-groups.js';
+import { Coordinator, type CoordinatorParts } from './members/coordinator.js';
+import { leaseOf, type GroupsState } from './table/draft.js';
+import { topicsOf } from './table/group-entries.js';
+import { requireGroupName } from './table/limits.js';
+
+export interface CoordinationParts extends CoordinatorParts {
+  readonly leaders: Leaders;
+  readonly partitionId: () => PartitionId;
+  readonly featureLevel: () => number;
+}
+
+/** A group as the coordinator knows it at one moment. */
+export interface GroupView {
+  readonly name: string;
+  readonly protocol: GroupProtocol;
+  readonly members: readonly Omit<ExternalMember, 'shards'>[];
+  /** Of its entries and its members, ascending. */
+  readonly topics: readonly string[];
+  /** The id of the member, by stream. */
+  readonly owners: ReadonlyMap<string, string>;
+}
+
+export class Coordination {
+  readonly #parts: CoordinationParts;
+  #term: { readonly coordinator: Coordinator; readonly unwatch: () => void } | undefined;
+  #external: ExternalMembership | undefined;
+  #isStopped = false;
+
+  constructor(parts: CoordinationParts) {
+    this.#parts = parts;
+  }
+
+  /** Undefined unless this node leads `@groups`. */
+  get coordinator(): Coordinator | undefined {
+    const { leaders, partitionId, table } = this.#parts;
+    if (this.#isStopped || leaders.routeOf(partitionId())?.type !== 'local') this.#endTerm();
+    else if (this.#term === undefined) {
+      const { replica } = table;
+      const { term } = replica.status;
+      const unwatch = replica.watchLeadership(() => {
+        if (!replica.isLeader || replica.status.term !== term) this.#endTerm();
+      });
+      this.#term = { coordinator: new Coordinator(this.#parts), unwatch };
+    }
+    return this.#term?.coordinator;
+  }
+
+  /** @throws LogboomError NOT_LEADER */
+  require(): Coordinator {
+    const { coordinator } = this;
+    if (coordinator === undefined) throw this.#parts.leaders.notLeader(this.#parts.partitionId());
+    return coordinator;
+  }
+
+  /** @throws LogboomError GROUP_NAME_INVALID, FEATURE_LEVEL_UNSUPPORTED, NOT_LEADER */
+  toChange(group: string): Coordinator {
+    requireGroupName(group);
+    requireFeatureLevel('a consumer group', secondFeatureLevel, this.#parts.featureLevel());
+    return this.require();
+  }
+
+  read({ signal }: CallContext): Promise<GroupsState> {
+    return this.require().read(signal);
+  }
+
+  attach(membership: ExternalMembership): void {
+    this.#external = membership;
+  }
+
+  externalMembers(group: string): readonly ExternalMember[] {
+    return this.#external?.membersOf(group) ?? [];
+  }
+
+  hasMembers(group: string): boolean {
+    return this.require().membersOf(group).length > 0 || this.externalMembers(group).length > 0;
+  }
+
+  /**
+   * A Kafka consumer needs a right on each topic of its group. So only a caller that sees all of a group may give it another
+   * topic: otherwise any reader could lock the group's consumers out.
+   *
+   * @throws LogboomError PERMISSION_DENIED
+   */
+  requireToAddTopics(caller: Caller, { entries }: GroupsState, group: string, topics: readonly string[]): void {
+    if (caller.isUnlimited) return;
+    const stored = entries.group(group);
+    if (topics.every((topic) => stored.checkpointTopics.has(topic) || stored.subscribed.has(topic))) return;
+    const members = [...this.require().membersOf(group), ...this.externalMembers(group)];
+    const own = new Set([...topicsOf(stored), ...members.flatMap((member) => member.topics)]);
+    if (topics.every((topic) => own.has(topic))) return;
+    if (![...own].every((topic) => caller.mayOn(topic, rightsToSee))) throw otherTopicsDenied(group, 'read');
+  }
+
+  /** Undefined if it has neither entries nor members. */
+  view(state: GroupsState, name: string): GroupView | undefined {
+    const stored = state.entries.group(name);
+    const external = this.externalMembers(name);
+    const native = this.require()
+      .membersOf(name)
+      .map(({ id, clientId, topics, heardUnixMs }) => ({
+        memberId: id,
+        clientId,
+        topics,
+        lastHeartbeatUnixMs: heardUnixMs,
+      }));
+    const members = [...native, ...external];
+    if (members.length === 0 && !state.entries.hasGroup(name)) return undefined;
+    const owners = new Map<string, string>();
+    for (const stream of stored.lease.keys()) owners.set(stream, leaseOf(state, name, stream)?.member ?? '');
+    for (const { memberId, shards } of external) {
+      for (const { topic, shard } of shards) owners.set(shardName(topic, shard), memberId);
+    }
+    const topics = [...new Set([...topicsOf(stored), ...members.flatMap((member) => member.topics)])].sort();
+    const otherwise = external.length > 0 ? GroupProtocol.GROUP_PROTOCOL_KAFKA : GroupProtocol.GROUP_PROTOCOL_NONE;
+    const protocol = native.length > 0 ? GroupProtocol.GROUP_PROTOCOL_NATIVE : otherwise;
+    return { name, protocol, members, topics, owners };
+  }
+
+  /** Ascending. */
+  groupNames(state: GroupsState): string[] {
+    return [...new Set([...state.entries.groupNames(), ...this.require().groupNames])].sort();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#endTerm();
+  }
+
+  #endTerm(): void {
+    const term = this.#term;
+    if (term === undefined) return;
+    this.#term = undefined;
+    term.unwatch();
+    term.coordinator.end(this.#parts.leaders.notLeader(this.#parts.partitionId()));
+    this.#external?.forgetAll();
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * For a protocol that manages the members of its groups itself, as Kafka's does. It runs on the node that coordinates groups,
+ * and stores generations and checkpoints where native groups do.
+ */
+import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
+import type { RequestContext } from '../../server/api/api.js';
+
+export interface ExternalMember {
+  readonly memberId: string;
+  readonly clientId: string;
+  readonly topics: readonly string[];
+  readonly shards: readonly { readonly topic: string; readonly shard: number }[];
+  readonly lastHeartbeatUnixMs: number;
+}
+
+export interface ExternalCommit {
+  readonly checkpoint: GroupCheckpoint;
+  /** The group forgets its checkpoint of this shard. */
+  readonly remove: boolean;
+}
+
+export interface ExternalMembership {
+  /** A group with such members refuses native members, commits without a member, resets and deletion. */
+  membersOf(group: string): readonly ExternalMember[];
+  /** The node has ceased to coordinate. Members must find the new coordinator and join again. */
+  forgetAll(): void;
+}
+
+export interface ExternalGroups {
+  /** The id of the node that coordinates all groups. @throws LogboomError if none is known in time */
+  coordinator(signal: AbortSignal): Promise<string>;
+  readonly isCoordinator: boolean;
+  attach(membership: ExternalMembership): void;
+  /** @throws LogboomError unless the name is valid, and the caller may read these topics and those that the group has stored */
+  authorize(group: string, topics: readonly string[], context: RequestContext): Promise<void>;
+  /**
+   * Stores a generation above all earlier ones of the group, which fits 31 bits. It creates the group if it is missing.
+   *
+   * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members
+   */
+  beginGeneration(group: string, context: RequestContext): Promise<number>;
+  /** Checkpoints may go back, as after a seek, or beyond the end. @throws LogboomError NOT_LEADER; MEMBER_FENCED if the generation is not the newest */
+  commit(
+    group: string,
+    generation: number,
+    commits: readonly ExternalCommit[],
+    context: RequestContext,
+  ): Promise<CommitResult[]>;
+}

@@ -1,0 +1,161 @@
+/** Puts consumer groups together on one node, and runs their background work. docs/decisions/0037-consumer-groups.md */
+import type { RequestContext } from '../../server/api/api.js';
+import { shuttingDown } from '../../server/api/common/admission.js';
+import type { CallContext } from '../../server/api/common/context.js';
+import type { GroupMethods } from '../../server/api/common/group-methods.js';
+import { LocalCall } from '../../server/api/local-call.js';
+import type { Services } from '../../server/api/services.js';
+import { SystemTable } from '../../server/api/streams/system-table.js';
+import { orAborted } from '../../lib/async/abort.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import { Rounds } from '../../lib/async/rounds.js';
+import { systemStreams } from '../../lib/base/shards.js';
+import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
+import type { Configuration } from '../../server/config/index.js';
+import { requireOnTopics, requireToRead } from './access.js';
+import { ConsumerMethods } from './consumer-methods.js';
+import { Coordination } from './coordination.js';
+import type { ExternalGroups } from './external-groups.js';
+import { Holds } from './holds.js';
+import { LagMetrics } from './lag-metrics.js';
+import { OperatorMethods } from './operator-methods.js';
+import type { LeaderCallParts } from './shards/leader-call.js';
+import { ShardProbe } from './shards/shard-probe.js';
+import type { GroupTable } from './table/draft.js';
+import { GroupEntries, topicsOf } from './table/group-entries.js';
+import { groupLimits, requireGroupName } from './table/limits.js';
+
+export interface GroupsParts extends LeaderCallParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly services: Pick<Services, 'router' | 'calls' | 'hasReplica'>;
+  readonly featureLevel: () => number;
+  /** Aborts when the node drains. */
+  readonly drain: AbortSignal;
+}
+
+const tickMs = 1000;
+const lagMs = 10_000;
+
+export class Groups {
+  readonly methods: GroupMethods;
+  readonly external: ExternalGroups;
+  readonly holds: Holds;
+  /** For exports, which keep their positions here. */
+  readonly shared: { readonly table: GroupTable; readonly probe: ShardProbe };
+  readonly #parts: GroupsParts;
+  readonly #stopping = new AbortController();
+  readonly #coordination: Coordination;
+  readonly #rounds: readonly Rounds[];
+
+  constructor(parts: GroupsParts) {
+    this.#parts = parts;
+    const { environment, configuration, featureLevel, drain } = parts;
+    const { router, hasReplica } = parts.services;
+    const { signal } = this.#stopping;
+    const partitionId = (): PartitionId => router.partitionOf(systemStreams.groups);
+    // It is written below disk.lowWaterMarkBytes too: commits release holds, and so give space back.
+    const table: GroupTable = new SystemTable(
+      systemStreams.groups,
+      { environment, router, featureLevel, limits: streamsLimitsOf(configuration) },
+      { newEntries: () => new GroupEntries(), waitingMax: 2 * groupLimits.members },
+    );
+    const probe = new ShardProbe({ ...parts, router });
+    const coordination = new Coordination({ ...parts, table, probe, partitionId });
+    const consumers = new ConsumerMethods(coordination, environment.metrics, drain);
+    const operators = new OperatorMethods(coordination, probe);
+    const lag = new LagMetrics(coordination, probe, environment.metrics);
+    this.#coordination = coordination;
+    this.holds = new Holds({ ...parts, table, partitionId, hasReplica, signal });
+    this.shared = { table, probe };
+    this.methods = methodsOf(consumers, operators);
+    this.external = this.#externalGroups(consumers, table, partitionId);
+    const reportLag = async (): Promise<void> => {
+      const { coordinator } = coordination;
+      if (coordinator === undefined) lag.clear();
+      else await lag.report(await table.readApplied(), coordinator.signal);
+    };
+    this.#rounds = [
+      this.#every(tickMs, async () => coordination.coordinator?.tick()),
+      this.#every(lagMs, () => Promise.all([reportLag(), this.holds.refresh()])),
+    ];
+  }
+
+  run(): void {
+    for (const rounds of this.#rounds) rounds.run();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort(shuttingDown());
+    this.#coordination.stop();
+    await Promise.all(this.#rounds.map((rounds) => rounds.stop()));
+  }
+
+  #every(pauseMs: number, work: () => Promise<unknown>): Rounds {
+    const { clock, logger } = this.#parts.environment;
+    const onFailure = (error: unknown): void => {
+      if (!isLogboomError(error) || !error.retryable) logger.warn('consumer group maintenance failed', { error });
+    };
+    // A node that stops does not wait for other nodes' answers.
+    return new Rounds(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));
+  }
+
+  #externalGroups(consumers: ConsumerMethods, table: GroupTable, partitionId: () => PartitionId): ExternalGroups {
+    const { leaders } = this.#parts;
+    const coordination = this.#coordination;
+    return {
+      coordinator: async (signal) => {
+        await leaders.await(partitionId(), signal);
+        const nodeId = leaders.leaderOf(partitionId());
+        if (nodeId === undefined) throw leaders.notLeader(partitionId());
+        return String(nodeId);
+      },
+      get isCoordinator() {
+        return coordination.coordinator !== undefined;
+      },
+      attach: (membership) => coordination.attach(membership),
+      authorize: (group, topics, context) =>
+        this.#call('GroupHeartbeat', context, async ({ caller }) => {
+          requireGroupName(group);
+          requireOnTopics(caller, topics, 'read');
+          if (caller.isUnlimited || coordination.coordinator === undefined) return;
+          // A member can be chosen to assign all shards, so it needs all of the group's topics.
+          requireToRead(caller, group, topicsOf((await table.readApplied()).entries.group(group)));
+        }),
+      beginGeneration: (group, context) =>
+        this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),
+      commit: (group, generation, commits, context) =>
+        this.#call('CommitCheckpoints', context, (call) => consumers.commitExternal(group, generation, commits, call)),
+    };
+  }
+
+  /** Through the same gate as a call of the API: the token is checked, and errors are masked. */
+  async #call<Result>(
+    name: string,
+    context: RequestContext,
+    work: (call: CallContext) => Promise<Result>,
+  ): Promise<Result> {
+    const call = new LocalCall(this.#parts.environment.clock, context);
+    try {
+      return await orAborted(this.#parts.services.calls.run(name, call, work), call.signal);
+    } finally {
+      call.end();
+    }
+  }
+}
+
+function methodsOf(consumers: ConsumerMethods, operators: OperatorMethods): GroupMethods {
+  return {
+    heartbeat: (...call) => consumers.heartbeat(...call),
+    leave: (...call) => consumers.leave(...call),
+    commit: (...call) => consumers.commit(...call),
+    getCheckpoints: (...call) => consumers.getCheckpoints(...call),
+    list: (...call) => operators.list(...call),
+    describe: (...call) => operators.describe(...call),
+    update: (...call) => operators.update(...call),
+    reset: (...call) => operators.reset(...call),
+    delete: (...call) => operators.delete(...call),
+  };
+}

@@ -1,0 +1,136 @@
+/** How far groups are behind the ends of their shards. */
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';
+import type { GroupCheckpoint, GroupShard } from '../../lib/proto/generated/logboom/v1/groups.js';
+import type { GroupView } from './coordination.js';
+import { seqIn, type ShardFacts } from './shards/positions.js';
+import { isReport, type Question, type ShardAnswer, type ShardProbe } from './shards/shard-probe.js';
+import type { GroupEntries, CommittedPosition } from './table/group-entries.js';
+
+export interface Lag {
+  readonly lagRecords: number;
+  readonly lagMs: number;
+}
+
+type OfShard = Pick<GroupShard, 'topic' | 'shard'>;
+
+export const byShard = (one: OfShard, other: OfShard): number =>
+  one.topic === other.topic ? one.shard - other.shard : one.topic < other.topic ? -1 : 1;
+
+const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: CommittedPosition): GroupCheckpoint => ({
+  topic: topicOfStream(stream),
+  shard: shardIndexOf(stream),
+  nextSeq: seq,
+  streamEpoch: epoch,
+  metadata,
+  commitTimeUnixMs: timeMs,
+});
+
+/** A stored checkpoint as it applies to the shard now; undefined if it does not. */
+export function checkpointIn(
+  stream: string,
+  shard: ShardFacts,
+  stored: CommittedPosition | undefined,
+): GroupCheckpoint | undefined {
+  const seq = seqIn(shard, stored);
+  if (stored === undefined || seq === undefined) return undefined;
+  // Metadata describes the position that it was committed with.
+  const metadata = seq === stored.seq ? (stored.metadata ?? '') : '';
+  return messageOf(stream, { seq, epoch: shard.epoch, timeMs: stored.timeMs, metadata });
+}
+
+/** Undefined if a shard did not answer. */
+export function totalLag(shards: readonly GroupShard[]): Lag | undefined {
+  if (shards.some(({ error }) => error !== '')) return undefined;
+  return {
+    lagRecords: shards.reduce((sum, { lagRecords }) => sum + lagRecords, 0),
+    lagMs: shards.reduce((most, { lagMs }) => Math.max(most, lagMs), 0),
+  };
+}
+
+interface Row {
+  readonly stream: string;
+  readonly stored: CommittedPosition | undefined;
+  readonly memberId: string;
+  /** The shards of its group. */
+  readonly into: GroupShard[];
+}
+
+/** Measured without a pause, so that no turn of the event loop is long. */
+const rowsPerTurn = 1000;
+
+/** For each group the shards of its topics, ascending. A topic that does not exist has none. */
+export async function measureLag(
+  probe: ShardProbe,
+  entries: GroupEntries,
+  groups: readonly GroupView[],
+  { signal, isConfirmed }: { readonly signal: AbortSignal; readonly isConfirmed: boolean },
+): Promise<GroupShard[][]> {
+  // A partition that has failed to answer is not waited for a second time.
+  const failures = new Map<PartitionId, LogboomError>();
+  const ask = async (questions: readonly Question[]): Promise<ShardAnswer[]> => {
+    const failed = questions.map(({ stream }) =>
+      failures.size > 0 ? failures.get(probe.partitionOf(stream)) : undefined,
+    );
+    const asked = questions.filter((_, index) => failed[index] === undefined);
+    const answers = await probe.ask(asked, signal, isConfirmed);
+    let next = 0;
+    return questions.map(({ stream }, index) => {
+      const answer = failed[index] ?? (answers[next++] as ShardAnswer);
+      if (isLogboomError(answer)) failures.set(probe.partitionOf(stream), answer);
+      return answer;
+    });
+  };
+  const measure = async (rows: readonly Row[]): Promise<void> => {
+    const answers = await ask(
+      rows.map(({ stream, stored }) => ({ stream, lagOf: stored ? { seq: stored.seq, epoch: stored.epoch } : null })),
+    );
+    for (const [index, row] of rows.entries()) {
+      const answer = answers[index] as ShardAnswer;
+      if (answer !== 'missing') row.into.push(shardOf(row, answer));
+    }
+  };
+
+  const topics = [...new Set(groups.flatMap((group) => group.topics))];
+  const firsts = await ask(topics.map((stream) => ({ stream })));
+  const firstOf = new Map(topics.map((topic, index) => [topic, firsts[index]]));
+  const measured: GroupShard[][] = [];
+  const rows: Row[] = [];
+  for (const { name, topics: own, owners } of groups) {
+    const into: GroupShard[] = [];
+    measured.push(into);
+    for (const topic of own) {
+      const { checkpoint } = entries.group(name);
+      for (const stream of streamsOf(topic, firstOf.get(topic), checkpoint))
+        rows.push({ stream, stored: checkpoint.get(stream), memberId: owners.get(stream) ?? '', into });
+      if (rows.length < rowsPerTurn) continue;
+      await measure(rows.splice(0));
+      await probe.pause(signal);
+    }
+  }
+  await measure(rows);
+  return measured;
+}
+
+/** If the first shard does not say how many there are: that one, and those with checkpoints. */
+function streamsOf(topic: string, first: ShardAnswer | undefined, checkpoints: ReadonlyMap<string, unknown>): string[] {
+  if (first === 'missing') return [];
+  if (isReport(first)) return Array.from({ length: first.shardCount }, (_, index) => shardName(topic, index));
+  const known = new Set([topic, ...[...checkpoints.keys()].filter((stream) => topicOfStream(stream) === topic)]);
+  return [...known].sort((one, other) => shardIndexOf(one) - shardIndexOf(other));
+}
+
+function shardOf({ stream, stored, memberId }: Row, answer: Exclude<ShardAnswer, 'missing'>): GroupShard {
+  const [topic, shard] = [topicOfStream(stream), shardIndexOf(stream)];
+  if (!isReport(answer)) {
+    const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: answer.message };
+    return { topic, shard, memberId, checkpoint: stored && messageOf(stream, stored), ...unknown };
+  }
+  const { firstSeq, endSeq, lagMs = 0 } = answer;
+  const checkpoint = checkpointIn(stream, answer, stored);
+  const seq = checkpoint?.nextSeq ?? firstSeq;
+  const lagRecords = Math.max(0, endSeq - Math.max(seq, firstSeq));
+  const lostRecords = Math.max(0, firstSeq - seq);
+  return { topic, shard, memberId, checkpoint, firstSeq, endSeq, lagRecords, lagMs, lostRecords, error: '' };
+}

@@ -1,0 +1,251 @@
+/**
+ * The native members of one group, and how their leases follow the assignment. This is soft state: a new coordinator rebuilds
+ * it from the stored leases and from heartbeats. It does no I/O.
+ */
+import { assert } from '../../../lib/base/assert.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
+import { startOf } from '../shards/positions.js';
+import type { ShardCache } from '../shards/shard-cache.js';
+import { isReport, type ShardReport } from '../shards/shard-probe.js';
+import { leaseOf, requireRoomFor, type Draft, type GroupsState } from '../table/draft.js';
+import type { Lease } from '../table/group-entries.js';
+import { requireRoom } from '../table/limits.js';
+import { assign } from './assignment.js';
+
+export interface Member {
+  readonly id: string;
+  clientId: string;
+  /** Ascending. */
+  topics: readonly string[];
+  isFromNewest: boolean;
+  timeoutMs: number;
+  /** Monotonic. */
+  heardMs: number;
+  /** 0 for an owner that this coordinator has not heard yet. */
+  heardUnixMs: number;
+  /** Its topics are known and were looked up. Until then it keeps what it has, and gets nothing more. */
+  isReady: boolean;
+  /** The generations, by stream, that it may be working on: those of its last heartbeat, and those that it was told since. */
+  held: Map<string, number>;
+  /** Why it was removed: the limit that its topics would have exceeded. */
+  refusal?: LogboomError;
+}
+
+export type KnownShards = Pick<ShardCache, 'get' | 'shardsOf'>;
+
+export const heldOf = (leases: readonly ShardLease[]): Map<string, number> =>
+  new Map(leases.map(({ topic, shard, generation }) => [shardName(topic, shard), generation]));
+
+function topicsOfAll(members: Iterable<Member>): Set<string> {
+  const all = new Set<string>();
+  for (const { topics } of members) for (const topic of topics) all.add(topic);
+  return all;
+}
+
+export class LiveGroup {
+  readonly name: string;
+  readonly members = new Map<string, Member>();
+  /** The member that is to own each stream. */
+  #target = new Map<string, string>();
+  /** Leases that their owners are no longer told, by stream. A revocation is never taken back. */
+  readonly #revoked = new Map<string, { readonly generation: number; readonly sinceMs: number }>();
+  /** The streams of each owner at one state, so that the heartbeats that a change wakes do not each go through all leases. */
+  #owned: { readonly state: GroupsState; readonly streams: ReadonlyMap<string, readonly string[]> } | undefined;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get topics(): Set<string> {
+    return topicsOfAll(this.members.values());
+  }
+
+  /** The owners that an earlier coordinator has stored get one session timeout to be heard. */
+  adopt(state: GroupsState, nowMs: number): void {
+    for (const stream of state.entries.group(this.name).lease.keys()) {
+      const lease = leaseOf(state, this.name, stream);
+      if (lease === undefined) continue;
+      const member = this.members.get(lease.member) ?? this.add(lease.member, lease.timeoutMs, nowMs);
+      const topic = topicOfStream(stream);
+      if (!member.topics.includes(topic)) member.topics = [...member.topics, topic].sort();
+      member.held.set(stream, lease.generation);
+    }
+  }
+
+  add(id: string, timeoutMs: number, heardMs: number): Member {
+    const unknown = { clientId: '', topics: [], isFromNewest: false, heardUnixMs: 0, isReady: false };
+    const member: Member = { id, timeoutMs, heardMs, held: new Map(), ...unknown };
+    this.members.set(id, member);
+    return member;
+  }
+
+  /** All that a member is to own. */
+  shardsOf(member: Member, state: GroupsState): AssignedShard[] {
+    const { checkpoint } = state.entries.group(this.name);
+    const shards: AssignedShard[] = [];
+    for (const stream of this.#streamsOf(member, state)) {
+      const lease = leaseOf(state, this.name, stream);
+      if (lease?.member !== member.id) continue;
+      const { generation } = lease;
+      const topic = topicOfStream(stream);
+      const start = checkpoint.get(stream);
+      const isRevoked = this.#revoked.get(stream)?.generation === generation;
+      if (isRevoked || start === undefined || !member.topics.includes(topic)) continue;
+      const own = { topic, shard: shardIndexOf(stream), generation };
+      shards.push({ lease: own, stream, nextSeq: start.seq, streamEpoch: start.epoch });
+    }
+    return shards.sort((one, other) => (one.stream < other.stream ? -1 : 1));
+  }
+
+  /** Whether a revoked lease can go to its next owner now. */
+  hasLeaseToPass(state: GroupsState, nowMs: number): boolean {
+    return [...this.#revoked.keys()].some((stream) => {
+      const lease = leaseOf(state, this.name, stream);
+      return lease === undefined || this.#isGivenUp(stream, lease, nowMs);
+    });
+  }
+
+  /** Brings the stored leases as near to the assignment as is safe now. Answers whether that fitted one change. */
+  rebalance(draft: Draft, shards: KnownShards, nowMs: number): boolean {
+    const { stored, state } = draft;
+    this.#noteSubscriptions(draft, shards);
+    this.#reassign(state, shards);
+    for (const stream of this.#revoked.keys()) if (!stored.lease.has(stream)) this.#revoked.delete(stream);
+    for (const stream of new Set([...stored.lease.keys(), ...this.#target.keys()])) {
+      if (draft.isFull) return false;
+      const lease = leaseOf(state, this.name, stream);
+      if (lease !== undefined && this.#isKept(draft, stream, lease, shards)) continue;
+      if (lease !== undefined && !this.#revoke(stream, lease, nowMs)) continue;
+      const next = this.members.get(this.#target.get(stream) ?? '');
+      const shard = shards.get(stream);
+      if (next !== undefined && isReport(shard)) this.#grant(draft, stream, shard, next);
+      else if (stored.lease.has(stream)) draft.set('lease', stream, undefined);
+    }
+    this.#assertLeases(draft);
+    return !draft.isFull;
+  }
+
+  /** A lease without a member would never expire, and its shard would never be read again. */
+  #assertLeases(draft: Draft): void {
+    for (const stream of draft.stored.lease.keys()) {
+      const owner = draft.lease(stream)?.member;
+      assert(
+        owner === undefined || this.members.has(owner),
+        () => `group ${this.name}: ${stream} stays with ${owner}, which is no member`,
+      );
+    }
+  }
+
+  #streamsOf({ id }: Member, state: GroupsState): readonly string[] {
+    if (this.#owned?.state !== state) {
+      const streams = new Map<string, string[]>();
+      for (const [stream, { member }] of state.entries.group(this.name).lease) {
+        if (!streams.has(member)) streams.set(member, []);
+        streams.get(member)?.push(stream);
+      }
+      this.#owned = { state, streams };
+    }
+    return this.#owned.streams.get(id) ?? [];
+  }
+
+  #readyMembers(): Member[] {
+    return [...this.members.values()].filter(({ isReady }) => isReady);
+  }
+
+  /** The limits are checked in the change that stores the subscriptions, so members that join together cannot exceed them. */
+  #noteSubscriptions(draft: Draft, shards: KnownShards): void {
+    const { stored, state } = draft;
+    const { entries } = state;
+    const noted = new Set<string>();
+    let checkpoints = 0;
+    const isNew = (topic: string): boolean =>
+      !stored.subscribed.has(topic) && !noted.has(topic) && shards.shardsOf(topic) !== undefined;
+    for (const member of this.#readyMembers()) {
+      const topics = member.topics.filter(isNew);
+      if (topics.length === 0 || draft.isFull) continue;
+      const streams = topics.flatMap((topic) => shards.shardsOf(topic) ?? []);
+      const added = streams.filter((stream) => !stored.checkpoint.has(stream)).length;
+      try {
+        requireRoomFor(entries, this.name, [...noted, ...topics], checkpoints + added);
+        requireRoom('subscriptions', entries.counts.subscribed, noted.size + topics.length);
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        member.refusal = error;
+        this.members.delete(member.id);
+        continue;
+      }
+      checkpoints += added;
+      for (const topic of topics) {
+        noted.add(topic);
+        if (!draft.isFull) draft.set('subscribed', topic, shards.shardsOf(topic)?.length);
+      }
+    }
+  }
+
+  /** A shard whose leader has not answered yet is assigned too, so that the others need not move when it does. */
+  #reassign(state: GroupsState, shards: KnownShards): void {
+    const members = this.#readyMembers();
+    const assignable = [...topicsOfAll(members)].sort().flatMap((topic) =>
+      (shards.shardsOf(topic) ?? []).flatMap((stream) => {
+        const holder = leaseOf(state, this.name, stream)?.member;
+        const isOut = shards.get(stream) === 'missing' || this.members.get(holder ?? '')?.isReady === false;
+        return isOut ? [] : [{ stream, topic, owner: this.#target.get(stream) ?? holder }];
+      }),
+    );
+    this.#target = assign(members, assignable);
+  }
+
+  #isKept(draft: Draft, stream: string, lease: Lease, shards: KnownShards): boolean {
+    const owner = this.members.get(lease.member);
+    const topic = topicOfStream(stream);
+    if (owner === undefined || this.#revoked.get(stream)?.generation === lease.generation) return false;
+    if (!owner.topics.includes(topic)) return false;
+    if (!owner.isReady || shards.shardsOf(topic) === undefined) return true;
+    const shard = shards.get(stream);
+    const isCreatedAgain = isReport(shard) && shard.epoch !== draft.checkpoint(stream)?.epoch;
+    return this.#target.get(stream) === owner.id && !isCreatedAgain;
+  }
+
+  /** Answers whether the shard is free already. */
+  #revoke(stream: string, lease: Lease, nowMs: number): boolean {
+    const { generation } = lease;
+    if (this.#revoked.get(stream)?.generation !== generation) this.#revoked.set(stream, { generation, sinceMs: nowMs });
+    return this.#isGivenUp(stream, lease, nowMs);
+  }
+
+  #isGivenUp(stream: string, { member, generation }: Lease, nowMs: number): boolean {
+    const revoked = this.#revoked.get(stream);
+    if (revoked?.generation !== generation) {
+      // The shard has a new lease by now.
+      this.#revoked.delete(stream);
+      return false;
+    }
+    const owner = this.members.get(member);
+    return owner?.held.get(stream) !== generation || nowMs - revoked.sinceMs >= owner.timeoutMs;
+  }
+
+  /** The start is stored with the lease, so that the next owner begins there too if this one commits nothing. */
+  #grant(draft: Draft, stream: string, shard: ShardReport, { id, topics, timeoutMs, isFromNewest }: Member): void {
+    assert(
+      topics.includes(topicOfStream(stream)),
+      () => `group ${this.name}: ${id} gets ${stream} without a subscription`,
+    );
+    const before = draft.lease(stream);
+    assert(
+      before === undefined || this.#revoked.get(stream)?.generation === before.generation,
+      () => `group ${this.name}: ${id} gets ${stream}, which was not revoked from ${before?.member}`,
+    );
+    const checkpoint = draft.checkpoint(stream);
+    const isNewShard = shardIndexOf(stream) >= (draft.stored.subscribed.get(topicOfStream(stream)) ?? Infinity);
+    const seq = startOf(shard, { checkpoint, isNewShard, isFromNewest });
+    assert(
+      seq <= shard.endSeq,
+      () => `group ${this.name}: ${stream} ends at ${shard.endSeq}, and its lease starts at ${seq}`,
+    );
+    if (checkpoint?.epoch !== shard.epoch || checkpoint.seq !== seq)
+      draft.set('checkpoint', stream, { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs });
+    draft.grant(stream, { member: id, timeoutMs });
+  }
+}

@@ -1,0 +1,57 @@
+/** A JSON call that the leader of a partition answers. It goes over the links between nodes, so it needs no token. */
+import type { z } from 'zod';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { Leaders } from '../../../server/cluster/leadership/leaders.js';
+import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
+
+export interface LeaderCallParts {
+  readonly leaders: Leaders;
+  readonly peers: PeerCalls;
+}
+
+export interface LeaderMethod<Request, Answer> {
+  readonly name: string;
+  readonly request: z.ZodType<Request>;
+  readonly answer: z.ZodType<Answer>;
+  /** Runs on the leader. @throws LogboomError NOT_LEADER */
+  readonly handle: (request: Request, signal: AbortSignal) => Promise<Answer>;
+}
+
+export type LeaderCall<Request, Answer> = (
+  partitionId: PartitionId,
+  request: Request,
+  signal: AbortSignal,
+) => Promise<Answer>;
+
+const requestBytesMax = 2 * 1024 * 1024;
+
+/** Serves the method on this node, and answers the function that calls it. */
+export function serveLeaderCall<Request, Answer>(
+  { leaders, peers }: LeaderCallParts,
+  { name, request, answer, handle }: LeaderMethod<Request, Answer>,
+): LeaderCall<Request, Answer> {
+  const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+  const decode = <Value>(schema: z.ZodType<Value>, bytes: Uint8Array): Value => {
+    try {
+      return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    } catch (error) {
+      throw new LogboomError('INVALID_ARGUMENT', `the request of the call ${name} cannot be decoded`, { cause: error });
+    }
+  };
+  peers.handle(name, {
+    kind: 'unary',
+    access: 'members',
+    requestBytesMax,
+    handle: async (bytes, { signal }) => encode(await handle(decode(request, bytes), signal)),
+  });
+  return (partitionId, message, signal) =>
+    leaders.run(
+      partitionId,
+      { signal, isForwarded: false },
+      {
+        local: () => handle(message, signal),
+        remote: async ({ nodeId }) => decode(answer, await peers.call(nodeId, name, encode(message))),
+      },
+    );
+}

@@ -1,0 +1,145 @@
+/** Asks the leaders of shards where their shards stand: one call for many shards of a partition. docs/formats/links.md */
+import { setMaxListeners } from 'node:events';
+import { z } from 'zod';
+import type { Router } from '../../../server/api/common/routing.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { batchHolding, seqAtTime } from '../../../core/streams/index.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from './leader-call.js';
+import { seqIn } from './positions.js';
+
+export const positionSchema = z.object({ seq: z.int(), epoch: z.int() });
+
+const questionSchema = z.object({
+  stream: z.string(),
+  /** Asks for `lagMs` of a group with this checkpoint, or with none. */
+  lagOf: positionSchema.nullable().optional(),
+  /** Asks for `seqSince`. */
+  sinceUnixMs: z.number().optional(),
+});
+
+const reportSchema = z.object({
+  epoch: z.int(),
+  forks: z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly(),
+  firstSeq: z.int(),
+  endSeq: z.int(),
+  shardCount: z.int(),
+  lagMs: z.number().optional(),
+  seqSince: z.int().optional(),
+});
+
+const requestSchema = z.object({
+  partition: z.int().min(0),
+  isConfirmed: z.boolean(),
+  questions: z.array(questionSchema),
+});
+
+export type Question = z.infer<typeof questionSchema>;
+export type ShardReport = z.infer<typeof reportSchema>;
+/** `missing`: the stream does not exist, or its topic is being deleted. An error: its leader did not answer. */
+export type ShardAnswer = ShardReport | 'missing' | LogboomError;
+
+export interface ShardProbeParts extends LeaderCallParts {
+  readonly environment: Environment;
+  readonly router: Router;
+}
+
+const questionsPerCall = 500;
+
+export const isReport = (answer: ShardAnswer | undefined): answer is ShardReport =>
+  typeof answer === 'object' && !isLogboomError(answer);
+
+/** @throws LogboomError STREAM_NOT_FOUND, or why the leader did not answer */
+export function requireReport(stream: string, answer: ShardAnswer | undefined): ShardReport {
+  if (isReport(answer)) return answer;
+  if (isLogboomError(answer)) throw answer;
+  throw new LogboomError('STREAM_NOT_FOUND', `there is no topic or shard ${JSON.stringify(stream)}`, {
+    facts: { stream },
+  });
+}
+
+export class ShardProbe {
+  readonly #parts: ShardProbeParts;
+  readonly #call: LeaderCall<z.infer<typeof requestSchema>, (ShardReport | 'missing')[]>;
+
+  constructor(parts: ShardProbeParts) {
+    this.#parts = parts;
+    this.#call = serveLeaderCall(parts, {
+      name: 'probe-shards',
+      request: requestSchema,
+      answer: z.array(z.union([reportSchema, z.literal('missing')])),
+      handle: async ({ partition, isConfirmed, questions }, signal) => {
+        const replica = parts.router.replica(asPartitionId(partition));
+        if (!replica.isLeader) throw parts.leaders.notLeader(replica.partitionId);
+        if (isConfirmed) await replica.awaitLinearizable(signal);
+        return Promise.all(questions.map((question) => this.#answer(replica, question)));
+      },
+    });
+  }
+
+  partitionOf(stream: string): PartitionId {
+    return this.#parts.router.partitionOf(stream);
+  }
+
+  /** Lets other work run. A leader on this node answers without ever leaving the turn of the event loop. */
+  pause(signal: AbortSignal): Promise<void> {
+    return sleep(this.#parts.environment.clock, 1, signal);
+  }
+
+  /**
+   * Answers in the order of the questions.
+   *
+   * @param isConfirmed the answers are linearizable, which wakes a partition that is quiesced
+   */
+  async ask(questions: readonly Question[], signal: AbortSignal, isConfirmed = true): Promise<ShardAnswer[]> {
+    const byPartition = new Map<PartitionId, Question[]>();
+    for (const question of questions) {
+      const partition = this.partitionOf(question.stream);
+      if (!byPartition.has(partition)) byPartition.set(partition, []);
+      byPartition.get(partition)?.push(question);
+    }
+    // Node takes more than ten listeners for a leak.
+    setMaxListeners(0, signal);
+    const answers = new Map<Question, ShardAnswer>();
+    const askLeader = async ([partition, left]: [PartitionId, Question[]]): Promise<void> => {
+      try {
+        while (left.length > 0) {
+          const some = left.slice(0, questionsPerCall);
+          const reports = await this.#call(partition, { partition, isConfirmed, questions: some }, signal);
+          for (const [index, question] of some.entries()) answers.set(question, reports[index] as ShardAnswer);
+          left.splice(0, some.length);
+          if (left.length > 0) await this.pause(signal);
+        }
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        for (const question of left) answers.set(question, unanswered(partition, error));
+      }
+    };
+    await Promise.all([...byPartition].map(askLeader));
+    return questions.map((question) => answers.get(question) as ShardAnswer);
+  }
+
+  async #answer(replica: StreamsReplica, question: Question): Promise<ShardReport | 'missing'> {
+    const stream = replica.machine.streamByName(question.stream);
+    if (stream === undefined || stream.sharding?.isDeleting === true) return 'missing';
+    const { epoch, forks, firstSeq, nextSeq: endSeq } = stream;
+    const report: ShardReport = { epoch, forks, firstSeq, endSeq, shardCount: stream.sharding?.shardCount ?? 1 };
+    if (question.sinceUnixMs !== undefined)
+      report.seqSince = await seqAtTime(replica.reader, stream, question.sinceUnixMs);
+    if (question.lagOf !== undefined) {
+      const seq = Math.max(firstSeq, seqIn(stream, question.lagOf ?? undefined) ?? 0);
+      const batch = seq < endSeq ? await batchHolding(replica.reader, stream, seq) : undefined;
+      report.lagMs = batch ? Math.max(0, Math.floor(this.#parts.environment.clock.wallMs()) - batch.appendTimeMs) : 0;
+    }
+    return report;
+  }
+}
+
+/** Not NOT_LEADER, which a client would take to be about the coordinator. */
+function unanswered(partition: PartitionId, cause: LogboomError): LogboomError {
+  const message = `the leader of partition ${partition}, which holds the shard, does not answer: ${cause.message}`;
+  return new LogboomError('NODE_UNREACHABLE', message, { retryAfterMs: 200, cause });
+}

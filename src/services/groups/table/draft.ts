@@ -1,0 +1,150 @@
+/** One change of one group while it is planned: its edits, its generations, and the limits of the table. */
+import type { SystemTable, TableState } from '../../../server/api/streams/system-table.js';
+import { assert } from '../../../lib/base/assert.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import { keyOf, kinds, metadataBytesOf, topicsOf } from './group-entries.js';
+import type { CommittedPosition, Generation, GroupEntries, Kind, Lease } from './group-entries.js';
+import type { StoredGroup, Value, Values } from './group-entries.js';
+import { requireRoom } from './limits.js';
+
+export type GroupTable = SystemTable<Value, GroupEntries>;
+export type GroupsState = TableState<GroupEntries>;
+
+/** Kafka's generations have 31 bits, so theirs count seconds from here. A clock that is far ahead leaves half of them. */
+const externalClock = { fromUnixMs: Date.UTC(2025, 0), secondsMax: 2 ** 30 };
+
+/** Undefined if the shard has no owner, or had it before a restore. */
+export function leaseOf({ entries, epoch }: GroupsState, group: string, stream: string): Lease | undefined {
+  const lease = entries.group(group).lease.get(stream);
+  return lease?.tableEpoch === epoch ? lease : undefined;
+}
+
+export class Draft {
+  readonly state: GroupsState;
+  readonly name: string;
+  /** Before this change. */
+  readonly stored: StoredGroup;
+  readonly nowUnixMs: number;
+  readonly edits = new Map<string, Value | undefined>();
+  readonly #bytesMax: number;
+  #bytes = 0;
+
+  /** @param bytesMax of one change of the table */
+  constructor(state: GroupsState, name: string, nowUnixMs: number, bytesMax: number) {
+    this.state = state;
+    this.name = name;
+    this.stored = state.entries.group(name);
+    this.nowUnixMs = nowUnixMs;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Work that can be split goes on in another change. A character may take three bytes, and a few edits may still follow. */
+  get isFull(): boolean {
+    return this.#bytes > this.#bytesMax / 8;
+  }
+
+  /** With the edits so far. */
+  checkpoint(stream: string): CommittedPosition | undefined {
+    const key = keyOf('checkpoint', stream, this.name);
+    return this.edits.has(key)
+      ? (this.edits.get(key) as CommittedPosition | undefined)
+      : this.stored.checkpoint.get(stream);
+  }
+
+  /** With the edits so far. */
+  lease(stream: string): Lease | undefined {
+    const key = keyOf('lease', stream, this.name);
+    return this.edits.has(key) ? (this.edits.get(key) as Lease | undefined) : leaseOf(this.state, this.name, stream);
+  }
+
+  set<Each extends Kind>(kind: Each, subject: string, value: Values[Each] | undefined, group = this.name): void {
+    const key = keyOf(kind, subject, group);
+    this.edits.set(key, value);
+    this.#bytes += JSON.stringify({ key, value }).length;
+  }
+
+  /**
+   * Gives a shard a new lease. Its generation is above all that any group had. The clock keeps it above those that a restore
+   * has made the table forget.
+   */
+  grant(stream: string, { member, timeoutMs }: Pick<Lease, 'member' | 'timeoutMs'>): void {
+    const generation = this.#generation(Math.max(this.#newest('native', '') + 1, this.nowUnixMs));
+    const fenced = leaseOf(this.state, this.name, stream)?.generation ?? 0;
+    assert(
+      generation.generation > fenced,
+      () => `group ${this.name}: generation ${generation.generation} of ${stream} does not fence ${fenced}`,
+    );
+    assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);
+    this.set('generation', 'native', generation, '');
+    this.set('lease', stream, { member, timeoutMs, ...generation });
+    this.endExternalGeneration();
+  }
+
+  /** As the generation of a lease, but counted for each group by itself, because it has few bits. */
+  beginExternalGeneration(): number {
+    const seconds = Math.min(Math.floor((this.nowUnixMs - externalClock.fromUnixMs) / 1000), externalClock.secondsMax);
+    const next = Math.max(this.#newest('external', this.name) + 1, this.#newest('external', '') + 1, seconds);
+    this.set('generation', 'external', this.#generation(next));
+    return next;
+  }
+
+  isExternalGeneration(generation: number): boolean {
+    const newest = this.stored.generation.get('external');
+    return newest?.generation === generation && newest.tableEpoch === this.state.epoch;
+  }
+
+  /** Fences the group's Kafka consumers. The next generation will still be a higher one. */
+  endExternalGeneration(): void {
+    const ended = this.stored.generation.get('external');
+    if (ended === undefined) return;
+    this.set('generation', 'external', undefined);
+    if (ended.generation > this.#newest('external', '')) this.set('generation', 'external', ended, '');
+  }
+
+  /** Answers whether all of the group is removed with this change. */
+  removeGroup(): boolean {
+    this.endExternalGeneration();
+    for (const kind of kinds) {
+      for (const subject of this.stored[kind].keys()) {
+        if (this.isFull) return false;
+        this.set(kind, subject, undefined);
+      }
+    }
+    return true;
+  }
+
+  /** For a change that adds entries, when all of them are set. @throws LogboomError GROUP_LIMIT_REACHED */
+  requireRoom(streams: readonly string[] = []): void {
+    if (this.edits.size === 0) return;
+    const { checkpoint } = this.stored;
+    const edited = [...new Set(streams)].filter((stream) => this.checkpoint(stream) !== checkpoint.get(stream));
+    const added = edited.filter((stream) => !checkpoint.has(stream));
+    requireRoomFor(this.state.entries, this.name, added.map(topicOfStream), added.length);
+    const growth = (stream: string): number =>
+      metadataBytesOf(this.checkpoint(stream)) - metadataBytesOf(checkpoint.get(stream));
+    const addedBytes = edited.reduce((sum, stream) => sum + growth(stream), 0);
+    requireRoom('metadataBytes', this.state.entries.metadataBytes, addedBytes);
+  }
+
+  #newest(protocol: 'native' | 'external', group: string): number {
+    return this.state.entries.group(group).generation.get(protocol)?.generation ?? 0;
+  }
+
+  #generation(generation: number): Generation {
+    return { generation, tableEpoch: this.state.epoch };
+  }
+}
+
+/** Whether a group may exist, have these topics, and get so many new checkpoints. @throws LogboomError GROUP_LIMIT_REACHED */
+export function requireRoomFor(
+  entries: GroupEntries,
+  group: string,
+  topics: readonly string[],
+  checkpoints: number,
+): void {
+  requireRoom('groups', entries.groupCount, entries.hasGroup(group) ? 0 : 1);
+  requireRoom('checkpoints', entries.counts.checkpoint, checkpoints);
+  if (topics.length === 0) return;
+  const known = topicsOf(entries.group(group));
+  requireRoom('topicsOfGroup', known.length, new Set([...known, ...topics]).size - known.length);
+}

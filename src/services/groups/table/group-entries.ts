@@ -1,0 +1,188 @@
+/**
+ * The entries of the system stream `@groups`, indexed by group. A key is `KIND SUBJECT GROUP`, and only the group can have
+ * spaces. A group exists while it has an entry. docs/formats/system-streams.md lists the kinds.
+ */
+import type { TableEntries } from '../../../server/api/streams/system-table.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+
+export interface Position {
+  readonly seq: number;
+  /** Of the shard's stream. */
+  readonly epoch: number;
+}
+
+export interface CommittedPosition extends Position {
+  readonly timeMs: number;
+  readonly metadata?: string;
+}
+
+export interface Generation {
+  readonly generation: number;
+  /** A generation counts only in the epoch of `@groups` that it was given in, so a restore ends it. */
+  readonly tableEpoch: number;
+}
+
+export interface Lease extends Generation {
+  readonly member: string;
+  /** How long a new coordinator waits for the member. */
+  readonly timeoutMs: number;
+}
+
+/** The value of each kind of entry. */
+export interface Values {
+  /** By stream. */
+  readonly checkpoint: CommittedPosition;
+  /** By stream. */
+  readonly lease: Lease;
+  /** By topic: its number of shards when the group first subscribed to it, or was first reset in all of them. */
+  readonly subscribed: number;
+  /** By topic, in bytes. */
+  readonly hold: number;
+  /** By protocol: the newest. Under the group `''` it is the highest of those that no group keeps. */
+  readonly generation: Generation;
+  /** By topic: the definition, if the group is that of an export. src/services/export knows its form, and that of the next. */
+  readonly export: object;
+  /** By stream. */
+  readonly progress: object;
+}
+
+export type Kind = keyof Values;
+export type Value = Values[Kind];
+
+type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> } & {
+  /** The number of checkpoints in each. */
+  readonly checkpointTopics: Map<string, number>;
+};
+/** By kind and subject. */
+export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> } & {
+  readonly checkpointTopics: ReadonlyMap<string, number>;
+};
+
+const newMaps = (): Maps => ({
+  checkpoint: new Map(),
+  lease: new Map(),
+  subscribed: new Map(),
+  hold: new Map(),
+  generation: new Map(),
+  export: new Map(),
+  progress: new Map(),
+  checkpointTopics: new Map(),
+});
+const noGroup: StoredGroup = newMaps();
+
+export const kinds: readonly Kind[] = ['checkpoint', 'lease', 'subscribed', 'hold', 'generation', 'export', 'progress'];
+
+/** No request can name such a group, because it has a control character. */
+const exportPrefix = '\texport ';
+export const exportGroupOf = (name: string): string => exportPrefix + name;
+
+export const keyOf = (kind: Kind, subject: string, group: string): string => `${kind} ${subject} ${group}`;
+
+function parseKey(key: string): { readonly kind: Kind; readonly subject: string; readonly group: string } {
+  const first = key.indexOf(' ');
+  const second = key.indexOf(' ', first + 1);
+  return { kind: key.slice(0, first) as Kind, subject: key.slice(first + 1, second), group: key.slice(second + 1) };
+}
+
+/** Ascending. */
+export function topicsOf({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
+  return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
+}
+
+export const metadataBytesOf = (checkpoint: CommittedPosition | undefined): number =>
+  Buffer.byteLength(checkpoint?.metadata ?? '');
+
+export class GroupEntries implements TableEntries<Value> {
+  readonly #groups = new Map<string, Maps>();
+  readonly #counts: Record<Kind, number> = {
+    checkpoint: 0,
+    lease: 0,
+    subscribed: 0,
+    hold: 0,
+    generation: 0,
+    export: 0,
+    progress: 0,
+  };
+  readonly #exportGroups = new Set<string>();
+  #metadataBytes = 0;
+
+  get size(): number {
+    return kinds.reduce((sum, kind) => sum + this.#counts[kind], 0);
+  }
+
+  get counts(): Readonly<Record<Kind, number>> {
+    return this.#counts;
+  }
+
+  get metadataBytes(): number {
+    return this.#metadataBytes;
+  }
+
+  get groupCount(): number {
+    return this.#groups.size - Number(this.#groups.has('')) - this.#exportGroups.size;
+  }
+
+  /** They are not among `groupNames`. */
+  get exportGroups(): ReadonlySet<string> {
+    return this.#exportGroups;
+  }
+
+  groupNames(): string[] {
+    return [...this.#groups.keys()].filter((name) => name !== '' && !this.#exportGroups.has(name));
+  }
+
+  hasGroup(name: string): boolean {
+    return this.#groups.has(name);
+  }
+
+  /** Empty if it does not exist. */
+  group(name: string): StoredGroup {
+    return this.#groups.get(name) ?? noGroup;
+  }
+
+  get(key: string): Value | undefined {
+    const { kind, subject, group } = parseKey(key);
+    return this.group(group)[kind].get(subject);
+  }
+
+  set(key: string, value: Value): void {
+    const { kind, subject, group } = parseKey(key);
+    const maps = this.#groups.get(group) ?? newMaps();
+    this.#groups.set(group, maps);
+    if (group.startsWith(exportPrefix)) this.#exportGroups.add(group);
+    this.#count(kind, maps[kind].get(subject), -1);
+    this.#count(kind, value, 1);
+    if (kind === 'checkpoint' && !maps.checkpoint.has(subject)) countTopic(maps, subject, 1);
+    (maps[kind] as Map<string, Value>).set(subject, value);
+  }
+
+  delete(key: string): void {
+    const { kind, subject, group } = parseKey(key);
+    const maps = this.#groups.get(group);
+    if (maps === undefined) return;
+    this.#count(kind, maps[kind].get(subject), -1);
+    if (maps[kind].delete(subject) && kind === 'checkpoint') countTopic(maps, subject, -1);
+    if (kinds.some((each) => maps[each].size > 0)) return;
+    this.#groups.delete(group);
+    this.#exportGroups.delete(group);
+  }
+
+  *keys(): Iterable<string> {
+    for (const [group, maps] of this.#groups) {
+      for (const kind of kinds) for (const subject of maps[kind].keys()) yield keyOf(kind, subject, group);
+    }
+  }
+
+  #count(kind: Kind, value: Value | undefined, sign: 1 | -1): void {
+    if (value === undefined) return;
+    this.#counts[kind] += sign;
+    if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as CommittedPosition);
+  }
+}
+
+function countTopic({ checkpointTopics }: Maps, stream: string, sign: 1 | -1): void {
+  const topic = topicOfStream(stream);
+  const count = (checkpointTopics.get(topic) ?? 0) + sign;
+  if (count === 0) checkpointTopics.delete(topic);
+  else checkpointTopics.set(topic, count);
+}

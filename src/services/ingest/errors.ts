@@ -1,0 +1,27 @@
+/** Refusals that all protocols share. */
+import { GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
+
+/**
+ * Whether the node is to blame and not the request, so that the sender must be told to keep its records and send them again.
+ * A fault of the node counts, too: senders discard on any other answer.
+ */
+export function isTransient(error: unknown): boolean {
+  if (!isLogboomError(error)) return true;
+  const { retryable, status, reason } = error;
+  return retryable || status === GrpcStatus.unavailable || reason === 'INTERNAL' || reason === 'CANCELLED';
+}
+
+export function bodyTooLarge(bytesMax: number, state: '' | 'decompressed ' = ''): LogboomError {
+  return new LogboomError(
+    'REQUEST_TOO_LARGE',
+    `the ${state}body has more than the ${bytesMax} bytes of ingest.bodyBytes; send less at a time`,
+    { facts: { limit: 'ingest.bodyBytes', max: bytesMax } },
+  );
+}
+
+/** The sender has seldom set a deadline itself, so "the deadline has passed" would tell it nothing. */
+export function notConfirmed(cause: LogboomError): LogboomError {
+  const message =
+    'the cluster did not confirm the write in time (ingest.waitMs): it may lack a leader or be overloaded; see `logboom status`, and send again';
+  return new LogboomError('DEADLINE_EXCEEDED', message, { facts: cause.facts, cause });
+}

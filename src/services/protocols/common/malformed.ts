@@ -1,0 +1,22 @@
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { RecordWriter } from '../../ingest/record-writer.js';
+
+/** More records than real senders put into a request. */
+const malformedMax = 100_000;
+const counts = new WeakMap<RecordWriter, number>();
+
+/**
+ * Counts a part of a request that could not be parsed. Each costs an exception and may be two bytes long, so that a body full
+ * of them would occupy a worker until its time is up, and its sender would then be told to send it again.
+ *
+ * @throws LogboomError INVALID_ARGUMENT
+ */
+export function countMalformed(out: RecordWriter): void {
+  const count = (counts.get(out) ?? 0) + 1;
+  counts.set(out, count);
+  if (count <= malformedMax) return;
+  throw new LogboomError(
+    'INVALID_ARGUMENT',
+    `more records are malformed than the limit of ${malformedMax}; nothing was stored`,
+  );
+}

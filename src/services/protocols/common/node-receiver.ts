@@ -1,0 +1,46 @@
+/** Runs the listener for syslog or Lumberjack in a node: with the node's settings, its sink and a configured token. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { listenerAddress } from '../../../server/config/index.js';
+import { ConfiguredIdentity } from './configured-identity.js';
+import type { Listener, ListenerParts } from './listener.js';
+import type { ReceiverParts, ReceiverSink } from './receiver.js';
+
+export function nodeReceiver(
+  parts: ListenerParts,
+  protocol: 'syslog' | 'lumberjack',
+  make: (parts: ReceiverParts) => Listener,
+): Listener {
+  const { environment, configuration, sink, workers } = parts;
+  const identity = new ConfiguredIdentity(parts, protocol);
+  const receiverSink: ReceiverSink = {
+    bodyBytes: sink.limits.bodyBytes,
+    get isMemoryAwaited() {
+      return sink.isMemoryAwaited;
+    },
+    reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    write: (format, options, body) =>
+      sink.write({ protocol, topic: identity.topic, format, options, body }, identity.context),
+    refused: (error, peer) => sink.refused(protocol, withPeer(error, peer)),
+    dropped: (messages, _bytes, error) => sink.dropped(protocol, messages, error),
+  };
+  const listener = make({
+    ...listenerAddress(configuration, protocol),
+    clock: environment.clock,
+    sink: receiverSink,
+    workers,
+    tls: configuration[protocol].tls ? parts.tls : undefined,
+    connections: configuration.ingest.connections,
+    receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
+    drainMs: configuration.shutdown.drainMs,
+  });
+  return {
+    run: () => identity.run().then(() => listener.run()),
+    drain: () => listener.drain(),
+    stop: async () => void (await Promise.all([listener.stop(), identity.stop()])),
+  };
+}
+
+export function withPeer(error: unknown, peer: string | undefined): unknown {
+  if (!(error instanceof LogboomError) || peer === undefined) return error;
+  return new LogboomError(error.reason, `${peer}: ${error.message}`, { facts: error.facts });
+}

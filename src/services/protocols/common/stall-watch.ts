@@ -1,0 +1,50 @@
+/** Finds a sender that keeps memory from others with a body that hardly grows. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
+
+export interface StallWatchParts {
+  readonly clock: Clock;
+  readonly isMemoryAwaited: () => boolean;
+}
+
+const periodMs = 3000;
+/** A byte now and then is no progress. */
+const periodBytesMin = 16 * 1024;
+
+/** It is to run while the sender holds memory and the node reads from it. */
+export class StallWatch {
+  readonly #parts: StallWatchParts;
+  readonly #onStall: (error: LogboomError) => void;
+  #timer: Timer | undefined;
+  #bytes = 0;
+
+  constructor(parts: StallWatchParts, onStall: (error: LogboomError) => void) {
+    this.#parts = parts;
+    this.#onStall = onStall;
+  }
+
+  start(): void {
+    this.stop();
+    this.#bytes = 0;
+    this.#timer = this.#parts.clock.setTimer(periodMs, () => {
+      if (this.#bytes < periodBytesMin && this.#parts.isMemoryAwaited()) this.#onStall(stalled());
+      else this.start();
+    });
+  }
+
+  count(arrivedBytes: number): void {
+    this.#bytes += arrivedBytes;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+}
+
+function stalled(): LogboomError {
+  return new LogboomError(
+    'DEADLINE_EXCEEDED',
+    `fewer than ${periodBytesMin} bytes arrived in ${periodMs} ms while other senders waited for ingest.inFlightBytes; ` +
+      'nothing was stored, send it again',
+  );
+}

@@ -1,0 +1,217 @@
+/** TCP and TLS for protocols that do their own framing: limits on connections and slow senders, and draining. */
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { formatAddress, listenError } from '../../../lib/platform/listen.js';
+import { emptyKernelQueue } from './kernel-queue.js';
+import type { AddressInfo, Server, Socket } from 'node:net';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { ReceiverParts, ReceiverSink } from './receiver.js';
+
+/** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
+const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+/** How long the last bytes of a closing connection get to leave. */
+const lingerMs = 1000;
+/** How long draining waits for connections that are not served yet: in the kernel's queue, or in a TLS handshake. */
+const arrivalMs = 200;
+
+/** An IPv4 peer of a dual-stack socket has a prefix. */
+export const peerName = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '');
+
+/** Bytes are read on demand: a sender whose bytes nobody asks for is held back by TCP. */
+export class Connection {
+  readonly socket: Socket;
+  readonly peer: string;
+  readonly #clock: Clock;
+  readonly #timeoutMs: number;
+  /** Only the time spent waiting for the sender counts, not the time for which it is held back. */
+  #waitedMs = 0;
+  #ending: { readonly quietMs: number; readonly untilMs: number } | undefined;
+  #wake: (() => void) | undefined;
+  #isFirstRead = true;
+
+  constructor(socket: Socket, clock: Clock, timeoutMs: number) {
+    this.socket = socket;
+    this.peer = peerName(socket.remoteAddress ?? 'unknown');
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+    // For the reader, a failure is the end of the bytes.
+    for (const event of ['readable', 'end', 'error', 'close']) socket.on(event, () => this.#wake?.());
+  }
+
+  /**
+   * The next bytes; undefined at the end.
+   *
+   * @param isAwaited the sender has begun something, and has `ingest.receiveTimeoutMs` from `restartTimeout` to finish it
+   * @throws LogboomError DEADLINE_EXCEEDED, INVALID_ARGUMENT
+   */
+  async read(isAwaited: boolean): Promise<Buffer | undefined> {
+    const { socket } = this;
+    const startedMs = this.#clock.monotonicMs();
+    const deadlineMs = isAwaited ? startedMs + this.#timeoutMs - this.#waitedMs : Infinity;
+    for (let wasLate = false; ;) {
+      const nowMs = this.#clock.monotonicMs();
+      const { quietMs = Infinity, untilMs = Infinity } = this.#ending ?? {};
+      if (nowMs >= untilMs) return undefined;
+      const chunk = socket.read() as Buffer | null;
+      if (chunk !== null) {
+        if (isAwaited) this.#waitedMs += nowMs - startedMs;
+        return this.#checked(chunk);
+      }
+      if (socket.readableEnded || socket.destroyed) return undefined;
+      if (wasLate && nowMs >= deadlineMs) throw tooSlow(this.#timeoutMs);
+      if (wasLate && this.#ending !== undefined) return undefined;
+      wasLate = await this.#wait(Math.min(deadlineMs - nowMs, quietMs));
+    }
+  }
+
+  /** Whether the sender ended the bytes by itself: no reset, no timeout, and no answer to `stopReading`. */
+  get hasEndedFreely(): boolean {
+    return this.socket.readableEnded && this.#ending === undefined;
+  }
+
+  restartTimeout(): void {
+    this.#waitedMs = 0;
+  }
+
+  /** `read` ends when the sender has been silent for `quietMs`, and after `withinMs` in any case. */
+  stopReading(quietMs: number, withinMs: number): void {
+    this.#ending = { quietMs, untilMs: this.#clock.monotonicMs() + withinMs };
+    this.#wake?.();
+  }
+
+  /** Unread bytes are discarded, because they would make the kernel send a reset in place of what was written last. */
+  close(): void {
+    const { socket } = this;
+    if (socket.destroyed) return;
+    const timer = this.#clock.setTimer(lingerMs, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
+    socket.removeAllListeners('readable').end().resume();
+  }
+
+  /** Answers whether the time has passed without an event. */
+  #wait(timeoutMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      // After a stall of the process timers come first, so the sockets get one more turn.
+      const onLate = (): void => void setImmediate(resolve, true);
+      const timer = timeoutMs === Infinity ? undefined : this.#clock.setTimer(Math.max(0, timeoutMs), onLate);
+      this.#wake = () => {
+        timer?.cancel();
+        resolve(false);
+      };
+    });
+  }
+
+  #checked(chunk: Buffer): Buffer {
+    const isHandshake = this.#isFirstRead && chunk[0] === 0x16 && chunk[1] === 0x03;
+    this.#isFirstRead = false;
+    if (!isHandshake) return chunk;
+    throw new LogboomError(
+      'INVALID_ARGUMENT',
+      'the sender uses TLS and the listener does not: set tls.certificateFile',
+    );
+  }
+}
+
+export interface TcpServerParts extends Omit<ReceiverParts, 'sink' | 'workers' | 'drainMs'> {
+  readonly sink: Pick<ReceiverSink, 'refused'>;
+}
+
+export class TcpServer {
+  readonly isTls: boolean;
+  readonly #parts: TcpServerParts;
+  readonly #name: string;
+  readonly #server: Server;
+  /** Those in a TLS handshake too. */
+  readonly #sockets = new Set<Socket>();
+  readonly #served = new Map<Connection, Promise<void>>();
+  #accepted = 0;
+  #onDrain: ((connection: Connection) => void) | undefined;
+
+  /** @param serve the connection is closed when it settles; a rejection is counted and logged */
+  constructor(parts: TcpServerParts, name: string, serve: (connection: Connection) => Promise<void>) {
+    this.#parts = parts;
+    this.#name = name;
+    const { connections, receiveTimeoutMs, tls } = parts;
+    const accept = (socket: Socket): void => {
+      const connection = new Connection(socket, parts.clock, receiveTimeoutMs);
+      const served = serve(connection)
+        .catch((error: unknown) => this.#refuse(connection.peer, error))
+        .finally(() => {
+          this.#served.delete(connection);
+          connection.close();
+        });
+      this.#served.set(connection, served);
+      this.#onDrain?.(connection);
+    };
+    this.isTls = tls !== undefined;
+    if (tls === undefined) this.#server = createServer(socketOptions, accept);
+    else {
+      const server = createTlsServer(
+        { ...tls.options(), ...socketOptions, handshakeTimeout: receiveTimeoutMs },
+        accept,
+      );
+      tls.onRenewal(() => server.setSecureContext(tls.options()));
+      server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
+        // Null until a certificate is refused. Without that, a reset is a probe of the port.
+        const cause = (socket.authorizationError as unknown as string | null) ?? error.code ?? error.message;
+        const refusal = new LogboomError('INVALID_ARGUMENT', `the TLS handshake failed: ${cause}`);
+        if (cause !== 'ECONNRESET') this.#refuse(socket.remoteAddress, refusal);
+        socket.destroy();
+      });
+      this.#server = server;
+    }
+    this.#server.maxConnections = connections;
+    this.#server.on('drop', (peer) => this.#refuse(peer?.remoteAddress, tooManyConnections(connections)));
+    this.#server.on('connection', (socket: Socket) => {
+      this.#accepted += 1;
+      this.#sockets.add(socket);
+      socket.once('close', () => this.#sockets.delete(socket));
+    });
+    this.#server.on('error', (error) => {
+      if (this.#server.listening) parts.sink.refused(error);
+    });
+  }
+
+  /** @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID */
+  async listen(): Promise<AddressInfo> {
+    const { host, port } = this.#parts;
+    try {
+      await once(this.#server.listen({ host: host.replace(/^\[(.*)\]$/, '$1'), port }), 'listening');
+    } catch (error) {
+      throw listenError(error, formatAddress(host, port), `${this.#name}.port`);
+    }
+    return this.#server.address() as AddressInfo;
+  }
+
+  /** Accepts no more connections; resolves when all are served. `onDrain` tells each to finish. */
+  async drain(onDrain: (connection: Connection) => void): Promise<void> {
+    const { clock } = this.#parts;
+    await emptyKernelQueue(() => this.#accepted, clock, arrivalMs);
+    this.#server.close();
+    this.#onDrain = onDrain;
+    for (const connection of this.#served.keys()) onDrain(connection);
+    if (this.isTls && this.#sockets.size > this.#served.size) await sleep(clock, arrivalMs);
+    while (this.#served.size > 0) await Promise.all(this.#served.values());
+  }
+
+  stop(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #refuse(peer: string | undefined, error: unknown): void {
+    this.#parts.sink.refused(error, peer === undefined ? undefined : peerName(peer));
+  }
+}
+
+function tooSlow(timeoutMs: number): LogboomError {
+  const message = `the sender did not finish its message within ingest.receiveTimeoutMs (${timeoutMs} ms)`;
+  return new LogboomError('DEADLINE_EXCEEDED', message);
+}
+
+function tooManyConnections(max: number): LogboomError {
+  return new LogboomError('QUEUE_FULL', `the listener has as many connections as ingest.connections (${max}) allows`);
+}

@@ -1,0 +1,20 @@
+import { Metadata } from '@grpc/grpc-js';
+import { errorRegistry, type LogboomError } from '../../../lib/base/errors.js';
+import { boundedText, encodeStatus, statusBytesMax, statusTrailer } from '../../../lib/proto/status.js';
+import { ForwardedError } from '../../../server/api/common/forwarded-error.js';
+import type { ServiceError } from '@grpc/grpc-js';
+
+/** The status of a call, as grpc-js takes it. */
+export function toServiceError(error: LogboomError): ServiceError {
+  const metadata = new Metadata();
+  if (error instanceof ForwardedError) {
+    const { code, message, details: encoded } = error.remoteStatus;
+    // A node of 0.1.0 may send more than a client takes.
+    if (encoded) metadata.set(statusTrailer, encoded.length <= statusBytesMax ? encoded : encodeStatus(error));
+    const details = boundedText(message);
+    return Object.assign(new Error(details), { code, details, metadata });
+  }
+  metadata.set(statusTrailer, encodeStatus(error));
+  const details = boundedText(error.message);
+  return Object.assign(new Error(details), { code: errorRegistry[error.reason].status, details, metadata });
+}

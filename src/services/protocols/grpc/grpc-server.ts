@@ -1,0 +1,111 @@
+/** The gRPC server of a node: services, health, reflection. */
+import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
+import { HealthImplementation } from 'grpc-health-check';
+import { pingAfterGoaway } from '../../../client/common/pings.js';
+import { formatAddress, listenError } from '../../../lib/platform/listen.js';
+import { rejectUnauthenticated } from './auth-interceptor.js';
+import { http2ServersOf, widenWindows } from './flow-control.js';
+import { dropLongTimeouts } from './long-timeouts.js';
+import { addReflection } from './reflection.js';
+import { retireAfterManyResets } from './stream-resets.js';
+import type { ServerCredentials } from '@grpc/grpc-js';
+import type { Authenticator } from '../../../server/auth/authenticator.js';
+import { allMethods } from '../../../lib/proto/methods.js';
+import type { GrpcHandler } from './handlers.js';
+
+export interface GrpcServerParts {
+  readonly host: string;
+  readonly port: number;
+  /** Of the largest request. */
+  readonly messageBytesMax: number;
+  readonly maxConcurrentStreams: number;
+  readonly keepaliveMs: number;
+  readonly keepaliveTimeoutMs: number;
+  readonly credentials: ServerCredentials;
+  readonly authenticator: Authenticator;
+  readonly handlers: readonly GrpcHandler[];
+}
+
+/** What a node asks of its gRPC server. */
+export interface ServesGrpc {
+  /**
+   * Listens; answers the port.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
+   */
+  run(): Promise<number>;
+  /** What the health service says. */
+  setServing(serving: boolean): void;
+  /** Takes no new connection and asks clients to leave theirs; resolves when all have. */
+  drain(): Promise<void>;
+  /** Closes every connection at once. */
+  stop(): void;
+}
+
+export type MakeGrpcServer = (parts: GrpcServerParts) => ServesGrpc;
+
+const healthServices = ['', ...new Set(allMethods.map(({ service }) => service))];
+
+const asIs = (bytes: Buffer): Buffer => bytes;
+
+export class GrpcServer implements ServesGrpc {
+  readonly #parts: GrpcServerParts;
+  readonly #server: Server;
+  readonly #health: HealthImplementation;
+
+  constructor(parts: GrpcServerParts) {
+    this.#parts = parts;
+    const basicPaths = parts.handlers.filter(({ takesBasic }) => takesBasic).map(({ method }) => method.path);
+    this.#server = new Server({
+      'grpc.max_receive_message_length': parts.messageBytesMax,
+      'grpc.max_send_message_length': -1,
+      'grpc.max_concurrent_streams': parts.maxConcurrentStreams,
+      'grpc.keepalive_time_ms': parts.keepaliveMs,
+      'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
+      // It would count and trace every call and message.
+      'grpc.enable_channelz': 0,
+      ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator, basicPaths)] }),
+    });
+    for (const { method, handle } of parts.handlers)
+      this.#server.register(method.path, handle, asIs, asIs, method.kind);
+    this.#health = new HealthImplementation(
+      Object.fromEntries(healthServices.map((service) => [service, 'NOT_SERVING' as const])),
+    );
+    this.#health.addToServer(this.#server);
+    addReflection(this.#server);
+  }
+
+  run(): Promise<number> {
+    const address = formatAddress(this.#parts.host, this.#parts.port);
+    // What fails is told through callbacks; grpc-js would print it on standard error besides.
+    setLogVerbosity(logVerbosity.NONE);
+    return new Promise((resolve, reject) => {
+      this.#server.bindAsync(address, this.#parts.credentials, (error, port) => {
+        if (error) reject(listenError(error, address, 'port'));
+        else {
+          widenWindows(this.#server);
+          for (const http2Server of http2ServersOf(this.#server)) {
+            dropLongTimeouts(http2Server);
+            http2Server.on('session', pingAfterGoaway);
+            http2Server.on('session', retireAfterManyResets);
+            // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
+            http2Server.on('error', () => {});
+          }
+          resolve(port);
+        }
+      });
+    });
+  }
+
+  setServing(serving: boolean): void {
+    for (const service of healthServices) this.#health.setStatus(service, serving ? 'SERVING' : 'NOT_SERVING');
+  }
+
+  drain(): Promise<void> {
+    return new Promise((resolve) => this.#server.tryShutdown(() => resolve()));
+  }
+
+  stop(): void {
+    this.#server.forceShutdown();
+  }
+}

@@ -1,0 +1,156 @@
+/** The gRPC adapter of the API: grpc-js handlers that pass messages on as bytes, and count calls. */
+import type {
+  ServerDuplexStream,
+  ServerUnaryCall,
+  ServerWritableStream,
+  UntypedHandleCall,
+  sendUnaryData,
+} from '@grpc/grpc-js';
+import { callerGaveUp, deadlinePassed, type IncomingCall } from '../../../server/api/common/calls.js';
+import type { EncodedApi } from '../../../server/api/encoded-api.js';
+import { forwardedHeader } from '../../../server/api/forwarding/remote-calls.js';
+import type { SessionChannel } from '../../../server/api/streams/append-session.js';
+import type { LogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
+import { allMethods, type Method } from '../../../lib/proto/methods.js';
+import { toServiceError } from './errors.js';
+
+export interface GrpcHandler {
+  readonly method: { readonly path: string; readonly kind: Method['kind'] | 'clientStream' };
+  /** The token may also be the password of basic authentication. */
+  readonly takesBasic?: boolean;
+  /** Its messages are Buffers. */
+  readonly handle: UntypedHandleCall;
+}
+
+type UnaryCall = ServerUnaryCall<Buffer, Buffer>;
+type StreamCall = ServerWritableStream<Buffer, Buffer>;
+type AnyCall = Pick<UnaryCall, 'getDeadline' | 'metadata'> & {
+  once(event: 'cancelled', listener: () => void): unknown;
+};
+type SessionCall = ServerDuplexStream<Buffer, Buffer>;
+
+export function grpcHandlers(api: EncodedApi, environment: Pick<Environment, 'clock' | 'metrics'>): GrpcHandler[] {
+  const { clock } = environment;
+  const metrics = new CallMetrics(environment);
+
+  const unary = (method: Method) => (call: UnaryCall, respond: sendUnaryData<Buffer>) => {
+    const startedMs = clock.monotonicMs();
+    metrics.began();
+    api.unary(method, call.request, incoming(call, clock)).then(
+      (response) => {
+        metrics.ended(method, 'OK');
+        metrics.took(method, clock.monotonicMs() - startedMs);
+        respond(null, response);
+      },
+      (error: LogboomError) => {
+        metrics.ended(method, error.reason);
+        respond(toServiceError(error));
+      },
+    );
+  };
+
+  const streaming =
+    <Call extends StreamCall | SessionCall>(method: Method, run: (call: Call) => Promise<void>) =>
+    (call: Call) => {
+      metrics.began();
+      run(call).then(
+        () => {
+          metrics.ended(method, 'OK');
+          call.end();
+        },
+        (error: LogboomError) => {
+          metrics.ended(method, error.reason);
+          // grpc-js takes an error event for the status of the call.
+          call.emit('error', toServiceError(error));
+        },
+      );
+    };
+
+  const handlerOf = (method: Method): UntypedHandleCall => {
+    switch (method.kind) {
+      case 'unary':
+        return unary(method);
+      case 'serverStream':
+        return streaming(method, (call: StreamCall) =>
+          api.serverStream(method, call.request, call, incoming(call, clock)),
+        );
+      case 'bidi':
+        return streaming(method, (call: SessionCall) => api.session(method, channelOf(call), incoming(call, clock)));
+    }
+  };
+  return allMethods.map((method) => ({ method, handle: handlerOf(method) }));
+}
+
+class CallMetrics {
+  readonly #count: Counter;
+  readonly #seconds: Histogram;
+  readonly #gauge: Gauge;
+  #open = 0;
+
+  constructor({ metrics }: Pick<Environment, 'metrics'>) {
+    this.#count = metrics.counter(
+      'logboom_grpc_calls_total',
+      'Completed calls, by method and reason (OK or an error reason).',
+    );
+    this.#seconds = metrics.histogram(
+      'logboom_grpc_call_seconds',
+      'Duration of unary calls that succeeded.',
+      latencyBoundsSeconds,
+    );
+    this.#gauge = metrics.gauge('logboom_grpc_open_calls', 'Calls being served.');
+  }
+
+  began(): void {
+    this.#gauge.set(++this.#open);
+  }
+
+  ended({ name }: Method, reason: string): void {
+    this.#count.add(1, { method: name, reason });
+    this.#gauge.set(--this.#open);
+  }
+
+  took({ name }: Method, durationMs: number): void {
+    this.#seconds.observe(durationMs / 1000, { method: name });
+  }
+}
+
+function incoming(call: AnyCall, clock: Clock): IncomingCall {
+  const deadlineUnixMs = Number(call.getDeadline());
+  const isForwarded = call.metadata.get(forwardedHeader).length > 0;
+  return {
+    authorization: call.metadata.get('authorization')[0]?.toString(),
+    isForwarded,
+    deadlineUnixMs,
+    // grpc-js emits it at the end of every call, whether it was cancelled, answered or cut off.
+    onEnded: (callback) =>
+      void call.once('cancelled', () => callback(deadlineUnixMs <= clock.wallMs() ? deadlinePassed : callerGaveUp)),
+    disconnect: () => disconnect(call, isForwarded),
+  };
+}
+
+/**
+ * Closes the whole connection of a client: its other calls may be the next in the queue for the memory. That of a forwarding node
+ * carries the calls of many clients, so only the one call is ended. grpc-js has no public way to either.
+ */
+function disconnect(call: object, isForwarded: boolean): void {
+  type Http2Stream = { destroy(): void; readonly session?: { destroy(): void } };
+  const { stream } = (call as { readonly call: { readonly stream: Http2Stream } }).call;
+  if (isForwarded) stream.destroy();
+  else stream.session?.destroy();
+}
+
+export function channelOf(call: SessionCall): SessionChannel {
+  // A paused stream of objects still reads sixteen messages ahead, up to sixteen times the largest batch. One is enough: the
+  // rest waits in the HTTP/2 window. Node has no public way to say so after the stream was made.
+  const { _readableState: state } = call as unknown as { _readableState?: { highWaterMark: number } };
+  if (state) state.highWaterMark = 1;
+  return {
+    listen: ({ onMessage, onEnd }) => void call.on('data', onMessage).on('end', onEnd),
+    pause: () => void call.pause(),
+    resume: () => void call.resume(),
+    write: (message, onSent) => void call.write(message, onSent),
+  };
+}

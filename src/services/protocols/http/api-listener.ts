@@ -1,0 +1,60 @@
+/** The port of the HTTP API, with the routes of every protocol that it serves. */
+import { listenerAddress } from '../../../server/config/index.js';
+import { formatAddress } from '../../../lib/platform/listen.js';
+import type { Listener, ListenerParts } from '../common/listener.js';
+import { adminRoutes } from './admin-routes.js';
+import { agentRoutes } from './agent-routes.js';
+import { consoleRoutes } from './console-routes.js';
+import { exportRoutes } from './export-routes.js';
+import { groupRoutes } from './group-routes.js';
+import { openApiRoute } from './openapi-route.js';
+import { appendRoute } from './records/append-route.js';
+import { readRoutes } from './records/read-routes.js';
+import { searchRoutes } from './search/search-routes.js';
+import type { Route } from './server/exchange.js';
+import { HttpServer } from './server/http-server.js';
+import { sqlRoute } from './sql-route.js';
+
+/** The routes that proto/openapi.yaml describes. */
+export function apiRoutes(parts: ListenerParts): Route[] {
+  return [
+    appendRoute(parts.sink),
+    ...readRoutes(parts),
+    ...searchRoutes(parts),
+    sqlRoute(parts),
+    ...adminRoutes(parts.api),
+    ...groupRoutes(parts.api),
+    ...exportRoutes(parts.api),
+    ...agentRoutes(parts),
+    openApiRoute(),
+  ];
+}
+
+/** @param otherRoutes those of other protocols */
+export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[]): Listener {
+  const { environment, configuration, sink, authenticator, tls } = parts;
+  const { ingest, api } = configuration;
+  const { host, port } = listenerAddress(configuration, 'api');
+  const server = new HttpServer({
+    environment,
+    host,
+    port,
+    allowedHosts: api.allowedHosts.split(',').map((name) => name.trim()),
+    connectionsMax: ingest.connections,
+    defaultTopic: ingest.topic,
+    bodyBytesMax: ingest.bodyBytes,
+    receiveTimeoutMs: ingest.receiveTimeoutMs,
+    tls: tls?.options(),
+    authenticator,
+    routes: [...apiRoutes(parts), ...consoleRoutes(), ...otherRoutes],
+    reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    isMemoryAwaited: () => sink.isMemoryAwaited,
+    onRefused: (protocol, error) => sink.refused(protocol, error),
+  });
+  tls?.onRenewal(() => server.renewTls(tls.options()));
+  return {
+    run: async () => `${tls ? 'https' : 'http'}://${formatAddress(host, await server.run())}`,
+    drain: () => server.drain(),
+    stop: () => server.stop(),
+  };
+}

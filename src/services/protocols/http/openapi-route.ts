@@ -1,0 +1,21 @@
+/** Serves proto/openapi.yaml. */
+import { readFile } from 'node:fs/promises';
+import { parse } from 'yaml';
+import { jsonBody, type Body } from './server/errors.js';
+import type { Route } from './server/exchange.js';
+
+/** The same from src/ and dist/. */
+const file = new URL('../../../../proto/openapi.yaml', import.meta.url);
+
+export function openApiRoute(): Route {
+  let body: Body | undefined;
+  return {
+    method: 'GET',
+    path: '/v1/openapi.json',
+    isPublic: true,
+    async handle(exchange) {
+      body ??= jsonBody(parse(await readFile(file, 'utf8')));
+      exchange.send(200, body);
+    },
+  };
+}

@@ -1,0 +1,187 @@
+/** Turns one JSON object into one record, by the names of its fields. */
+import type { LabelPair, LabelSet } from '../../../ingest/label-sets.js';
+import type { RecordWriter } from '../../../ingest/record-writer.js';
+import { JsonFields } from '../../../../lib/parsers/json-fields.js';
+import type { JsonScanner } from '../../../../lib/parsers/json-scanner.js';
+import { TimeParser } from '../../../../lib/parsers/time.js';
+import type { LinesOptions } from './lines-format.js';
+
+/** Nested fields are named with dots. */
+export interface JsonOptions extends LinesOptions {
+  /** Of several, the first that a record has. */
+  readonly messageFields: readonly string[];
+  readonly timeFields: readonly string[];
+  readonly keyFields: readonly string[];
+  readonly labelFields: readonly string[];
+}
+
+interface KnownLabels {
+  /** By label field; undefined where the record had none. */
+  readonly values: readonly (Buffer | undefined)[];
+  readonly set: LabelSet;
+}
+
+const knownLabelsMax = 4096;
+
+export class JsonRecords {
+  readonly scanner: JsonScanner;
+  readonly #out: RecordWriter;
+  readonly #options: JsonOptions;
+  readonly #fields: JsonFields;
+  readonly #time = new TimeParser();
+  /** Each field that the options name has a slot: message fields first, then those of time, key and labels. */
+  readonly #names: readonly Buffer[];
+  readonly #firstTimeSlot: number;
+  readonly #firstKeySlot: number;
+  readonly #firstLabelSlot: number;
+  readonly #slotsByLength: (number[] | undefined)[] = [];
+  /** By slot, the index of that field in the current object, or -1. */
+  readonly #found: Int32Array;
+  /** By a hash of the values. */
+  readonly #knownLabels = new Map<number, KnownLabels>();
+  readonly #fixedLabels: LabelSet;
+  readonly #fixedKey: Buffer | undefined;
+  #lastLabels: KnownLabels | undefined;
+  #start = 0;
+  #end = 0;
+
+  constructor(out: RecordWriter, options: JsonOptions) {
+    const { messageFields, timeFields, keyFields, labelFields, labels, key } = options;
+    this.#out = out;
+    this.#options = options;
+    this.#fields = new JsonFields(out.limits.nesting);
+    this.scanner = this.#fields.scanner;
+    this.#names = [...messageFields, ...timeFields, ...keyFields, ...labelFields].map((name) => Buffer.from(name));
+    this.#firstTimeSlot = messageFields.length;
+    this.#firstKeySlot = this.#firstTimeSlot + timeFields.length;
+    this.#firstLabelSlot = this.#firstKeySlot + keyFields.length;
+    for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
+    this.#found = new Int32Array(this.#names.length);
+    this.#fixedLabels = out.labels(labels);
+    this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
+  }
+
+  /** Reads the object that the scanner is at. @throws JsonError */
+  read(): void {
+    this.#start = this.scanner.position;
+    if (this.#names.length === 0) this.scanner.readValue();
+    else this.#fields.read();
+    this.#end = this.scanner.position;
+  }
+
+  /** Writes the object that was read last. Without a message field it is the value, as it was written. */
+  write(): void {
+    const out = this.#out;
+    const fields = this.#fields;
+    this.#findNamedFields();
+    const message = this.#firstFound(0, this.#firstTimeSlot);
+    const key = this.#firstFound(this.#firstKeySlot, this.#firstLabelSlot);
+    const labels = this.#labels();
+    out.begin();
+    if (message < 0) out.value(this.scanner.input, this.#start, this.#end);
+    else out.value(fields.valueBytes(message), fields.valueStart(message), fields.valueEnd(message));
+    const time = this.#writeTime();
+    for (let index = 0; message >= 0 && index < fields.count; index += 1) {
+      if (index === message || index === time || this.#isLabel(index)) continue;
+      out.rawAttribute(
+        fields.keyBytes(index),
+        fields.keyStart(index),
+        fields.keyEnd(index),
+        fields.valueBytes(index),
+        fields.valueStart(index),
+        fields.valueEnd(index),
+      );
+    }
+    out.end(labels, key < 0 ? this.#fixedKey : this.#valueOf(key));
+  }
+
+  /** Of a repeated key the last counts, as with JSON.parse. A null counts as missing. */
+  #findNamedFields(): void {
+    const fields = this.#fields;
+    const found = this.#found;
+    for (let slot = 0; slot < found.length; slot += 1) found[slot] = -1;
+    for (let index = 0; index < fields.count; index += 1) {
+      const slots = this.#slotsByLength[fields.keyEnd(index) - fields.keyStart(index)];
+      if (slots === undefined || fields.isNull(index)) continue;
+      for (const slot of slots) if (fields.hasKey(index, this.#names[slot] as Buffer)) found[slot] = index;
+    }
+  }
+
+  #firstFound(fromSlot: number, toSlot: number): number {
+    for (let slot = fromSlot; slot < toSlot; slot += 1) {
+      const index = this.#found[slot] as number;
+      if (index >= 0) return index;
+    }
+    return -1;
+  }
+
+  #isLabel(index: number): boolean {
+    const found = this.#found;
+    for (let slot = this.#firstLabelSlot; slot < found.length; slot += 1) if (found[slot] === index) return true;
+    return false;
+  }
+
+  /** Answers the field that became the timestamp, or -1. One that holds no time stays in the record. */
+  #writeTime(): number {
+    const fields = this.#fields;
+    const time = this.#time;
+    const index = this.#firstFound(this.#firstTimeSlot, this.#firstKeySlot);
+    if (index < 0 || !time.parse(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index))) return -1;
+    this.#out.timestampWords(time.low, time.high);
+    return index;
+  }
+
+  /** Sources repeat, so a set is looked up by the bytes of its values; strings are made only for a new one. */
+  #labels(): LabelSet {
+    if (this.#firstLabelSlot === this.#found.length) return this.#fixedLabels;
+    if (this.#lastLabels === undefined || !this.#hasLabels(this.#lastLabels.values))
+      this.#lastLabels = this.#findLabels();
+    return this.#lastLabels.set;
+  }
+
+  #findLabels(): KnownLabels {
+    const hash = this.#hashLabels();
+    const known = this.#knownLabels.get(hash);
+    if (known !== undefined && this.#hasLabels(known.values)) return known;
+    const { labels, labelFields } = this.#options;
+    const values = Array.from(this.#found.subarray(this.#firstLabelSlot), (index) =>
+      index < 0 ? undefined : Buffer.from(this.#valueOf(index)),
+    );
+    const own = labelFields.flatMap((name, at): LabelPair[] => (values[at] ? [[name, values[at].toString()]] : []));
+    const set = this.#out.labels(new Map([...labels, ...own]));
+    if (this.#knownLabels.size === knownLabelsMax) this.#knownLabels.clear();
+    const made = { values, set };
+    this.#knownLabels.set(hash, made);
+    return made;
+  }
+
+  #hashLabels(): number {
+    const fields = this.#fields;
+    let hash = 0;
+    for (let slot = this.#firstLabelSlot; slot < this.#found.length; slot += 1) {
+      const index = this.#found[slot] as number;
+      hash = Math.imul(hash + 1, 0x01000193);
+      if (index < 0) continue;
+      const bytes = fields.valueBytes(index);
+      const end = fields.valueEnd(index);
+      for (let at = fields.valueStart(index); at < end; at += 1)
+        hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+    }
+    // A small integer, which a Map takes without allocating.
+    return hash >> 2;
+  }
+
+  #hasLabels(values: KnownLabels['values']): boolean {
+    for (let at = 0; at < values.length; at += 1) {
+      const index = this.#found[this.#firstLabelSlot + at] as number;
+      const value = values[at];
+      if (value === undefined ? index >= 0 : index < 0 || !this.#fields.hasValue(index, value)) return false;
+    }
+    return true;
+  }
+
+  #valueOf(index: number): Buffer {
+    const fields = this.#fields;
+    return fields.valueBytes(index).subarray(fields.valueStart(index), fields.valueEnd(index));
+  }
+}

@@ -1,0 +1,137 @@
+/** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
+import { Semaphore, waitingReads } from '../../../../lib/async/semaphore.js';
+import { PageEnd } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
+import type { ResponseOf } from '../../../../lib/proto/methods.js';
+import type { ListenerParts } from '../../common/listener.js';
+import type { Exchange, Route } from '../server/exchange.js';
+import { badParameter, Query } from '../server/query.js';
+import { headersOfLines, SendBudget, write } from '../server/sending.js';
+import { followRecords } from './follow.js';
+import { isSet, sourceOf, sourceParameters, startOf, startParameters } from './read-query.js';
+import { chunkBytes, writeRecords, type Rendering } from './rendered-records.js';
+
+export const readParameters = [
+  ...startParameters,
+  'limit',
+  'reverse',
+  'follow',
+  'archive',
+  ...sourceParameters,
+] as const;
+export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...sourceParameters] as const;
+
+/** Of the batches of a page, as they are stored. */
+const maxBytes = 3 * 1024 * 1024;
+const uint32Max = 0xffff_ffff;
+
+interface Page {
+  readonly batches: readonly BatchSliceMessage[];
+  /** What the answer says beside its records: fields of the JSON, or with plain lines headers. */
+  readonly facts: Readonly<Record<string, string | number | boolean>>;
+}
+
+const factsOf = ({ nextPageToken, end }: Pick<ResponseOf<'Read'>, 'nextPageToken' | 'end'>): Page['facts'] => ({
+  next_page_token: nextPageToken,
+  more: end !== PageEnd.PAGE_END_STREAM,
+});
+
+export function readRoutes(parts: ListenerParts): Route[] {
+  const reads = new HttpReads(parts);
+  return [
+    { method: 'GET', path: '/v1/topics/:topic/records', handle: (exchange) => reads.records(exchange) },
+    { method: 'GET', path: '/v1/topics/:topic/context', handle: (exchange) => reads.context(exchange) },
+  ];
+}
+
+class HttpReads {
+  readonly #parts: ListenerParts;
+  #budget: SendBudget | undefined;
+
+  constructor(parts: ListenerParts) {
+    this.#parts = parts;
+  }
+
+  records(exchange: Exchange): Promise<void> {
+    const { api, environment } = this.#parts;
+    const { context } = exchange;
+    const query = new Query(exchange.query, readParameters);
+    const source = sourceOf(exchange.topic, query);
+    const start = startOf(query, environment.clock.wallMs());
+    const limit = query.count('limit', uint32Max);
+    const isBackward = isSet(query, 'reverse');
+    const archive = query.text('archive');
+    if (archive !== undefined && isSet(query, 'stale')) throw badParameter('archive', 'cannot be used with stale');
+    if (isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream') {
+      if (archive !== undefined) throw badParameter('archive', 'cannot be used with follow');
+      if (isBackward || limit !== undefined)
+        throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot be used with follow');
+      // A browser comes back with the same URL, and this header.
+      const pageToken = exchange.header('last-event-id');
+      return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
+    }
+    const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
+    return this.#answer(exchange, { ...source, isBackward }, async () => {
+      const oneShard = source.shard !== undefined;
+      if (archive !== undefined) {
+        const page = await api.call('ReadArchive', { topic: source.name, archive, oneShard, ...request }, context);
+        return { batches: page.batches, facts: { ...factsOf(page), filtered: page.filter !== '' } };
+      }
+      const page = await (oneShard
+        ? api.call('Read', { stream: source.name, ...request }, context)
+        : api.call('ReadTopic', { topic: source.name, ...request }, context));
+      return { batches: page.batches, facts: factsOf(page) };
+    });
+  }
+
+  context(exchange: Exchange): Promise<void> {
+    const { api } = this.#parts;
+    const { context } = exchange;
+    const query = new Query(exchange.query, contextParameters);
+    const source = sourceOf(exchange.topic, query);
+    const { name, fields } = source;
+    const seq = query.count('seq');
+    if (seq === undefined) throw badParameter('seq', 'is needed: the position of the record');
+    const around = {
+      before: query.count('before', uint32Max) ?? 10,
+      after: query.count('after', uint32Max) ?? 10,
+      scope: isSet(query, 'same_producer') ? 1 : 0,
+    };
+    return this.#answer(exchange, { ...source, isBackward: false }, async () => {
+      if (source.shard === undefined) {
+        const { shardCount } = await api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
+        if (shardCount > 1)
+          throw badParameter('shard', `is needed: a seq counts within one of the ${shardCount} shards`);
+      }
+      const found = await api.call('GetContext', { stream: name, seq, maxBytes, ...around, ...fields }, context);
+      const { batches, beforeCount, afterCount, moreBefore, moreAfter } = found;
+      const facts = {
+        before_count: beforeCount,
+        after_count: afterCount,
+        more_before: moreBefore,
+        more_after: moreAfter,
+      };
+      return { batches, facts };
+    });
+  }
+
+  #answer(exchange: Exchange, rendering: Rendering, read: () => Promise<Page>): Promise<void> {
+    const { configuration, environment, workers } = this.#parts;
+    const { response } = exchange;
+    const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
+    this.#budget ??= new SendBudget(
+      environment.clock,
+      sendTimeoutMs,
+      new Semaphore(inFlightBytes, waitingReads(waitingItems)),
+    );
+    return this.#budget.hold(exchange, maxBytes + chunkBytes, async (onSending) => {
+      const { batches, facts } = await read();
+      onSending();
+      const isJson = rendering.format === 'json';
+      response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
+      if (isJson) await write(exchange, '{"records":[');
+      await writeRecords(exchange, workers, batches, rendering);
+      response.end(isJson ? `],${JSON.stringify(facts).slice(1)}\n` : '');
+    });
+  }
+}

@@ -1,0 +1,71 @@
+/** Runs in a worker thread: from stored batches to the JSON or the lines of an answer. */
+import { isUtf8 } from 'node:buffer';
+import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../../client/wire/records.js';
+import type { Task } from '../../../../lib/platform/worker-pool.js';
+import { recordSetOf } from '../../../../lib/zstd/sync.js';
+import { asBuffer } from '../../../../lib/base/byte-buffer.js';
+import type { RenderedChunk, RenderJob, RenderTask } from './rendered-records.js';
+
+const lineFeed = Buffer.from('\n');
+
+export const renderTask: Task<RenderJob, RenderedChunk> & RenderTask = {
+  name: 'render',
+  run(job) {
+    const parts: Buffer[] = [];
+    let bytes = 0;
+    let recordCount = 0;
+    for (const record of recordsOf(job)) {
+      const comma = job.isFirst && recordCount === 0 ? '' : ',';
+      const rendered = job.format === 'lines' ? [record.value, lineFeed] : [Buffer.from(comma + jsonOf(record))];
+      for (const part of rendered) bytes += part.length;
+      parts.push(...rendered);
+      recordCount++;
+      if (bytes >= job.bytesEnough) break;
+    }
+    return { bytes: Buffer.concat(parts, bytes), recordCount };
+  },
+};
+
+function* recordsOf({ slices, isBackward }: RenderJob): Generator<LogRecord> {
+  for (const { slice, payload } of slices) {
+    const bytes = slice.batch
+      ? recordSetOf(slice.batch, payload, (size) => Buffer.allocUnsafe(size))
+      : asBuffer(payload);
+    yield* new BatchRecords(slice, bytes).records(isBackward);
+  }
+}
+
+/** It has no line break: `JSON.stringify` escapes them, and leaves out what is undefined. */
+function jsonOf({
+  shard,
+  seq,
+  appendTimeMs,
+  value,
+  timestampNanos,
+  labels,
+  ownAttributes,
+  producer,
+}: LogRecord): string {
+  return JSON.stringify({
+    shard,
+    seq,
+    time: new Date(appendTimeMs),
+    ...(isUtf8(value) ? { value: value.toString() } : { value_base64: value.toString('base64') }),
+    // A string: most parsers of JSON would round the number.
+    timestamp_unix_nanos: timestampNanos?.toString(),
+    labels: objectOf(labels),
+    attributes: objectOf(ownAttributes),
+    producer: producer && { id: producer.id, epoch: producer.epoch, record_number: producer.recordNumber },
+  });
+}
+
+/** A key that comes more than once has the list of its values. */
+function objectOf(attributes: readonly RecordAttribute[]): object | undefined {
+  if (attributes.length === 0) return undefined;
+  const values = new Map<string, string | string[]>();
+  for (const { key, value } of attributes) {
+    const earlier = values.get(key);
+    values.set(key, earlier === undefined ? value : [earlier, value].flat());
+  }
+  return Object.fromEntries(values);
+}

@@ -1,0 +1,81 @@
+/**
+ * Writes the records of a page to an answer. A page of compressed batches can grow a thousandfold, so workers render it a chunk at
+ * a time, and the next one when the caller has taken the last.
+ */
+import type { Workers } from '../../../../lib/platform/worker-pool.js';
+import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
+import type { Exchange } from '../server/exchange.js';
+import { write } from '../server/sending.js';
+
+export interface Rendering {
+  /** `json`: objects with commas between. */
+  readonly format: 'json' | 'lines';
+  readonly isBackward: boolean;
+  /** Of all records, when one shard was read as a stream. */
+  readonly shard: number | undefined;
+}
+
+export interface RenderJob extends Omit<Rendering, 'shard'> {
+  /** The batch of each `slice` comes without its payload. */
+  readonly slices: readonly { readonly slice: BatchSliceMessage; readonly payload: Uint8Array<ArrayBuffer> }[];
+  /** No record of the answer comes before these. */
+  readonly isFirst: boolean;
+  /** The chunk ends with the record that takes it to this size. */
+  readonly bytesEnough: number;
+}
+
+export interface RenderedChunk {
+  readonly bytes: Uint8Array;
+  readonly recordCount: number;
+}
+
+export interface RenderTask {
+  readonly name: 'render';
+}
+
+export const chunkBytes = 1024 * 1024;
+const task: RenderTask = { name: 'render' };
+
+export async function writeRecords(
+  exchange: Exchange,
+  workers: Workers,
+  batches: readonly BatchSliceMessage[],
+  { format, isBackward, shard }: Rendering,
+): Promise<void> {
+  for (let left = batches, isFirst = true; left.length > 0; isFirst = false) {
+    const slices = firstOf(left).map(({ batch, ...slice }) => ({
+      slice: {
+        ...slice,
+        shard: shard ?? slice.shard,
+        batch: batch && { ...batch, records: undefined, compressed: undefined },
+      },
+      // A copy: with a view, the whole page would go to the thread.
+      payload: new Uint8Array(batch?.records ?? batch?.compressed ?? []),
+    }));
+    const job = { slices, format, isBackward, isFirst, bytesEnough: chunkBytes };
+    const moved = slices.map(({ payload }) => payload.buffer);
+    const { bytes, recordCount } = await workers.run<RenderJob, RenderedChunk>(task, job, moved);
+    await write(exchange, bytes);
+    left = after(left, recordCount, isBackward);
+  }
+}
+
+/** The slices that fill about one chunk. */
+function firstOf(slices: readonly BatchSliceMessage[]): readonly BatchSliceMessage[] {
+  let bytes = 0;
+  const last = slices.findIndex(({ batch }) => (bytes += batch?.uncompressedBytes ?? 0) >= chunkBytes);
+  return last < 0 ? slices : slices.slice(0, last + 1);
+}
+
+/** What is left of slices after their first `count` records in reading order. */
+function after(slices: readonly BatchSliceMessage[], count: number, isBackward: boolean): BatchSliceMessage[] {
+  let skipped = count;
+  for (const [index, slice] of slices.entries()) {
+    if (skipped < slice.windowCount) {
+      const windowOffset = slice.windowOffset + (isBackward ? 0 : skipped);
+      return [{ ...slice, windowOffset, windowCount: slice.windowCount - skipped }, ...slices.slice(index + 1)];
+    }
+    skipped -= slice.windowCount;
+  }
+  return [];
+}

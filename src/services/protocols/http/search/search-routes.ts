@@ -1,0 +1,190 @@
+/** `/v1/query`, `/v1/query/sources` and `/v1/query/context`: the methods of QueryService. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { topicShardsMax } from '../../../../lib/base/shards.js';
+import { ResultType } from '../../../../lib/proto/generated/logboom/v1/query.js';
+import type { ListenerParts } from '../../common/listener.js';
+import { formatOf, isSet } from '../records/read-query.js';
+import type { Exchange, Route } from '../server/exchange.js';
+import { follow } from '../server/following.js';
+import { parametersOf } from '../server/form.js';
+import { withProtoNames } from '../server/proto-names.js';
+import { badParameter, Query } from '../server/query.js';
+import { headersOfLines, write } from '../server/sending.js';
+import type { RenderJob, renderSearchTask } from './render-task.js';
+import { Searches } from './searches.js';
+import { durationMsOf, timeOf, timeParameters } from './time-range.js';
+
+const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_token', 'allow_partial'] as const;
+const searchParameters = {
+  query: ['query', 'topic', ...pageParameters, 'format', 'follow', 'tail_token'],
+  sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial'],
+  context: ['topic', 'shard', 'seq', 'before', 'after', 'format'],
+} as const;
+
+type QueryParameters = Query<(typeof searchParameters.query)[number]>;
+
+const uint32Max = 0xffff_ffff;
+const typeNames: Readonly<Record<number, string>> = {
+  [ResultType.RESULT_TYPE_HITS]: 'hits',
+  [ResultType.RESULT_TYPE_MATRIX]: 'matrix',
+  [ResultType.RESULT_TYPE_VECTOR]: 'vector',
+  [ResultType.RESULT_TYPE_SCALAR]: 'scalar',
+};
+
+export function searchRoutes(parts: ListenerParts): Route[] {
+  const searches = new Searches(parts);
+  const route = (method: Route['method'], path: string, answer: typeof sources): Route => ({
+    method,
+    path,
+    handle: async (exchange) => answer(searches, exchange, await parametersOf(exchange)),
+  });
+  return [
+    route('GET', '/v1/query', pageOrFollow),
+    route('POST', '/v1/query', pageOrFollow),
+    route('GET', '/v1/query/sources', sources),
+    route('GET', '/v1/query/context', context),
+  ];
+}
+
+function pageOrFollow(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const query = new Query(parameters, searchParameters.query);
+  const isFollowed = isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream';
+  return (isFollowed ? followHits : page)(searches, exchange, query);
+}
+
+async function page(searches: Searches, exchange: Exchange, query: QueryParameters): Promise<void> {
+  if (query.text('tail_token') !== undefined) throw badParameter('tail_token', 'can be used only with follow');
+  const format = formatOf(query);
+  // `since=10m` must mean the same time on every page, so the token then tells when the first one was asked for.
+  const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
+  const nowMs = firstMs === undefined ? Math.floor(searches.parts.environment.clock.wallMs()) : Number(firstMs);
+  const time = timeOf(query, nowMs);
+  const stepMs = stepMsOf(query);
+  if (stepMs !== undefined && time.fields.startUnixNanos === undefined)
+    throw badParameter('since', 'is needed with step');
+  const { messages, rest } = await searches.query(exchange, {
+    query: needed(query, 'query'),
+    topics: query.list('topic'),
+    ...time.fields,
+    stepMs,
+    direction: isSet(query, 'reverse') ? 1 : 0,
+    limit: query.count('limit', uint32Max),
+    pageToken,
+    allowPartial: isSet(query, 'allow_partial'),
+  });
+  const { type, tailToken, gaps, stats } = rest;
+  const nextPageToken = rest.nextPageToken + (rest.nextPageToken !== '' && time.isRelative ? `~${nowMs}` : '');
+  const isHits = type === ResultType.RESULT_TYPE_HITS;
+  if (!isHits && format === 'lines') throw badParameter('format', 'must be json for a metric query');
+  const tokens = isHits ? { next_page_token: nextPageToken, tail_token: tailToken } : {};
+  await answer(searches, exchange, {
+    job: { messages, of: 'query', format },
+    name: isHits ? 'hits' : 'series',
+    facts: format === 'lines' ? { ...tokens, gaps: gaps.length } : { type: typeNames[type], ...tokens, gaps, stats },
+  });
+}
+
+function followHits(searches: Searches, exchange: Exchange, query: QueryParameters): Promise<void> {
+  const misfit = pageParameters.find((name) => query.text(name) !== undefined);
+  if (misfit !== undefined)
+    throw badParameter(misfit, 'cannot be used with follow: ask for a page first, and follow from its tail_token');
+  const format = formatOf(query);
+  const isEvents = format === 'json';
+  const tail = searches.tail({
+    query: needed(query, 'query'),
+    topics: query.list('topic'),
+    // A browser comes back with the same URL, and this header.
+    tailToken: exchange.header('last-event-id') ?? query.text('tail_token'),
+  });
+  return follow(searches.parts.environment.clock, exchange, tail, {
+    isEvents,
+    isEmpty: ({ count, rest }) => count === 0 && rest.gaps.length === 0,
+    async write({ messages, rest: { gaps } }) {
+      const trimmed = gaps.find(({ reason }) => reason === 'RECORD_TRIMMED');
+      // Plain lines can tell of a loss only by ending.
+      if (!isEvents && trimmed !== undefined) throw new LogboomError('RECORD_TRIMMED', trimmed.message);
+      if (isEvents) await write(exchange, '{"hits":[');
+      await writeItems(searches, exchange, { messages, of: 'query', format });
+      if (isEvents) await write(exchange, endOfJson({ gaps }));
+    },
+  });
+}
+
+async function sources(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const query = new Query(parameters, searchParameters.sources);
+  const namesOnly = isSet(query, 'names_only');
+  const { messages, rest } = await searches.sources(exchange, {
+    selector: query.text('selector'),
+    topics: query.list('topic'),
+    ...timeOf(query, searches.parts.environment.clock.wallMs()).fields,
+    by: query.list('by'),
+    namesOnly,
+    limit: query.count('limit', uint32Max),
+    allowPartial: isSet(query, 'allow_partial'),
+  });
+  await answer(searches, exchange, {
+    job: { messages, of: 'sources', format: 'json' },
+    name: namesOnly ? 'label_names' : 'sources',
+    facts: { truncated: rest.truncated, gaps: rest.gaps, stats: rest.stats },
+  });
+}
+
+async function context(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const query = new Query(parameters, searchParameters.context);
+  const format = formatOf(query);
+  for (const name of ['topic', 'shard', 'seq'] as const) needed(query, name);
+  const { messages, rest } = await searches.context(exchange, {
+    topic: query.text('topic'),
+    shard: query.count('shard', topicShardsMax - 1),
+    seqs: [query.count('seq') ?? 0],
+    before: query.count('before', uint32Max) ?? 10,
+    after: query.count('after', uint32Max) ?? 10,
+  });
+  const facts = { truncated: rest.truncated };
+  await answer(searches, exchange, { job: { messages, of: 'context', format }, name: 'hits', facts });
+}
+
+interface Page {
+  readonly job: RenderJob;
+  /** Of the list in the JSON. */
+  readonly name: string;
+  /** The other fields of the JSON, or with plain lines headers. */
+  readonly facts: Readonly<Record<string, unknown>>;
+}
+
+function answer(searches: Searches, exchange: Exchange, { job, name, facts }: Page): Promise<void> {
+  const { response } = exchange;
+  const isJson = job.format === 'json';
+  return searches.send(exchange, job.messages, async () => {
+    response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
+    if (isJson) await write(exchange, `{"${name}":[`);
+    await writeItems(searches, exchange, job);
+    response.end(isJson ? `${endOfJson(facts)}\n` : '');
+  });
+}
+
+/** A message is rendered when the caller has taken the one before. */
+async function writeItems(searches: Searches, exchange: Exchange, job: RenderJob): Promise<void> {
+  for (const [index, message] of job.messages.entries()) {
+    const one = { ...job, messages: [message] };
+    const bytes = await searches.run<typeof renderSearchTask>(exchange, 'render-search', one);
+    if (index > 0 && job.format === 'json') await write(exchange, ',');
+    await write(exchange, bytes);
+  }
+}
+
+const endOfJson = (facts: object): string => `],${JSON.stringify(withProtoNames(facts)).slice(1)}`;
+
+function needed<Name extends string>(query: Query<Name>, name: Name): string {
+  const value = query.text(name) ?? '';
+  if (value === '') throw badParameter(name, 'is needed');
+  return value;
+}
+
+function stepMsOf(query: Query<'step'>): number | undefined {
+  const step = query.text('step');
+  if (step === undefined) return undefined;
+  const stepMs = durationMsOf(step) ?? 0;
+  if (stepMs === 0) throw badParameter('step', 'must be a duration such as 30s');
+  return stepMs;
+}

@@ -1,0 +1,134 @@
+/** Calls QueryService for a route. Hits, series and sources stay bytes on this thread: the query pool renders them. */
+import { ProtobufReader } from '../../../../lib/base/protobuf.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import type { Task } from '../../../../lib/platform/worker-pool.js';
+import {
+  GetSourceContextResponse,
+  ListSourcesResponse,
+  QueryResponse,
+  TailQueryResponse,
+} from '../../../../lib/proto/generated/logboom/v1/query.js';
+import type { RequestInit } from '../../../../lib/proto/methods.js';
+import type { ListenerParts } from '../../common/listener.js';
+import type { Exchange } from '../server/exchange.js';
+import type { Tail } from '../server/following.js';
+import { SendBudget } from '../server/sending.js';
+
+export interface Answer<Response> {
+  /** The encoded messages that have hits, series, sources or names. */
+  readonly messages: Uint8Array[];
+  /** How many of these they have. */
+  readonly count: number;
+  /** The last message, without them. */
+  readonly rest: Response;
+}
+
+/** What every task that renders gets. */
+export interface Messages {
+  readonly messages: readonly Uint8Array[];
+}
+
+interface Shape<Response> {
+  readonly codec: { decode(bytes: Uint8Array): Response };
+  /** The numbers of the fields that only the pool decodes. */
+  readonly items: readonly number[];
+}
+
+const shapes = {
+  query: { codec: QueryResponse, items: [2, 3] },
+  tail: { codec: TailQueryResponse, items: [2] },
+  sources: { codec: ListSourcesResponse, items: [1, 2] },
+  context: { codec: GetSourceContextResponse, items: [2] },
+};
+
+/** A connection buffers about as much by itself. Such an answer never waits for a slow caller's memory. */
+const smallBytes = 64 * 1024;
+
+export class Searches {
+  readonly parts: ListenerParts;
+  #budget: SendBudget | undefined;
+
+  constructor(parts: ListenerParts) {
+    this.parts = parts;
+  }
+
+  /** The whole page, so that a failure has its status and a slow caller does not keep the turn of another query. */
+  query({ context }: Exchange, request: RequestInit<'Query'>): Promise<Answer<QueryResponse>> {
+    return gathered(shapes.query, this.parts.api.streamEncoded('Query', request, context));
+  }
+
+  context({ context }: Exchange, request: RequestInit<'GetSourceContext'>): Promise<Answer<GetSourceContextResponse>> {
+    return gathered(shapes.context, this.parts.api.streamEncoded('GetSourceContext', request, context));
+  }
+
+  async sources({ context }: Exchange, request: RequestInit<'ListSources'>): Promise<Answer<ListSourcesResponse>> {
+    return skimmed(shapes.sources, await this.parts.api.callEncoded('ListSources', request, context));
+  }
+
+  tail(request: RequestInit<'TailQuery'>): Tail<Answer<TailQueryResponse>> {
+    const { api } = this.parts;
+    return {
+      async *open(tailToken = request.tailToken, context) {
+        for await (const message of api.streamEncoded('TailQuery', { ...request, tailToken }, context))
+          yield skimmed(shapes.tail, message);
+      },
+      tokenOf: ({ rest }) => rest.tailToken,
+    };
+  }
+
+  /** Takes the task's type and name, so that this thread need not load its module. */
+  run<Of extends Task<never, unknown>>(
+    { signal }: Exchange,
+    name: Of['name'],
+    job: Parameters<Of['run']>[0],
+  ): Promise<Awaited<ReturnType<Of['run']>>> {
+    const given = job as Partial<Messages>;
+    // Copies: with a view, all of its buffer would go to the thread.
+    const messages = given.messages?.map((message) => new Uint8Array(message));
+    const moved = messages?.map(({ buffer }) => buffer);
+    return this.parts.queryWorkers.run({ name }, { ...given, messages }, moved, signal);
+  }
+
+  /**
+   * Counts `held` against `read.inFlightBytes` while `work` sends it.
+   *
+   * @throws LogboomError QUEUE_FULL
+   */
+  async send(exchange: Exchange, held: readonly Uint8Array[], work: () => Promise<void>): Promise<void> {
+    const bytes = held.reduce((sum, { length }) => sum + length, 0);
+    if (bytes <= smallBytes) return work();
+    const { configuration, environment } = this.parts;
+    const { read, query } = configuration;
+    // An answer that waits is in memory already, so few may.
+    const waiting = { max: query.concurrent, setting: 'query.concurrent', what: 'answers' };
+    this.#budget ??= new SendBudget(environment.clock, read.sendTimeoutMs, new Semaphore(read.inFlightBytes, waiting));
+    await this.#budget.hold(exchange, bytes, (onSending) => {
+      onSending();
+      return work();
+    });
+  }
+}
+
+async function gathered<Response>(
+  shape: Shape<Response>,
+  stream: AsyncIterable<Uint8Array>,
+): Promise<Answer<Response>> {
+  let answer = skimmed(shape, new Uint8Array());
+  for await (const message of stream) {
+    const { messages, count, rest } = skimmed(shape, message);
+    answer = { messages: [...answer.messages, ...messages], count: answer.count + count, rest };
+  }
+  return answer;
+}
+
+function skimmed<Response>({ codec, items }: Shape<Response>, message: Uint8Array): Answer<Response> {
+  const reader = new ProtobufReader(message);
+  const others: Uint8Array[] = [];
+  let count = 0;
+  for (let start = 0; reader.next(); start = reader.position) {
+    reader.skip();
+    if (items.includes(reader.field)) count += 1;
+    else others.push(message.subarray(start, reader.position));
+  }
+  return { messages: count === 0 ? [] : [message], count, rest: codec.decode(Buffer.concat(others)) };
+}

@@ -1,0 +1,200 @@
+/** Reads the bodies of requests within the node's budget of memory. */
+import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { withAnySignal } from '../../../../lib/async/abort.js';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { bodyTooLarge } from '../../../ingest/errors.js';
+import { freeBytes } from '../../../../lib/platform/free-bytes.js';
+import { StallWatch } from '../../common/stall-watch.js';
+
+export interface BodyReaderParts {
+  readonly clock: Clock;
+  readonly bodyBytesMax: number;
+  readonly receiveTimeoutMs: number;
+  /** Takes bytes of the node's budget, and answers the function that gives them back. */
+  readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
+  /** Whether somebody waits for that budget. */
+  readonly isMemoryAwaited: () => boolean;
+}
+
+/** A request of HTTP/1, or a bare stream, whose length is not announced. */
+type Source = Readable & Partial<Pick<IncomingMessage, 'headers' | 'complete'>>;
+
+export interface BodyRequest {
+  readonly request: Source;
+  /** A limit below that of the listener. */
+  readonly bytesMax: number | undefined;
+  readonly signal: AbortSignal;
+  /** Gets the functions that give back the body's memory. */
+  readonly releases: (() => void)[];
+  /** Called when the body is wanted. */
+  readonly onReady: () => void;
+}
+
+/** Read before anything is reserved. A connection buffers about as much by itself. */
+const unreservedBytes = 64 * 1024;
+
+/**
+ * Memory is reserved as a body arrives, not as it is announced, so that a sender that stalls keeps little from the others.
+ * Half-read bodies could then fill the budget and wait for each other. So one of them at a time may go on without a reservation,
+ * and the bodies in memory exceed the budget by one at most.
+ */
+export class BodyReader {
+  readonly #parts: BodyReaderParts;
+  readonly #overdraft = new Semaphore(1);
+
+  constructor(parts: BodyReaderParts) {
+    this.#parts = parts;
+  }
+
+  /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, what `reserve` throws, the reason of the signal */
+  async read(asked: BodyRequest): Promise<Buffer> {
+    const { request, signal, releases } = asked;
+    const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
+    const tooLarge = (): LogboomError => (bytesMax === asked.bytesMax ? tooLargeForRoute : bodyTooLarge)(bytesMax);
+    const { headers } = request;
+    const isChunked = headers === undefined || headers['transfer-encoding'] !== undefined;
+    const expected = isChunked ? bytesMax : Number(headers['content-length'] ?? 0);
+    if (expected > bytesMax) throw tooLarge();
+    asked.onReady();
+    let body = Buffer.allocUnsafe(Math.min(expected, unreservedBytes));
+    let length = 0;
+    let reserved = 0;
+    const chunks = new Chunks(request, signal, this.#parts);
+    try {
+      for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
+        const needed = length + chunk.length;
+        if (needed > bytesMax) throw tooLarge();
+        if (needed > Math.max(unreservedBytes, reserved)) {
+          chunks.pauseClock();
+          const wanted = Math.min(expected, 2 * needed);
+          reserved = (await this.#reserveMore(wanted - reserved, reserved > 0, asked)) ? wanted : Infinity;
+          chunks.watchForStall();
+        }
+        if (needed > body.length) {
+          // Pages that nothing was written to take no memory.
+          const larger = Buffer.allocUnsafe(isChunked ? Math.min(expected, 4 * needed) : expected);
+          body.copy(larger, 0, 0, length);
+          freeBytes(body);
+          body = larger;
+        }
+        length += chunk.copy(body, length);
+      }
+    } finally {
+      chunks.close();
+    }
+    if (reserved === 0) releases.push(await this.#parts.reserve(length, signal));
+    return body.subarray(0, length);
+  }
+
+  /** False when it got the overdraft in place of the bytes. */
+  async #reserveMore(bytes: number, mayOverdraw: boolean, { signal, releases }: BodyRequest): Promise<boolean> {
+    const settled = new AbortController();
+    return withAnySignal([signal, settled.signal], async (either) => {
+      const keep = (isReserved: boolean) => (release: () => void) => {
+        if (settled.signal.aborted) release();
+        else releases.push(release);
+        settled.abort();
+        return isReserved;
+      };
+      const ways = [this.#parts.reserve(bytes, either).then(keep(true))];
+      // After a turn of the event loop, so that memory that is free now wins.
+      if (mayOverdraw)
+        ways.push(
+          nextTurn()
+            .then(() => this.#overdraft.acquire(1, either))
+            .then(keep(false)),
+        );
+      try {
+        return await Promise.race(ways);
+      } finally {
+        settled.abort();
+      }
+    });
+  }
+}
+
+/** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
+class Chunks {
+  readonly #request: Source;
+  readonly #signal: AbortSignal;
+  readonly #parts: BodyReaderParts;
+  readonly #stallWatch: StallWatch;
+  #timer: Timer | undefined;
+  #leftMs: number;
+  #sinceMs = 0;
+  #failure: LogboomError | undefined;
+  #waiting: (() => void) | undefined;
+  readonly #wake = (): void => this.#waiting?.();
+
+  constructor(request: Source, signal: AbortSignal, parts: BodyReaderParts) {
+    this.#request = request;
+    this.#signal = signal;
+    this.#parts = parts;
+    this.#leftMs = parts.receiveTimeoutMs;
+    this.#stallWatch = new StallWatch(parts, (error) => this.#fail(error));
+    request.on('readable', this.#wake).on('end', this.#wake);
+    signal.addEventListener('abort', this.#wake);
+  }
+
+  /** Undefined at the end of the body. */
+  async next(): Promise<Buffer | undefined> {
+    for (;;) {
+      this.#signal.throwIfAborted();
+      const chunk = this.#request.read() as Buffer | null;
+      if (chunk !== null) {
+        this.#stallWatch.count(chunk.length);
+        return chunk;
+      }
+      if (this.#request.complete ?? this.#request.readableEnded) return undefined;
+      if (this.#failure !== undefined) throw this.#failure;
+      this.#timer ??= this.#runClock();
+      await new Promise<void>((resolve) => (this.#waiting = resolve));
+    }
+  }
+
+  /** The time until the next read is the node's, not the sender's. */
+  pauseClock(): void {
+    this.#stallWatch.stop();
+    if (this.#timer === undefined) return;
+    this.#timer.cancel();
+    this.#timer = undefined;
+    this.#leftMs -= this.#parts.clock.monotonicMs() - this.#sinceMs;
+  }
+
+  watchForStall(): void {
+    this.#stallWatch.start();
+  }
+
+  close(): void {
+    this.#stallWatch.stop();
+    this.#timer?.cancel();
+    this.#request.off('readable', this.#wake).off('end', this.#wake);
+    this.#signal.removeEventListener('abort', this.#wake);
+  }
+
+  #runClock(): Timer {
+    const { clock } = this.#parts;
+    this.#sinceMs = clock.monotonicMs();
+    return clock.setTimer(Math.max(0, this.#leftMs), () => this.#fail(tooSlow(this.#parts.receiveTimeoutMs)));
+  }
+
+  #fail(error: LogboomError): void {
+    this.#failure ??= error;
+    this.#wake();
+  }
+}
+
+function tooLargeForRoute(max: number): LogboomError {
+  return new LogboomError('REQUEST_TOO_LARGE', `the body has more than the ${max} bytes that this route takes`, {
+    facts: { max },
+  });
+}
+
+function tooSlow(max: number): LogboomError {
+  const message = `the body did not arrive within the ${max} ms of ingest.receiveTimeoutMs; nothing was stored`;
+  return new LogboomError('DEADLINE_EXCEEDED', message, { facts: { limit: 'ingest.receiveTimeoutMs', max } });
+}

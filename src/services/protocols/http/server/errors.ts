@@ -1,0 +1,66 @@
+/** The status and the body with which HTTP tells of an error. */
+import { GrpcStatus, LogboomError, type ErrorFacts, type Reason } from '../../../../lib/base/errors.js';
+import { isTransient } from '../../../ingest/errors.js';
+
+/** An error of HTTP itself, whose status does not follow from its reason. */
+export class HttpError extends LogboomError {
+  readonly httpStatus: number;
+
+  constructor(httpStatus: number, reason: Reason, message: string, facts: ErrorFacts = {}) {
+    super(reason, message, { facts });
+    this.httpStatus = httpStatus;
+  }
+}
+
+export interface Body {
+  /** For `Content-Type`. */
+  readonly type: string;
+  readonly content: string | Uint8Array;
+}
+
+const byReason: Partial<Record<Reason, number>> = {
+  CODEC_NOT_SUPPORTED: 415,
+  REQUEST_TOO_LARGE: 413,
+  MESSAGE_TOO_LARGE: 413,
+  BATCH_TOO_LARGE: 413,
+  RECORD_TOO_LARGE: 413,
+  RECORD_TRIMMED: 410,
+  QUEUE_FULL: 429,
+};
+
+const byGrpcStatus: Partial<Record<GrpcStatus, number>> = {
+  [GrpcStatus.invalidArgument]: 400,
+  [GrpcStatus.outOfRange]: 400,
+  [GrpcStatus.unauthenticated]: 401,
+  [GrpcStatus.permissionDenied]: 403,
+  [GrpcStatus.notFound]: 404,
+  [GrpcStatus.alreadyExists]: 409,
+  [GrpcStatus.failedPrecondition]: 409,
+  [GrpcStatus.aborted]: 409,
+  [GrpcStatus.resourceExhausted]: 409,
+  [GrpcStatus.unimplemented]: 501,
+};
+
+/**
+ * Senders of logs retry on 429 and 503, and discard their batch on most other statuses, 500 included. So whatever may pass by
+ * itself is one of these two.
+ */
+export function statusOf(error: LogboomError): number {
+  if (error instanceof HttpError) return error.httpStatus;
+  return byReason[error.reason] ?? (isTransient(error) ? 503 : (byGrpcStatus[error.status] ?? 500));
+}
+
+/** `Retry-After` counts whole seconds. */
+export function retryAfterSeconds({ retryAfterMs = 0 }: LogboomError): number {
+  return Math.max(1, Math.ceil(retryAfterMs / 1000));
+}
+
+export function jsonBody(value: unknown): Body {
+  return { type: 'application/json', content: `${JSON.stringify(value)}\n` };
+}
+
+/** Facts are strings, because those of an error from another node can be nothing else. */
+export function errorJson({ reason, message, facts }: LogboomError, retryable: boolean): object {
+  const texts = Object.fromEntries(Object.entries(facts).map(([key, value]) => [key, String(value)]));
+  return { error: { reason, message, retryable, facts: texts } };
+}

@@ -1,0 +1,168 @@
+/** One request and its answer, as a route sees them. */
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
+import type { RequestContext } from '../../../../server/api/api.js';
+import { callerGaveUp } from '../../../../server/api/common/calls.js';
+import type { LogboomError } from '../../../../lib/base/errors.js';
+import type { Clock } from '../../../../lib/base/ports/clock.js';
+import { asBearer } from '../../common/basic-authentication.js';
+import type { BodyReader } from './body.js';
+import { jsonBody, type Body } from './errors.js';
+
+export interface Route {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** With parameters as in `/v1/topics/:topic`, or ending in `*`. */
+  readonly path: string;
+  /** Of a route that takes records: the protocol under which refusals before the end of `readBody` are counted. The sink counts its own. */
+  readonly protocol?: string;
+  /** It needs no token, and so must tell nothing of records or of the cluster. */
+  readonly isPublic?: boolean;
+  /** It takes requests for a WebSocket (web-socket.ts). Other routes ignore the header `Upgrade`. */
+  readonly isWebSocket?: boolean;
+  /** Answers with `send` or `json`, or writes to `response` and resolves when it has ended that. What it throws is sent. */
+  handle(exchange: Exchange): Promise<void> | void;
+  /** In place of the JSON of the API. */
+  errorBody?(error: LogboomError, exchange: Exchange): Body;
+}
+
+export interface ExchangeParts {
+  readonly clock: Clock;
+  readonly defaultTopic: string;
+  readonly receiveTimeoutMs: number;
+  readonly bodies: BodyReader;
+  /** Aborts, with SHUTTING_DOWN, when the listener drains. */
+  readonly draining: AbortSignal;
+}
+
+/** After a refusal, how long the rest of the body may pause before the connection is closed. */
+const lingerIdleMs = 2000;
+
+export class Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly path: string;
+  readonly query: URLSearchParams;
+  /** Of the route's path, decoded. */
+  params: Readonly<Record<string, string | undefined>> = {};
+  /** Aborts when the connection closes before the answer has left. */
+  readonly signal: AbortSignal;
+  /** For calls of the API and of the sink. */
+  readonly context: RequestContext;
+  isBodyRead = false;
+  readonly #parts: ExchangeParts;
+  readonly #releases: (() => void)[] = [];
+
+  constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts) {
+    this.request = request;
+    this.response = response;
+    this.#parts = parts;
+    const { url = '/' } = request;
+    const mark = url.indexOf('?');
+    this.path = mark < 0 ? url : url.slice(0, mark);
+    this.query = new URLSearchParams(mark < 0 ? '' : url.slice(mark));
+    const controller = new AbortController();
+    response.once('close', () => {
+      if (!response.writableFinished) controller.abort(callerGaveUp);
+    });
+    this.signal = controller.signal;
+    this.context = { authorization: asBearer(request.headers.authorization), signal: this.signal };
+    // Records are data: no browser may take an answer for a page or a script.
+    response.setHeader('x-content-type-options', 'nosniff');
+    response.setHeader('cross-origin-resource-policy', 'same-origin');
+    response.setHeader('cache-control', 'no-store');
+  }
+
+  /** An answer without an end of its own must end when this aborts. */
+  get draining(): AbortSignal {
+    return this.#parts.draining;
+  }
+
+  /** Whether the connection is the route's, to make a WebSocket of. */
+  get isWebSocket(): boolean {
+    return (this.request as { upgrade?: boolean }).upgrade === true;
+  }
+
+  /** From the path, else `X-Logboom-Topic`, else `X-Scope-OrgID`, else the listener's setting. */
+  get topic(): string {
+    const named = this.params['topic'] ?? this.header('x-logboom-topic') ?? this.header('x-scope-orgid');
+    return named ?? this.#parts.defaultTopic;
+  }
+
+  /** `Content-Type` in lower case and without parameters; empty when there is none. */
+  get mediaType(): string {
+    return (this.header('content-type') ?? '').replace(/;.*/, '').trim().toLowerCase();
+  }
+
+  /** Those of `Content-Encoding`, in the order in which they were applied. */
+  get encodings(): string[] {
+    const names = (this.header('content-encoding') ?? '').toLowerCase().split(',');
+    return names.map((name) => name.trim()).filter((name) => name !== '' && name !== 'identity');
+  }
+
+  /** By its name in lower case; undefined also when it is empty. */
+  header(name: string): string | undefined {
+    const value = String(this.request.headers[name] ?? '');
+    // Node reads headers as Latin-1; senders write names in UTF-8.
+    return value === '' ? undefined : Buffer.from(value, 'latin1').toString();
+  }
+
+  /**
+   * The body as it came, not decompressed. It counts against the node's budget until the route has ended. Check rights first: a
+   * sender that asked with `Expect: 100-continue` sends nothing before this call.
+   *
+   * @param bytesMax a limit below the listener's
+   * @throws LogboomError REQUEST_TOO_LARGE, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
+   */
+  async readBody(bytesMax?: number): Promise<Buffer> {
+    const { request, response, signal } = this;
+    const onReady = (): void => {
+      if (request.httpVersion !== '1.0' && this.header('expect') !== undefined) response.writeContinue();
+    };
+    const body = await this.#parts.bodies.read({ request, bytesMax, signal, releases: this.#releases, onReady });
+    this.isBodyRead = true;
+    return body;
+  }
+
+  json(status: number, value: unknown): void {
+    this.send(status, jsonBody(value));
+  }
+
+  send(status: number, body?: Body, headers: OutgoingHttpHeaders = {}): void {
+    const { request, response } = this;
+    const hasBody = request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length']) > 0;
+    const isEarly = hasBody && !request.complete;
+    response.writeHead(status, {
+      ...(body === undefined ? {} : { 'content-type': body.type }),
+      ...(status === 204 ? {} : { 'content-length': Buffer.byteLength(body?.content ?? '') }),
+      ...(isEarly || this.draining.aborted ? { connection: 'close' } : {}),
+      ...headers,
+    });
+    // A caller that does not take its answer must not hold it in memory for ever.
+    response.setTimeout(this.#parts.receiveTimeoutMs);
+    if (!isEarly) {
+      request.resume();
+      response.end(body?.content);
+      return;
+    }
+    if (body === undefined) response.flushHeaders();
+    else response.write(body.content);
+    this.#linger();
+  }
+
+  /** Gives back the memory of the body. For the server, when the route has ended. */
+  release(): void {
+    for (const release of this.#releases.splice(0)) release();
+  }
+
+  /**
+   * Closing a socket with unread bytes resets it, and a sender that writes all before it reads would see that in place of the
+   * answer. So the rest of the body is read and dropped, for a limited time.
+   */
+  #linger(): void {
+    const { request, response } = this;
+    const end = (): void => void response.end();
+    const timer = this.#parts.clock.setTimer(this.#parts.receiveTimeoutMs, end);
+    response.setTimeout(lingerIdleMs, () => response.destroy());
+    response.once('close', () => timer.cancel());
+    request.once('end', end).resume();
+  }
+}

@@ -1,0 +1,258 @@
+/** The listener of the HTTP API: connections, TLS, tokens, routing and errors. Protocols bring their routes. */
+import { setMaxListeners } from 'node:events';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import type { AddressInfo, Socket } from 'node:net';
+import type { TlsOptions } from 'node:tls';
+import findMyWay from 'find-my-way';
+import { shuttingDown } from '../../../../server/api/common/admission.js';
+import { ErrorReporter } from '../../../../server/api/common/error-reporter.js';
+import type { Authenticator } from '../../../../server/auth/authenticator.js';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { isLoopback } from '../../../../lib/base/loopback.js';
+import type { Environment } from '../../../../lib/base/ports/environment.js';
+import { formatAddress, listenError } from '../../../../lib/platform/listen.js';
+import { BodyReader, type BodyReaderParts } from './body.js';
+import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
+import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
+import { Exchange, type ExchangeParts, type Route } from './exchange.js';
+import { requestClass, responseToUpgrade } from './upgrades.js';
+
+export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
+  readonly defaultTopic: string;
+  readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
+  readonly host: string;
+  readonly port: number;
+  readonly allowedHosts: readonly string[];
+  readonly connectionsMax: number;
+  /** Undefined: plain HTTP. */
+  readonly tls: TlsOptions | undefined;
+  readonly authenticator: Pick<Authenticator, 'isOpen' | 'refusalOf'>;
+  readonly routes: readonly Route[];
+  /** Counts a failed request of a route that takes records. */
+  readonly onRefused: (protocol: string, error: LogboomError) => void;
+}
+
+/** Longer than senders and load balancers keep an idle connection, so that it is they who close it. */
+const keepAliveMs = 120_000;
+/** Page tokens of topics with many shards travel in the URL. */
+const headerBytesMax = 64 * 1024;
+/** Connections beyond the limit that are kept for long enough to be told so; further ones are closed at once. */
+const surplusConnectionsMax = 256;
+const pipelinedRequestsMax = 128;
+const methods: readonly Route['method'][] = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
+
+export class HttpServer {
+  readonly #parts: HttpServerParts;
+  readonly #server: http.Server | https.Server;
+  readonly #router = findMyWay({ ignoreTrailingSlash: true, maxParamLength: headerBytesMax });
+  readonly #errors: ErrorReporter;
+  readonly #browserPolicy: BrowserPolicy;
+  readonly #exchangeParts: ExchangeParts;
+  readonly #draining = new AbortController();
+  /** Also those whose TLS handshake has not ended, of which the HTTP server knows nothing. */
+  readonly #sockets = new Set<Socket>();
+  /** The connections within the limit. */
+  readonly #admitted = new Set<Socket>();
+  readonly #pipelined = new WeakMap<Socket, number>();
+  #unanswered = 0;
+  #onAnswered: (() => void) | undefined;
+
+  constructor(parts: HttpServerParts) {
+    this.#parts = parts;
+    const { environment, tls, receiveTimeoutMs } = parts;
+    this.#errors = new ErrorReporter(environment);
+    this.#browserPolicy = {
+      isOpen: parts.authenticator.isOpen && tls === undefined,
+      isLoopback: isLoopback(parts.host),
+      allowedHosts: parts.allowedHosts.map((name) => name.toLowerCase()),
+    };
+    setMaxListeners(0, this.#draining.signal);
+    const { clock } = environment;
+    this.#exchangeParts = {
+      ...parts,
+      clock,
+      bodies: new BodyReader({ ...parts, clock }),
+      draining: this.#draining.signal,
+    };
+    for (const route of parts.routes) {
+      // The router only finds routes; it calls nothing.
+      this.#router.on(
+        route.method === 'GET' && route.isPublic ? ['GET', 'HEAD'] : route.method,
+        route.path,
+        () => {},
+        route,
+      );
+    }
+    const options: http.ServerOptions = {
+      // BodyReader keeps the time of a body, without the time that it waits for memory.
+      requestTimeout: 0,
+      headersTimeout: receiveTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
+      keepAliveTimeout: keepAliveMs,
+      maxHeaderSize: headerBytesMax,
+      IncomingMessage: requestClass((request) => this.#isForWebSocket(request)),
+    };
+    const server = tls
+      ? https.createServer({ ...options, ...tls, handshakeTimeout: receiveTimeoutMs })
+      : http.createServer(options);
+    server.maxConnections = parts.connectionsMax + surplusConnectionsMax;
+    server.on('connection', (socket: Socket) => keepWhileOpen(this.#sockets, socket));
+    server.on(tls ? 'secureConnection' : 'connection', (socket: Socket) => void this.#admit(socket));
+    server.on('request', this.#accept).on('checkContinue', this.#accept);
+    server.on('upgrade', (request: http.IncomingMessage, _socket, head: Buffer) => {
+      const response = responseToUpgrade(request, head);
+      if (response !== undefined) void this.#serve(request, response);
+    });
+    this.#server = server;
+  }
+
+  /**
+   * Listens; answers the port.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
+   */
+  run(): Promise<number> {
+    const { host, port, environment } = this.#parts;
+    const server = this.#server;
+    return new Promise((resolve, reject) => {
+      const onError = (error: Error): void => reject(listenError(error, formatAddress(host, port), 'api.port'));
+      server.once('error', onError);
+      server.listen(port, host.replace(/^\[(.*)\]$/, '$1'), () => {
+        server.off('error', onError);
+        server.on('error', (error) => environment.logger.error('HTTP API listener error', { error }));
+        resolve((server.address() as AddressInfo).port);
+      });
+    });
+  }
+
+  /** Open connections keep the certificate that they have seen. */
+  renewTls(tls: TlsOptions): void {
+    if (this.#server instanceof https.Server) this.#server.setSecureContext(tls);
+  }
+
+  /** Refuses further requests with SHUTTING_DOWN; resolves when those in progress are answered. */
+  drain(): Promise<void> {
+    this.#draining.abort(shuttingDown());
+    return this.#unanswered === 0 ? Promise.resolve() : new Promise((resolve) => (this.#onAnswered = resolve));
+  }
+
+  /** Closes every connection at once. */
+  stop(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve());
+      for (const socket of this.#sockets) socket.destroy();
+    });
+  }
+
+  #admit(socket: Socket): boolean {
+    if (this.#admitted.has(socket)) return true;
+    if (this.#admitted.size >= this.#parts.connectionsMax) return false;
+    keepWhileOpen(this.#admitted, socket);
+    return true;
+  }
+
+  #isForWebSocket({ method, url = '', headers }: http.IncomingMessage): boolean {
+    if (method !== 'GET' || headers.upgrade?.toLowerCase() !== 'websocket') return false;
+    return (this.#router.find(method, url)?.store as Route | undefined)?.isWebSocket ?? false;
+  }
+
+  readonly #accept = (request: http.IncomingMessage, response: http.ServerResponse): void => {
+    if (response.socket) return void this.#serve(request, response);
+    // A pipelined request gets the socket when the one before is answered. Waiting for that keeps their records in order.
+    const { socket } = request;
+    const count = (more: number): number => {
+      const waiting = (this.#pipelined.get(socket) ?? 0) + more;
+      this.#pipelined.set(socket, waiting);
+      return waiting;
+    };
+    if (count(1) > pipelinedRequestsMax) return void socket.destroy();
+    response.once('socket', () => {
+      count(-1);
+      queueMicrotask(() => void this.#serve(request, response));
+    });
+  };
+
+  async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+    if (request.socket.destroyed) return;
+    // The time limit for sending the answer before this one.
+    request.socket.setTimeout(0);
+    const exchange = new Exchange(request, response, this.#exchangeParts);
+    const isTaken = !this.#draining.signal.aborted;
+    if (isTaken) this.#countUntilAnswered(response);
+    let route: Route | undefined;
+    try {
+      const found = this.#router.find(request.method as Route['method'], exchange.path);
+      route = found?.store as Route | undefined;
+      exchange.params = found?.params ?? {};
+      this.#check(exchange, route);
+      if (!isTaken) throw shuttingDown();
+      if (route === undefined) throw this.#noRoute(exchange);
+      await route.handle(exchange);
+    } catch (error) {
+      this.#fail(exchange, route, this.#errors.publicError(error, `${request.method} ${route?.path}`));
+    } finally {
+      exchange.release();
+    }
+  }
+
+  #countUntilAnswered(response: http.ServerResponse): void {
+    this.#unanswered += 1;
+    response.once('close', () => {
+      this.#unanswered -= 1;
+      if (this.#unanswered === 0) this.#onAnswered?.();
+    });
+  }
+
+  #check({ request, response, context }: Exchange, route: Route | undefined): void {
+    const { authenticator, connectionsMax } = this.#parts;
+    if (!this.#admit(request.socket)) {
+      response.setHeader('connection', 'close');
+      const message = `the listener has the ${connectionsMax} connections of ingest.connections; try again later`;
+      throw new LogboomError('QUEUE_FULL', message, { facts: { limit: 'ingest.connections', max: connectionsMax } });
+    }
+    refuseForeignPages(request.headers, this.#browserPolicy);
+    if (route === undefined || route.isPublic) return;
+    refuseForeignLinks(request.headers);
+    const refusal = authenticator.refusalOf(`${route.method} ${route.path}`, context.authorization);
+    if (refusal === undefined) return;
+    // Some clients send a password only when asked for one. A browser would put up a dialog.
+    const basic = request.headers['sec-fetch-site'] === undefined ? ['Basic realm="logboom"'] : [];
+    response.setHeader('www-authenticate', ['Bearer realm="logboom"', ...basic]);
+    if (refusal.reason !== 'TOKEN_MISSING') throw refusal;
+    throw new LogboomError(
+      'TOKEN_MISSING',
+      'the request carries no token: send "Authorization: Bearer TOKEN", or the token as the password of basic authentication',
+    );
+  }
+
+  #noRoute({ request, response, path }: Exchange): HttpError {
+    const shown = path.slice(0, 300);
+    const allowed = methods.filter((method) => this.#router.find(method, path) !== null).join(', ');
+    if (allowed === '') {
+      const hint = path.startsWith('/v1/topics/') ? ", and a / in a topic's name is written %2F" : '';
+      return new HttpError(404, 'INVALID_ARGUMENT', `there is no route ${shown}: /v1/openapi.json lists them${hint}`);
+    }
+    response.setHeader('allow', allowed);
+    return new HttpError(405, 'INVALID_ARGUMENT', `${shown} takes ${allowed}, not ${request.method}`);
+  }
+
+  #fail(exchange: Exchange, route: Route | undefined, error: LogboomError): void {
+    if (route?.protocol !== undefined && !exchange.isBodyRead) this.#parts.onRefused(route.protocol, error);
+    const { response } = exchange;
+    // An answer that has begun is cut off, so that nobody takes it for a whole one.
+    if (response.headersSent || exchange.signal.aborted) {
+      if (!response.writableEnded) response.destroy();
+      return;
+    }
+    const status = statusOf(error);
+    const mayRetry = status === 429 || status === 503;
+    const body = route?.errorBody?.(error, exchange) ?? jsonBody(errorJson(error, mayRetry));
+    exchange.send(status, body, mayRetry ? { 'retry-after': String(retryAfterSeconds(error)) } : {});
+  }
+}
+
+function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {
+  sockets.add(socket);
+  socket.once('close', () => sockets.delete(socket));
+}

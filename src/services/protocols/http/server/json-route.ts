@@ -1,0 +1,45 @@
+/** Routes that take a small JSON object and answer with a message of the API. */
+import type { z } from 'zod';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import type { Exchange, Route } from './exchange.js';
+import { withProtoNames } from './proto-names.js';
+import { Query } from './query.js';
+
+/** These bodies are parsed on the thread that runs consensus. */
+const bodyBytesMax = 16 * 1024;
+
+export function route<Name extends string>(
+  method: Route['method'],
+  path: string,
+  parameters: readonly Name[],
+  answer: (exchange: Exchange, query: Query<Name>) => Promise<readonly [status: number, message: unknown]>,
+): Route {
+  return {
+    method,
+    path,
+    async handle(exchange) {
+      const [status, message] = await answer(exchange, new Query(exchange.query, parameters));
+      if (message === undefined) exchange.send(status);
+      else exchange.json(status, withProtoNames(message));
+    },
+  };
+}
+
+/** Whatever `Content-Type` says, because `curl -d` says that it sends a form. @throws LogboomError INVALID_ARGUMENT */
+export async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
+  return parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), schema);
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function parsedBody<Body>(text: string, schema: z.ZodType<Body>): Body {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (cause) {
+    throw new LogboomError('INVALID_ARGUMENT', `the body must be a JSON object: ${(cause as Error).message}`);
+  }
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'the body'}: ${message}`);
+  throw new LogboomError('INVALID_ARGUMENT', problems.join('; '));
+}

@@ -1,0 +1,144 @@
+/** `POST /v1/sql`. The process that runs the statement writes the rows; this thread passes their bytes on. */
+import { z } from 'zod';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { SqlFormat, type ExecuteSqlResponse, type SqlValue } from '../../../lib/proto/generated/logboom/v1/sql.js';
+import type { ListenerParts } from '../common/listener.js';
+import { isSet } from './records/read-query.js';
+import { errorJson } from './server/errors.js';
+import type { Exchange, Route } from './server/exchange.js';
+import { parsedBody } from './server/json-route.js';
+import { withProtoNames } from './server/proto-names.js';
+import { badParameter, Query } from './server/query.js';
+import { write } from './server/sending.js';
+
+/** It is parsed on the thread that runs consensus. */
+const bodyBytesMax = 256 * 1024;
+/** So much of an answer is held back, so that the failure of a statement with a small result has its status. */
+const heldBytesMax = 256 * 1024;
+
+const [lineFeed, comma] = [0x0a, 0x2c];
+
+const formats = {
+  json: { wire: SqlFormat.SQL_FORMAT_JSON, type: 'application/json' },
+  jsonl: { wire: SqlFormat.SQL_FORMAT_JSON, type: 'application/x-ndjson' },
+  csv: { wire: SqlFormat.SQL_FORMAT_CSV, type: 'text/csv; charset=utf-8; header=present' },
+  raw_csv: { wire: SqlFormat.SQL_FORMAT_RAW_CSV, type: 'text/csv; charset=utf-8; header=present' },
+} as const;
+
+const jsonRequest = z.strictObject({
+  statement: z.string(),
+  parameters: z
+    .array(z.union([z.null(), z.boolean(), z.number(), z.string()]))
+    .max(1000)
+    .optional(),
+});
+
+type Chunk = Uint8Array | string;
+
+export function sqlRoute(parts: ListenerParts): Route {
+  return {
+    method: 'POST',
+    path: '/v1/sql',
+    async handle(exchange) {
+      const query = new Query(exchange.query, ['format', 'allow_partial', 'no_pushdown']);
+      const name = query.text('format') ?? 'json';
+      if (!Object.hasOwn(formats, name)) throw badParameter('format', 'must be json, jsonl, csv or raw_csv');
+      const format = formats[name as keyof typeof formats];
+      const [allowsPartial, noPushdown] = [isSet(query, 'allow_partial'), isSet(query, 'no_pushdown')];
+      if (allowsPartial && name !== 'json')
+        throw badParameter('allow_partial', 'needs format=json, which lists the gaps');
+      const request = { ...(await statementOf(exchange)), format: format.wire, noPushdown };
+      const messages = parts.api.stream('ExecuteSql', request, exchange.context);
+      const checked = allowsPartial ? messages : withoutGaps(messages);
+      await send(parts, exchange, format.type, name === 'json' ? asObject(checked) : asLines(checked));
+    },
+  };
+}
+
+/** The body is the statement, or a JSON object: no statement begins with `{`. */
+async function statementOf(exchange: Exchange): Promise<{ statement: string; parameters?: Init<SqlValue>[] }> {
+  const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
+  // A statement lasts, and the budget is for senders.
+  exchange.release();
+  if (!/^\s*\{/.test(text)) return { statement: text };
+  const { statement, parameters = [] } = parsedBody(text, jsonRequest);
+  return { statement, parameters: parameters.map(valueMessage) };
+}
+
+function valueMessage(value: null | boolean | number | string): Init<SqlValue> {
+  if (typeof value === 'string') return { text: value };
+  if (typeof value !== 'number') return { boolean: value ?? undefined };
+  return Number.isSafeInteger(value) ? { integer: String(value) } : { real: value };
+}
+
+async function* withoutGaps(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<ExecuteSqlResponse> {
+  for await (const message of messages) {
+    const [gap] = message.gaps;
+    if (gap !== undefined) {
+      const { topic, shard, reason } = gap;
+      const text = `the answer lacks records of topic ${topic}, shard ${shard}: ${gap.message}; allow_partial accepts that`;
+      throw new LogboomError(reason === 'ARCHIVE_INCOMPLETE' ? reason : 'RECORD_TRIMMED', text, {
+        facts: { topic, shard },
+      });
+    }
+    yield message;
+  }
+}
+
+async function* asLines(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
+  for await (const { data } of messages) if (data.length > 0) yield data;
+}
+
+/** `{"columns": [...], "rows": [...], "gaps": [...], "stats": {...}}` */
+async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
+  let isFirst = true;
+  let hasRows = false;
+  for await (const { columns, data, done, gaps, stats } of messages) {
+    if (isFirst) yield `{"columns":${JSON.stringify(columns)},"rows":[`;
+    isFirst = false;
+    if (data.length > 0) {
+      // JSON has line feeds only between rows.
+      const rows = Buffer.from(data.subarray(0, -1));
+      for (let at = rows.indexOf(lineFeed); at >= 0; at = rows.indexOf(lineFeed, at)) rows[at] = comma;
+      if (hasRows) yield ',';
+      hasRows = true;
+      yield rows;
+    }
+    if (done) yield `],${JSON.stringify(withProtoNames({ gaps, stats })).slice(1)}\n`;
+  }
+}
+
+async function send(
+  { configuration, environment }: ListenerParts,
+  exchange: Exchange,
+  type: string,
+  chunks: AsyncIterable<Chunk>,
+): Promise<void> {
+  const { response } = exchange;
+  /** A caller that stops reading would keep the statement's turn from others. */
+  const inTime = async (writing: Promise<unknown>): Promise<void> => {
+    const timer = environment.clock.setTimer(configuration.read.sendTimeoutMs, () => response.destroy());
+    await writing.finally(() => timer.cancel());
+  };
+  const held: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of chunks) {
+      held.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
+      bytes += chunk.length;
+      if (bytes <= heldBytesMax) continue;
+      if (!response.headersSent) response.writeHead(200, { 'content-type': type });
+      for (const part of held.splice(0)) await inTime(write(exchange, part));
+    }
+  } catch (error) {
+    // The server then cuts the answer off, so that no program takes it for a whole one. This tells a person why.
+    if (response.headersSent && isLogboomError(error) && !exchange.signal.aborted) {
+      const line = `\n${JSON.stringify(errorJson(error, error.retryable))}\n`;
+      await inTime(new Promise((resolve) => response.once('close', resolve).write(line, resolve)));
+    }
+    throw error;
+  }
+  if (response.headersSent) response.end();
+  else exchange.send(200, { type, content: Buffer.concat(held) });
+}

@@ -1,0 +1,124 @@
+/** Metadata: the brokers, the topics, and where clients are to send the requests for each partition. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { shardName } from '../../../../lib/base/shards.js';
+import { isTransient } from '../../../ingest/errors.js';
+import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { metadata } from './messages.js';
+import { eachTopic, findTopic, isKafkaName, requireKafkaName, shardCountOf } from './topics.js';
+import type { RequestContext } from '../../../../server/api/api.js';
+import type { Broker, Handler, KafkaCall } from '../wire/handler.js';
+import type { ResponseInit } from '../wire/schema.js';
+import type { KafkaCluster } from './brokers.js';
+import type { ClusterParts } from './topics.js';
+
+type TopicAnswer = NonNullable<ResponseInit<typeof metadata>['topics']>[number];
+
+interface Found {
+  readonly name: string;
+  readonly shardCount: number;
+  readonly errorCode?: ErrorCode;
+}
+
+/** Clients ask most urgently during an election. After this long they get what a replica knows. */
+const leaderWaitMs = 500;
+
+export function metadataHandler(parts: ClusterParts): Handler {
+  const { brokers, cluster, configuration } = parts;
+  return handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
+    const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
+    const found = asksForAll
+      ? await allTopics(parts, call.context)
+      : await namedTopics(parts, topics, allowAutoTopicCreation, call);
+    const live = await brokers.live();
+    return {
+      brokers: live.map(({ id, host, port }) => ({ nodeId: id, host, port })),
+      clusterId: cluster.id(),
+      // Admin clients send their requests to the controller, and any node serves them.
+      controllerId: configuration.nodeId,
+      topics: found.map((topic) => describeTopic(topic, cluster, live)),
+    };
+  });
+}
+
+/** Those on which the token has a right. */
+async function allTopics({ api }: ClusterParts, context: RequestContext): Promise<Found[]> {
+  const found: Found[] = [];
+  let pageToken = '';
+  do {
+    const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
+    for (const { name, shardCount, deleting } of page.topics) {
+      if (isKafkaName(name) && !deleting) found.push({ name, shardCount });
+    }
+    pageToken = page.nextPageToken;
+  } while (pageToken !== '');
+  return found;
+}
+
+function namedTopics(
+  parts: ClusterParts,
+  topics: readonly { readonly name: string }[],
+  mayCreate: boolean,
+  call: KafkaCall,
+): Promise<Found[]> {
+  const { context } = call;
+  const deadlineUnixMs = parts.environment.clock.wallMs() + leaderWaitMs;
+  const find = async (name: string): Promise<number> => {
+    try {
+      return shardCountOf(await findTopic(parts, name, { ...context, deadlineUnixMs }));
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      // A replica that lags must not make a client believe that its topic was deleted.
+      return findTopic(parts, name, context, true).then(shardCountOf, () => Promise.reject(error as Error));
+    }
+  };
+  const findOrCreate = (name: string): Promise<number> =>
+    find(name).catch(async (missing: unknown) => {
+      if (!mayCreate || !isLogboomError(missing, 'STREAM_NOT_FOUND')) throw missing;
+      requireKafkaName(name);
+      try {
+        return (await parts.api.call('EnsureTopic', { name }, context)).topic?.shardCount ?? 1;
+      } catch (error) {
+        // A consumer waits for a missing topic, but gives up if it is denied one.
+        throw isLogboomError(error, 'PERMISSION_DENIED') ? missing : error;
+      }
+    });
+  return eachTopic(
+    topics,
+    ({ name }) => name,
+    call,
+    async ({ name }) => {
+      try {
+        return { name, shardCount: await findOrCreate(name) };
+      } catch (error) {
+        const errorCode = isTransient(error) ? ErrorCode.leaderNotAvailable : errorCodeOf(error, 'topic');
+        return { name, shardCount: 0, errorCode };
+      }
+    },
+  );
+}
+
+/**
+ * Any broker serves any partition, and forwards to the leader. So if the leader is unknown or no live broker, another broker is
+ * named. There are no leader epochs, which would make clients look for truncations that cannot happen.
+ */
+export function describeTopic(
+  { name, shardCount, errorCode }: Found,
+  cluster: Pick<KafkaCluster, 'placementOf' | 'silentNodes'>,
+  live: readonly Broker[],
+): TopicAnswer {
+  const silent = cluster.silentNodes();
+  const partitions = Array.from({ length: shardCount }, (_, partitionIndex) => {
+    const { leader, replicas } = cluster.placementOf(shardName(name, partitionIndex));
+    const leaderId = (live.find(({ id }) => id === leader) ?? live[partitionIndex % live.length])?.id ?? -1;
+    const replicaNodes = replicas.includes(leaderId) ? replicas : [leaderId, ...replicas];
+    return {
+      partitionIndex,
+      leaderId,
+      replicaNodes,
+      isrNodes: replicaNodes.filter((id) => !silent.includes(id)),
+      offlineReplicas: replicaNodes.filter((id) => silent.includes(id)),
+    };
+  });
+  return { name, errorCode, partitions };
+}

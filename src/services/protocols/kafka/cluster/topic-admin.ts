@@ -1,0 +1,130 @@
+/** CreateTopics, CreatePartitions, DeleteTopics and DescribeConfigs. Each is answered when it is done, whatever its timeout. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { topicShardsMax } from '../../../../lib/base/shards.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { createPartitions, createTopics, deleteTopics, describeConfigs } from './messages.js';
+import { configsOf, retentionOf } from './topic-configs.js';
+import { eachTopic, failureOf, findTopic, requireKafkaName, shardCountOf } from './topics.js';
+import type { RequestContext } from '../../../../server/api/api.js';
+import type { Handler, KafkaCall } from '../wire/handler.js';
+import type { RequestOf } from '../wire/schema.js';
+import type { ClusterParts } from './topics.js';
+
+const resourceTypes = { topic: 2, broker: 4 };
+
+export function topicAdminHandlers(parts: ClusterParts): Handler[] {
+  return [
+    handler(createTopics, async ({ topics, validateOnly }, call) => ({
+      topics: await outcomes(topics, call, (topic) => create(parts, topic, validateOnly, call.context)),
+    })),
+    handler(createPartitions, async ({ topics, validateOnly }, call) => ({
+      results: await outcomes(topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
+    })),
+    handler(deleteTopics, async ({ topicNames }, call) => {
+      const topics = topicNames.map((name) => ({ name }));
+      return { responses: await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context)) };
+    }),
+    handler(describeConfigs, async ({ resources }, call) => ({
+      results: await eachTopic(
+        resources,
+        ({ resourceType, resourceName }) => `${resourceType} ${resourceName}`,
+        call,
+        async (resource) => ({ ...resource, ...(await describe(parts, resource, call.context).catch(failureOf)) }),
+      ),
+    })),
+  ];
+}
+
+function outcomes<Topic extends { readonly name: string }>(
+  topics: readonly Topic[],
+  call: KafkaCall,
+  change: (topic: Topic) => Promise<object>,
+): Promise<{ name: string }[]> {
+  return eachTopic(
+    topics,
+    ({ name }) => name,
+    call,
+    async (topic) => ({ name: topic.name, ...(await change(topic).catch(failureOf)) }),
+  );
+}
+
+/** Any replication factor is accepted: that of the cluster holds for all topics. */
+async function create(
+  parts: ClusterParts,
+  { name, numPartitions, replicationFactor, assignments, configs }: RequestOf<typeof createTopics>['topics'][number],
+  validateOnly: boolean,
+  context: RequestContext,
+): Promise<object> {
+  requireKafkaName(name);
+  requireAdmin(parts, 'CreateTopic', name, context);
+  requireNoAssignments(assignments);
+  const shards = numPartitions === -1 ? parts.configuration.newTopics.shards : numPartitions;
+  requireShardCount(shards, 1);
+  if (replicationFactor < 1 && replicationFactor !== -1) {
+    throw new Refusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
+  }
+  const config = retentionOf(configs);
+  const isNew = validateOnly
+    ? await isMissing(parts, name, context)
+    : (await parts.api.call('CreateTopic', { name, shards, config }, context)).created;
+  if (!isNew) throw new Refusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
+  const replicas = parts.cluster.placementOf(name).replicas.length;
+  return { numPartitions: shards, replicationFactor: replicas, configs: configsOf(config) };
+}
+
+async function grow(
+  parts: ClusterParts,
+  { name, count, assignments }: RequestOf<typeof createPartitions>['topics'][number],
+  validateOnly: boolean,
+  context: RequestContext,
+): Promise<object> {
+  requireAdmin(parts, 'UpdateTopic', name, context);
+  requireNoAssignments(assignments ?? []);
+  requireShardCount(count, shardCountOf(await findTopic(parts, name, context)) + 1);
+  if (!validateOnly) await parts.api.call('UpdateTopic', { name, shards: count }, context);
+  return {};
+}
+
+async function describe(
+  parts: ClusterParts,
+  { resourceType, resourceName, configurationKeys }: RequestOf<typeof describeConfigs>['resources'][number],
+  context: RequestContext,
+): Promise<object> {
+  if (resourceType === resourceTypes.broker) return { configs: [] };
+  if (resourceType !== resourceTypes.topic) throw new Refusal(ErrorCode.invalidRequest, 'only topics have configs');
+  const configs = configsOf((await findTopic(parts, resourceName, context)).config);
+  const keys = configurationKeys ?? [];
+  return { configs: configs.filter(({ name }) => keys.length === 0 || keys.includes(name)) };
+}
+
+async function isMissing(parts: ClusterParts, name: string, context: RequestContext): Promise<boolean> {
+  try {
+    await findTopic(parts, name, context);
+    return false;
+  } catch (error) {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND')) return true;
+    throw error;
+  }
+}
+
+/** The API checks it too, but is not called if the request is only to be validated. */
+function requireAdmin({ authenticator }: ClusterParts, method: string, name: string, context: RequestContext): void {
+  const caller = authenticator.enter(method, context.authorization, () => {});
+  try {
+    caller.require({ on: 'stream', anyOf: ['admin'] }, name);
+  } finally {
+    caller.leave();
+  }
+}
+
+function requireNoAssignments(assignments: readonly unknown[]): void {
+  if (assignments.length === 0) return;
+  throw new Refusal(ErrorCode.invalidReplicaAssignment, 'the cluster places replicas itself; leave the assignment out');
+}
+
+function requireShardCount(count: number, min: number): void {
+  if (count >= min && count <= topicShardsMax) return;
+  const problem = count < min ? `must be at least ${min}` : `is limited to ${topicShardsMax}`;
+  throw new Refusal(ErrorCode.invalidPartitions, `the number of partitions ${problem}; ${count} were asked for`);
+}

@@ -1,0 +1,73 @@
+/** What the requests about topics share. A Kafka topic has the name of ours, and partition N is shard N. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
+import type { RequestContext } from '../../../../server/api/api.js';
+import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import type { ErrorCode } from '../wire/error-codes.js';
+import type { KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { BrokerDirectory, KafkaCluster } from './brokers.js';
+
+export interface ClusterParts extends KafkaParts {
+  readonly brokers: BrokerDirectory;
+  readonly cluster: KafkaCluster;
+}
+
+/**
+ * Whether both Kafka and Logboom allow the name. A topic with another name, such as `app/web`, is served to a client that asks
+ * for it. It is not listed, because tools rely on Kafka's rule, and not created.
+ */
+export const isKafkaName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,248}$/.test(name);
+
+/** @throws LogboomError STREAM_NAME_INVALID */
+export function requireKafkaName(name: string): void {
+  if (!isKafkaName(name)) throw invalidName();
+}
+
+function invalidName(): LogboomError {
+  return new LogboomError(
+    'STREAM_NAME_INVALID',
+    'a topic name has 1 to 249 ASCII letters, digits and . _ - and begins with a letter or digit',
+  );
+}
+
+/**
+ * The topic's first shard, which has its number of shards and its retention.
+ *
+ * @param isStale whether any replica may answer, which needs no leader
+ * @throws LogboomError STREAM_NOT_FOUND, STREAM_NAME_INVALID, PERMISSION_DENIED and others
+ */
+export async function findTopic(
+  { api }: KafkaParts,
+  name: string,
+  context: RequestContext,
+  isStale = false,
+): Promise<Stream> {
+  if (name === '' || name.includes('#')) throw invalidName();
+  const { stream } = await api.call('GetStream', { name, bound: isStale ? { stale: true } : undefined }, context);
+  if (stream === undefined || stream.deleting) throw new LogboomError('STREAM_NOT_FOUND', 'the topic is being deleted');
+  return stream;
+}
+
+/** A node of release 0.1.0 sends no count. */
+export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shardCount);
+
+const concurrentTopics = 32;
+
+/** Serves each topic once, a few at a time, and lets other work run in between. */
+export function eachTopic<Item, Result>(
+  items: readonly Item[],
+  keyOf: (item: Item) => string,
+  { context }: KafkaCall,
+  serve: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const distinct = [...new Map(items.map((item) => [keyOf(item), item])).values()];
+  return inParallel(distinct, { width: concurrentTopics, signal: context.signal, pause: nextTurn }, (item) =>
+    serve(item),
+  );
+}
+
+export function failureOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
+  return { errorCode: errorCodeOf(error, 'topic'), errorMessage: errorMessageOf(error) };
+}

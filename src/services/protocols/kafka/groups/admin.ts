@@ -1,0 +1,142 @@
+/** DescribeGroups, ListGroups and DeleteGroups. They show native groups too. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { RequestContext } from '../../../../server/api/api.js';
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import type { GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { ClassicGroup } from './classic-group.js';
+import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
+import type { Coordinator } from './coordinator.js';
+import { findBroker } from './find-coordinator.js';
+import { metadataOf } from './member.js';
+import { deleteGroups, describeGroups, listGroups } from './messages.js';
+import { groupErrorCode } from './refusal.js';
+
+type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
+
+/** Kafka's tools show it as the assignor of a native group. */
+const nativeProtocolName = 'logboom';
+
+export function adminHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
+  return [
+    handler(describeGroups, async (request, { context }) => ({
+      groups: await forEachGroup(request.groups, context, (name) => describe(parts, coordinator, name, context)),
+    })),
+    handler(listGroups, (request, { context }) =>
+      list(parts, coordinator, request, context).catch((error: unknown) => ({
+        // Clients do not expect NOT_COORDINATOR here.
+        errorCode: groupErrorCode(error, { NOT_LEADER: ErrorCode.coordinatorNotAvailable }),
+      })),
+    ),
+    handler(deleteGroups, async (request, { context }) => ({
+      results: await forEachGroup(request.groupsNames, context, (group) =>
+        parts.api.call('DeleteGroup', { group }, coordinator.bounded(context)),
+      ),
+    })),
+  ];
+}
+
+/** One after the other, and each name once, so that a small request cannot ask for much memory. */
+async function forEachGroup<Answer extends object>(
+  names: readonly string[],
+  context: RequestContext,
+  serve: (name: string) => Promise<Answer>,
+): Promise<{ groupId: string; errorCode?: ErrorCode }[]> {
+  const answers = [];
+  for (const groupId of new Set(names)) {
+    // A refusal waits for nothing, and thousands of them would keep consensus from running.
+    if (answers.length > 0) await nextTurn();
+    if (context.signal?.aborted) break;
+    try {
+      answers.push({ ...(await serve(groupId)), groupId });
+    } catch (error) {
+      answers.push({ groupId, errorCode: groupErrorCode(error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
+    }
+  }
+  return answers;
+}
+
+async function describe(
+  { api }: KafkaParts,
+  coordinator: Coordinator,
+  name: string,
+  context: RequestContext,
+): Promise<Description> {
+  const classic = await coordinator.withGroup(name, [], context, describeClassic);
+  if (classic.groupState !== 'Empty') return classic;
+  try {
+    const { group, members, shards } = await api.call('DescribeGroup', { group: name }, coordinator.bounded(context));
+    if (group?.protocol !== GroupProtocol.GROUP_PROTOCOL_NATIVE) return classic;
+    return {
+      groupState: 'Stable',
+      protocolType: consumerProtocolType,
+      protocolData: nativeProtocolName,
+      members: members.map(({ memberId, clientId, topics }) => ({
+        memberId,
+        clientId,
+        memberMetadata: encodeSubscription(topics),
+        memberAssignment: encodeAssignment(shards.filter((shard) => shard.memberId === memberId)),
+      })),
+    };
+  } catch (error) {
+    if (isLogboomError(error, 'GROUP_NOT_FOUND')) return { groupState: 'Dead' };
+    throw error;
+  }
+}
+
+/** As in Kafka, only a stable group shows its protocol and assignments. */
+function describeClassic({ state, protocolName, members }: ClassicGroup): Description {
+  const isStable = state === 'Stable';
+  return {
+    groupState: state,
+    protocolType: consumerProtocolType,
+    protocolData: isStable ? protocolName : '',
+    members: members.map(({ memberId, instanceId, profile, assignment }) => ({
+      memberId,
+      groupInstanceId: instanceId,
+      clientId: profile.clientId,
+      clientHost: `/${profile.clientHost}`,
+      ...(isStable ? { memberMetadata: metadataOf(profile, protocolName), memberAssignment: assignment } : {}),
+    })),
+  };
+}
+
+/** Clients ask every broker and join the answers, so only the coordinator names groups. */
+async function list(
+  parts: KafkaParts,
+  coordinator: Coordinator,
+  { statesFilter, typesFilter }: RequestOf<typeof listGroups>,
+  context: RequestContext & { readonly signal: AbortSignal },
+): Promise<ResponseInit<typeof listGroups>> {
+  if (!coordinator.isActive) {
+    // An empty list is true only if another broker gives the whole one.
+    const [other, self] = await Promise.all([findBroker(parts, context.signal), parts.brokers.self()]);
+    if (other.id === self.id) throw new Refusal(ErrorCode.coordinatorLoadInProgress);
+    return {};
+  }
+  const summaries: GroupSummary[] = [];
+  let pageToken = '';
+  do {
+    const page = await parts.api.call('ListGroups', { pageToken }, coordinator.bounded(context));
+    summaries.push(...page.groups);
+    pageToken = page.nextPageToken;
+  } while (pageToken !== '');
+  const groups = summaries.map(({ name, protocol }) => ({
+    groupId: name,
+    protocolType: consumerProtocolType,
+    groupState:
+      protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE ? 'Stable' : (coordinator.find(name)?.state ?? 'Empty'),
+    groupType: 'classic',
+  }));
+  const [isState, isType] = [matcher(statesFilter), matcher(typesFilter)];
+  return { groups: groups.filter(({ groupState, groupType }) => isState(groupState) && isType(groupType)) };
+}
+
+function matcher(filter: readonly string[]): (value: string) => boolean {
+  const wanted = new Set(filter.map((value) => value.toLowerCase()));
+  return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
+}

@@ -1,0 +1,67 @@
+/** The bytes that Kafka's consumers exchange through their group. Every version begins with these fields; the rest is ignored. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { isSystemStream, topicOfStream, topicShardsMax } from '../../../../lib/base/shards.js';
+import { Reader, Writer } from '../wire/bytes.js';
+import { array, bytes, int16, int32, string, struct } from '../wire/schema.js';
+import type { Field } from '../wire/schema.js';
+
+export const consumerProtocolType = 'consumer';
+
+export interface Shard {
+  readonly topic: string;
+  readonly shard: number;
+}
+
+const subscription = struct({ version: int16, topics: array(string) });
+const assignment = struct({ version: int16, topics: array({ name: string, partitions: array(int32) }) });
+const encoding = { version: 0, isFlexible: false };
+
+function decode<Value, Init>(field: Field<Value, Init>, encoded: Buffer): Value | undefined {
+  try {
+    return field.read(new Reader(encoded, { elementsMax: encoded.length, textBytesMax: encoded.length }), encoding);
+  } catch (error) {
+    if (isLogboomError(error)) return undefined;
+    throw error;
+  }
+}
+
+function encode<Value, Init>(field: Field<Value, Init>, value: Init): Buffer {
+  const writer = new Writer();
+  field.write(writer, value, encoding);
+  // The user data, with which version 0 ends.
+  bytes.write(writer, undefined, encoding);
+  return Buffer.concat(writer.finish());
+}
+
+/** Undefined if the bytes are no subscription. Names of shards and system streams are left out, for they are no topics. */
+export function decodeSubscription(metadata: Buffer): readonly string[] | undefined {
+  return decode(subscription, metadata)?.topics.filter((name) => topicOfStream(name) === name && !isSystemStream(name));
+}
+
+/** The leader may send anything, so this keeps only the shards that can exist in the member's own topics. */
+export function decodeAssignment(encoded: Buffer, subscribed: readonly string[]): Shard[] {
+  const topics = new Set(subscribed);
+  return (decode(assignment, encoded)?.topics ?? [])
+    .filter(({ name }) => topics.has(name))
+    .flatMap(({ name, partitions }) => partitions.map((shard) => ({ topic: name, shard })))
+    .filter(({ shard }) => shard >= 0 && shard < topicShardsMax);
+}
+
+export function encodeSubscription(topics: readonly string[]): Buffer {
+  return encode(subscription, { topics });
+}
+
+export function encodeAssignment(shards: readonly Shard[]): Buffer {
+  const topics = byTopic(shards).map(([name, own]) => ({ name, partitions: own.map(({ shard }) => shard) }));
+  return encode(assignment, { topics });
+}
+
+export function byTopic<Item extends Shard>(items: readonly Item[]): [string, Item[]][] {
+  const topics = new Map<string, Item[]>();
+  for (const item of items) {
+    const own = topics.get(item.topic) ?? [];
+    own.push(item);
+    topics.set(item.topic, own);
+  }
+  return [...topics];
+}

@@ -1,0 +1,130 @@
+/** The classic groups that have members, on the node that coordinates groups, and who may reach them. */
+import type { RequestContext } from '../../../../server/api/api.js';
+import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
+import type { Clock } from '../../../../lib/base/ports/clock.js';
+import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ClassicGroup } from './classic-group.js';
+import { decodeAssignment } from './consumer-protocol.js';
+import { Usage } from './limits.js';
+import type { GroupLimits } from './limits.js';
+
+export interface CoordinatorParts {
+  readonly clock: Clock;
+  readonly groups: ExternalGroups;
+  readonly limits: GroupLimits;
+  /** Nobody may be able to guess it. */
+  readonly newMemberId: (prefix: string) => string;
+}
+
+/** Below the request timeout of clients, which is 30 s or more. */
+const callTimeoutMs = 15_000;
+
+export class Coordinator implements ExternalMembership {
+  readonly #parts: CoordinatorParts;
+  readonly #usage: Usage;
+  readonly #groups = new Map<string, ClassicGroup>();
+  #isClosed = false;
+
+  constructor(parts: CoordinatorParts) {
+    this.#parts = parts;
+    this.#usage = new Usage(parts.limits);
+  }
+
+  get isActive(): boolean {
+    return !this.#isClosed && this.#parts.groups.isCoordinator;
+  }
+
+  /** Without a check of rights. Undefined unless the group has Kafka members. */
+  find(name: string): ClassicGroup | undefined {
+    const group = this.#groups.get(name);
+    return group?.state === 'Empty' ? undefined : group;
+  }
+
+  /** The context for one call of the internal API. */
+  bounded(context: RequestContext): RequestContext {
+    return { ...context, deadlineUnixMs: this.#parts.clock.wallMs() + callTimeoutMs };
+  }
+
+  /**
+   * Calls `act` if the caller may read `topics` and the topics of all members. The group may be empty. It must not be changed
+   * after `act` has returned, for it may have been dropped by then.
+   *
+   * @throws Refusal notCoordinator; LogboomError as `ExternalGroups.authorize`
+   */
+  async withGroup<Result>(
+    name: string,
+    topics: readonly string[],
+    context: RequestContext,
+    act: (group: ClassicGroup) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const allowed = new Set([...topics, ...this.#topicsOf(name)]);
+    for (;;) {
+      this.#requireActive();
+      await this.#parts.groups.authorize(name, [...allowed], this.bounded(context));
+      // A member with further topics may have joined meanwhile.
+      const size = allowed.size;
+      for (const topic of this.#topicsOf(name)) allowed.add(topic);
+      if (allowed.size === size) break;
+    }
+    this.#requireActive();
+    const group = this.#groups.get(name) ?? this.#create(name);
+    try {
+      return act(group);
+    } finally {
+      if (group.isUnused) this.#groups.delete(name);
+    }
+  }
+
+  /** All members wait for this, so it does not end with the connection of the one whose token it uses. */
+  async beginGeneration(name: string, { authorization }: RequestContext): Promise<number> {
+    try {
+      return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }));
+    } catch (error) {
+      if (isLogboomError(error, 'GROUP_IN_USE')) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
+      // The others are not to blame for that token. All join again, and its owner is refused then.
+      const status = isLogboomError(error) ? error.status : undefined;
+      const isDenied = status === GrpcStatus.unauthenticated || status === GrpcStatus.permissionDenied;
+      throw isDenied ? new Refusal(ErrorCode.coordinatorNotAvailable) : error;
+    }
+  }
+
+  membersOf(name: string): readonly ExternalMember[] {
+    return (this.#groups.get(name)?.members ?? []).map(({ memberId, profile, assignment, lastHeartbeatUnixMs }) => ({
+      memberId,
+      clientId: profile.clientId,
+      topics: profile.topics,
+      // Most callers only count the members.
+      get shards() {
+        return decodeAssignment(assignment, profile.topics);
+      },
+      lastHeartbeatUnixMs,
+    }));
+  }
+
+  forgetAll(): void {
+    for (const group of this.#groups.values()) group.dissolve(new Refusal(ErrorCode.notCoordinator));
+  }
+
+  /** Sends all members to the next coordinator, now and from now on. */
+  close(): void {
+    this.#isClosed = true;
+    this.forgetAll();
+  }
+
+  #requireActive(): void {
+    if (!this.isActive) throw new Refusal(ErrorCode.notCoordinator);
+  }
+
+  #topicsOf(name: string): Iterable<string> {
+    return this.#groups.get(name)?.topics ?? [];
+  }
+
+  #create(name: string): ClassicGroup {
+    const { clock, limits, newMemberId } = this.#parts;
+    const onUnused = (): void => void this.#groups.delete(name);
+    const group = new ClassicGroup({ clock, limits, newMemberId, usage: this.#usage, onUnused });
+    this.#groups.set(name, group);
+    return group;
+  }
+}

@@ -1,0 +1,40 @@
+/** FindCoordinator. One node coordinates all groups, so the answer does not depend on the group and tells nothing of it. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../../lib/base/feature-level.js';
+import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import type { Broker, Handler, KafkaParts } from '../wire/handler.js';
+import { findCoordinator } from './messages.js';
+
+const keyTypes = { group: 0, transaction: 1 };
+
+/** @throws LogboomError if clients can reach no coordinator */
+export async function findBroker({ groups, brokers }: KafkaParts, signal: AbortSignal): Promise<Broker> {
+  const nodeId = await groups.coordinator(signal);
+  const broker = await brokers.ofNode(nodeId);
+  if (broker !== undefined) return broker;
+  throw new LogboomError(
+    'NODE_UNREACHABLE',
+    `node ${nodeId} coordinates groups, but is down or has no Kafka listener; turn the listener on for every node`,
+  );
+}
+
+export function findCoordinatorHandler(parts: KafkaParts): Handler {
+  return handler(findCoordinator, async ({ keyType }, { context }) => {
+    if (keyType === keyTypes.transaction) {
+      // librdkafka retries every code but those of authorization.
+      const errorMessage = 'Logboom has no transactions; remove transactional.id and use an idempotent producer';
+      return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage };
+    }
+    if (keyType !== keyTypes.group) {
+      return { errorCode: ErrorCode.invalidRequest, errorMessage: 'Logboom coordinates only consumer groups' };
+    }
+    try {
+      requireFeatureLevel('a consumer group', secondFeatureLevel, parts.featureLevel());
+      const { id, host, port } = await findBroker(parts, context.signal);
+      return { nodeId: id, host, port };
+    } catch (error) {
+      return { errorCode: ErrorCode.coordinatorNotAvailable, errorMessage: errorMessageOf(error) };
+    }
+  });
+}

@@ -1,0 +1,102 @@
+/** A member of a classic group, and how members agree on a protocol. */
+import type { Timer } from '../../../../lib/base/ports/clock.js';
+
+/** An assignor, and the subscription that goes with it. */
+export interface Protocol {
+  readonly name: string;
+  readonly metadata: Buffer;
+}
+
+export interface Identity {
+  readonly memberId: string;
+  /** The `group.instance.id` of a static member. */
+  readonly instanceId: string | null;
+}
+
+/** What a member says of itself when it joins. */
+export interface Profile {
+  readonly clientId: string;
+  readonly clientHost: string;
+  readonly sessionTimeoutMs: number;
+  readonly rebalanceTimeoutMs: number;
+  /** In the order of preference. */
+  readonly protocols: readonly Protocol[];
+  readonly topics: readonly string[];
+}
+
+export interface Joined {
+  readonly generation: number;
+  readonly protocolName: string;
+  readonly leaderId: string;
+  readonly memberId: string;
+  /** Empty, except for the leader. */
+  readonly members: readonly (Identity & { readonly metadata: Buffer })[];
+  /** The leader has restarted, and the assignment that it made before stands. */
+  readonly skipAssignment: boolean;
+}
+
+/** A request that waits for the other members. */
+export interface Waiter<Answer> {
+  resolve(answer: Answer): void;
+  reject(error: Error): void;
+}
+
+export interface Member {
+  /** A static member gets a new one when it restarts. */
+  memberId: string;
+  readonly instanceId: string | null;
+  profile: Profile;
+  assignment: Buffer;
+  /** It has been in no generation yet. */
+  isNew: boolean;
+  /** It has yet to send the JoinGroup or the SyncGroup that the group's state calls for. */
+  isAwaited: boolean;
+  joining: Waiter<Joined> | undefined;
+  syncing: Waiter<Buffer> | undefined;
+  /** Runs unless a request of the member waits, for its heartbeats are queued behind that request. */
+  session: Timer | undefined;
+  lastHeartbeatUnixMs: number;
+}
+
+export const noBytes: Buffer = Buffer.alloc(0);
+
+export function metadataBytes({ protocols }: Pick<Profile, 'protocols'>): number {
+  return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0);
+}
+
+export function metadataOf({ protocols }: Profile, protocolName: string): Buffer {
+  return protocols.find(({ name }) => name === protocolName)?.metadata ?? noBytes;
+}
+
+export function haveSameProtocols({ protocols }: Profile, other: Profile): boolean {
+  return (
+    protocols.length === other.protocols.length &&
+    protocols.every(({ name, metadata }, index) => {
+      const theirs = other.protocols[index];
+      return name === theirs?.name && metadata.equals(theirs.metadata);
+    })
+  );
+}
+
+export function haveSameTopics({ topics }: Profile, other: Profile): boolean {
+  const theirs = new Set(other.topics);
+  return topics.length === theirs.size && topics.every((topic) => theirs.has(topic));
+}
+
+/** Each member votes for its favourite among the protocols that all support. Undefined if there is none. */
+export function selectProtocol(profiles: readonly Profile[]): string | undefined {
+  const common = (profiles[0]?.protocols ?? []).filter(({ name }) =>
+    profiles.every(({ protocols }) => protocols.some((protocol) => protocol.name === name)),
+  );
+  const votes = new Map(common.map(({ name }) => [name, 0]));
+  for (const { protocols } of profiles) {
+    const favourite = protocols.find(({ name }) => votes.has(name));
+    if (favourite !== undefined) votes.set(favourite.name, (votes.get(favourite.name) ?? 0) + 1);
+  }
+  return [...votes].sort(([, left], [, right]) => right - left)[0]?.[0];
+}
+
+/** A view would keep its whole request in memory, and a small `Buffer.from` a slab of Node's pool. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  return Buffer.from(new Uint8Array(bytes).buffer);
+}

@@ -1,0 +1,206 @@
+/** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Api, RequestContext } from '../../../../server/api/api.js';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import type { Reason } from '../../../../lib/base/errors.js';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { topicShardsMax } from '../../../../lib/base/shards.js';
+import type { ExternalCommit } from '../../../groups/external-groups.js';
+import { commitsMax, groupLimits } from '../../../groups/table/limits.js';
+import type { CommitResult, GroupCheckpoint } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import { currentState, streamOf } from '../records/shards.js';
+import { ErrorCode } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import { byTopic } from './consumer-protocol.js';
+import type { Coordinator } from './coordinator.js';
+import { senderOf } from './membership.js';
+import { offsetCommit, offsetFetch } from './messages.js';
+import { groupErrorCode } from './refusal.js';
+
+type CommitRequest = RequestOf<typeof offsetCommit>;
+type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
+
+interface ShardCommit {
+  checkpoint: GroupCheckpoint;
+  readonly remove: boolean;
+  /** Set if the commit is refused before it reaches the group. */
+  code: ErrorCode | undefined;
+}
+
+/** Kafka stores it, and its consumers then begin by `auto.offset.reset`. */
+const noOffset = -1;
+const earliest = -2;
+const looksAtOnce = 128;
+/** These are judged in one turn of the thread that runs consensus. Kafka's commits are not atomic either. */
+const commitsAtOnce = 500;
+
+export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
+  return [
+    handler(offsetCommit, (request, { context }) => commit(parts, coordinator, request, coordinator.bounded(context))),
+    handler(offsetFetch, (request, { context }) => fetchOffsets(parts.api, request, coordinator.bounded(context))),
+  ];
+}
+
+const commitCodes = {
+  // Kafka's answer to a commit from outside a group that has members.
+  GROUP_IN_USE: ErrorCode.unknownMemberId,
+  GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
+};
+
+function codeOfResult(result: CommitResult | undefined): ErrorCode {
+  if (result === undefined) return ErrorCode.unknownServerError;
+  const { reason, message } = result;
+  return reason === '' ? ErrorCode.none : groupErrorCode(new LogboomError(reason as Reason, message), commitCodes);
+}
+
+/** For numbers that no checkpoint can hold. */
+function refusalOf({ partitionIndex, committedOffset }: PartitionCommit): ErrorCode | undefined {
+  if (partitionIndex < 0 || partitionIndex >= topicShardsMax) return ErrorCode.unknownTopicOrPartition;
+  return committedOffset < earliest ? ErrorCode.offsetOutOfRange : undefined;
+}
+
+async function commit(
+  parts: KafkaParts,
+  coordinator: Coordinator,
+  request: CommitRequest,
+  context: RequestContext,
+): Promise<ResponseInit<typeof offsetCommit>> {
+  const count = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+  if (count > commitsMax || request.topics.length > groupLimits.topicsOfGroup) return tooLarge(request);
+  const topics = request.topics.map(({ name, partitions }) => ({
+    name,
+    commits: partitions.map((partition): ShardCommit => ({
+      code: refusalOf(partition),
+      remove: partition.committedOffset === noOffset,
+      checkpoint: {
+        topic: name,
+        shard: partition.partitionIndex,
+        nextSeq: partition.committedOffset === noOffset ? 0 : partition.committedOffset,
+        streamEpoch: 0,
+        metadata: partition.committedMetadata ?? '',
+        commitTimeUnixMs: 0,
+      },
+    })),
+  }));
+  const all = topics.flatMap(({ commits }) => commits);
+  await resolveStarts(parts, all, context);
+  const valid = all.filter(({ code }) => code === undefined).map(({ checkpoint, remove }) => ({ checkpoint, remove }));
+  const codes: ErrorCode[] = [];
+  while (codes.length < valid.length) {
+    if (codes.length > 0) await nextTurn();
+    const some = valid.slice(codes.length, codes.length + commitsAtOnce);
+    try {
+      const results = await store(parts, coordinator, request, some, context);
+      codes.push(...some.map((_, index) => codeOfResult(results[index])));
+    } catch (error) {
+      const code = groupErrorCode(error, commitCodes);
+      while (codes.length < valid.length) codes.push(code);
+    }
+  }
+  let next = 0;
+  return {
+    topics: topics.map(({ name, commits }) => ({
+      name,
+      partitions: commits.map(({ code, checkpoint }) => ({
+        partitionIndex: checkpoint.shard,
+        errorCode: code ?? codes[next++] ?? ErrorCode.unknownServerError,
+      })),
+    })),
+  };
+}
+
+/** Before any work for each offset, which would keep consensus from running. */
+function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> {
+  const errorCode = ErrorCode.invalidCommitOffsetSize;
+  return {
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+    })),
+  };
+}
+
+/** KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. */
+async function resolveStarts(
+  { api, stopped }: KafkaParts,
+  all: readonly ShardCommit[],
+  context: RequestContext,
+): Promise<void> {
+  const starts = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq === earliest);
+  if (starts.length === 0) return;
+  await inParallel(starts, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (start) => {
+    const { checkpoint } = start;
+    try {
+      const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
+      start.checkpoint = { ...checkpoint, nextSeq: shard.firstSeq };
+    } catch (error) {
+      start.code = groupErrorCode(error);
+    }
+  });
+}
+
+async function store(
+  { api, groups }: KafkaParts,
+  coordinator: Coordinator,
+  request: CommitRequest,
+  commits: readonly ExternalCommit[],
+  context: RequestContext,
+): Promise<readonly CommitResult[]> {
+  const { groupId, generationId } = request;
+  // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
+  if (generationId < 0) {
+    return (await api.call('CommitCheckpoints', { group: groupId, commits, allowBeyondEnd: true }, context)).results;
+  }
+  return await coordinator.withGroup(groupId, [], context, (group) => {
+    group.admitCommit(senderOf(request));
+    return groups.commit(groupId, generationId, commits, context);
+  });
+}
+
+/** Offset -1 without an error makes a consumer start anew, so it is given only for a shard that is known to have no checkpoint. */
+async function fetchOffsets(
+  api: Api,
+  request: RequestOf<typeof offsetFetch>,
+  context: RequestContext,
+): Promise<ResponseInit<typeof offsetFetch>> {
+  const asked = request.topics === null ? undefined : distinctShards(request.topics);
+  if (asked?.size === 0) return {};
+  try {
+    const topics = [...(asked?.keys() ?? [])];
+    const { checkpoints } = await api.call('GetCheckpoints', { group: request.groupId, topics }, context);
+    const found = new Map(
+      byTopic(checkpoints).map(([topic, own]) => [topic, new Map(own.map((each) => [each.shard, each]))]),
+    );
+    return {
+      topics: [...(asked ?? found)].map(([name, shards]) => ({
+        name,
+        partitions: [...shards.keys()].map((partitionIndex) => {
+          const checkpoint = found.get(name)?.get(partitionIndex);
+          return { partitionIndex, committedOffset: checkpoint?.nextSeq, metadata: checkpoint?.metadata };
+        }),
+      })),
+    };
+  } catch (error) {
+    const code = groupErrorCode(error);
+    // Older Java clients retry only NOT_COORDINATOR here.
+    const errorCode = code === ErrorCode.coordinatorNotAvailable ? ErrorCode.notCoordinator : code;
+    const topics = [...(asked ?? [])].map(([name, shards]) => ({
+      name,
+      partitions: [...shards].map((partitionIndex) => ({ partitionIndex, errorCode })),
+    }));
+    return { errorCode, topics };
+  }
+}
+
+/** A shard that is asked for many times must not cost its metadata each time. */
+function distinctShards(topics: NonNullable<RequestOf<typeof offsetFetch>['topics']>): Map<string, Set<number>> {
+  const shards = new Map<string, Set<number>>();
+  for (const { name, partitionIndexes } of topics) {
+    const own = shards.get(name) ?? new Set();
+    for (const index of partitionIndexes) own.add(index);
+    shards.set(name, own);
+  }
+  return shards;
+}

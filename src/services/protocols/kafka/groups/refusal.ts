@@ -1,0 +1,19 @@
+/** Why a request about a group fails, in Kafka's codes. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
+
+const byReason: Readonly<Record<string, ErrorCode>> = {
+  GROUP_NAME_INVALID: ErrorCode.invalidGroupId,
+  GROUP_NOT_FOUND: ErrorCode.groupIdNotFound,
+  GROUP_LIMIT_REACHED: ErrorCode.groupMaxSizeReached,
+  CHECKPOINT_TOO_LARGE: ErrorCode.offsetMetadataTooLarge,
+  // A new or upgraded cluster reaches the level soon, and UNSUPPORTED_VERSION would end the consumer.
+  FEATURE_LEVEL_UNSUPPORTED: ErrorCode.coordinatorNotAvailable,
+  MEMBER_FENCED: ErrorCode.rebalanceInProgress,
+};
+
+/** @param ownCodes by reason, where a request has a code of its own */
+export function groupErrorCode(error: unknown, ownCodes: Readonly<Record<string, ErrorCode>> = {}): ErrorCode {
+  const known = isLogboomError(error) ? (ownCodes[error.reason] ?? byReason[error.reason]) : undefined;
+  return known ?? errorCodeOf(error, 'group');
+}

@@ -1,0 +1,88 @@
+/** Fetch: finds where each shard ends, waits for enough records, and answers them. There are no fetch sessions. */
+import { setImmediate } from 'node:timers/promises';
+import { withAnySignal } from '../../../../lib/async/abort.js';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { ErrorCode } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { fail, longPoll } from './long-poll.js';
+import { fetchApi } from './messages.js';
+import { ReadAhead } from './read-ahead.js';
+import { RecordLoader, shardTimeoutMs } from './record-loader.js';
+import { codeOf } from './refusal.js';
+import { currentState, streamOf } from './shards.js';
+import { Watches } from './watches.js';
+import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { ResponseInit } from '../wire/schema.js';
+import type { Wanted } from './long-poll.js';
+
+interface WantedPartition extends Wanted {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+type TopicAnswer = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
+type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number];
+
+/** Calls at the same time share a round of confirmation that their leader still leads. */
+const looksAtOnce = 128;
+/** A client that has vanished holds its watches until its fetch ends. Clients take an early answer as any empty one. */
+const waitMsMax = 60_000;
+
+export function fetchHandler(parts: KafkaParts): Handler {
+  const { clock } = parts.environment;
+  const watches = new Watches(parts);
+  const ahead = new ReadAhead(parts);
+  const loader = new RecordLoader(parts, ahead);
+  return handler(fetchApi, async (request, call) => {
+    // An answer with session id 0 tells the client that it has no session, and must name its partitions every time.
+    if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
+    const untilMs = clock.monotonicMs() + Math.min(request.maxWaitMs, waitMsMax);
+    const topics = request.topics.map(({ topic, partitions }) => ({
+      topic,
+      wanted: partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }): WantedPartition => ({
+        topic,
+        partition,
+        offset,
+        bytesMax,
+      })),
+    }));
+    const all = topics.flatMap(({ wanted }) => wanted);
+    await lookAt(all, parts, ahead, call);
+    const { authorization } = call.context;
+    await withAnySignal([call.context.signal, parts.draining], (signal) =>
+      longPoll(all, { minBytes: request.minBytes, untilMs, authorization, signal }, watches, clock),
+    );
+    await loader.load(all, request.maxBytes, call);
+    return { responses: topics.map(({ topic, wanted }) => ({ topic, partitions: wanted.map(answerOf) })) };
+  });
+}
+
+async function lookAt(
+  all: readonly WantedPartition[],
+  parts: KafkaParts,
+  ahead: ReadAhead,
+  call: KafkaCall,
+): Promise<void> {
+  const context = { ...call.context, deadlineUnixMs: parts.environment.clock.wallMs() + shardTimeoutMs };
+  await inParallel(all, { width: looksAtOnce, signal: parts.stopped, pause: setImmediate }, async (wanted) => {
+    try {
+      const stream = streamOf(wanted.topic, wanted.partition);
+      const kept = ahead.find(call, stream, wanted.offset);
+      const shard = await currentState(parts.api, stream, context, kept?.shard.lsn);
+      if (kept?.shard.epoch === shard.epoch) wanted.page = kept.page;
+      if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
+      if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
+      wanted.shard = shard;
+    } catch (error) {
+      fail(wanted, error);
+    }
+  });
+}
+
+function answerOf({ partition: partitionIndex, shard, failure, records }: WantedPartition): PartitionAnswer {
+  if (shard === undefined) return { partitionIndex, errorCode: codeOf(failure) };
+  // Without transactions every record is stable, and consumers of either isolation level read to the end.
+  const { nextSeq, firstSeq } = shard;
+  return { partitionIndex, highWatermark: nextSeq, lastStableOffset: nextSeq, logStartOffset: firstSeq, records };
+}

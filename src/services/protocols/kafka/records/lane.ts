@@ -1,0 +1,196 @@
+/** The batches of one connection for one shard. They are appended in the order in which they came, without waiting for each other. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { secondFeatureLevel } from '../../../../lib/base/feature-level.js';
+import { asBuffer } from '../../../../lib/base/byte-buffer.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
+import type { RequestContext } from '../../../../server/api/api.js';
+import type { Reason } from '../../../../lib/base/errors.js';
+import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
+import type { KafkaParts } from '../wire/handler.js';
+import type { Sequence } from './batch-header.js';
+import type { ProducedBatch } from './from-kafka.js';
+import type { Position, ProducerState } from './numbering.js';
+import type { AppendPipeline, Sent } from './pipeline.js';
+
+type Context = RequestContext & { readonly signal: AbortSignal };
+type Appended = ResponseOf<'Append'>;
+
+/** The numbering that the shard has confirmed. */
+interface Numbering extends ProducerState {
+  readonly id: string;
+  readonly streamEpoch: number;
+}
+
+/** These may only mean that the producer's state was not what this node took it for. */
+const staleStateReasons: readonly Reason[] = [
+  'PRODUCER_GAP',
+  'PRODUCER_OVERLAP',
+  'PRODUCER_CONFLICT',
+  'PRODUCER_FENCED',
+  'CHECKPOINT_MISMATCH',
+  'STREAM_EPOCH_MISMATCH',
+];
+const mayBeStaleState = (error: unknown): boolean => isLogboomError(error) && staleStateReasons.includes(error.reason);
+const attemptsMax = 3;
+
+export class Lane {
+  /** Batches in flight. */
+  users = 0;
+  /** It has told the client to send a batch again, and must still know that when the batch comes. */
+  awaitsRetry = false;
+  readonly #parts: Pick<KafkaParts, 'api' | 'featureLevel'>;
+  readonly #pipeline: AppendPipeline;
+  readonly #stream: string;
+  readonly #mutex = new Semaphore(1);
+  #numbering: Numbering | undefined;
+  /** The sequence of the batch that failed first since one was confirmed; NaN if it could not be read. */
+  #failedSequence: number | undefined;
+
+  constructor(parts: Pick<KafkaParts, 'api' | 'featureLevel'>, pipeline: AppendPipeline, stream: string) {
+    this.#parts = parts;
+    this.#pipeline = pipeline;
+    this.#stream = stream;
+  }
+
+  /**
+   * The batch takes its place in the order now, and `transcoded` is called when its turn has come.
+   *
+   * @throws LogboomError
+   */
+  async append(transcoded: () => Promise<ProducedBatch>, context: Context): Promise<Appended> {
+    this.users += 1;
+    try {
+      const { stored } = await this.#mutex.run(async () => this.#send(await this.#noteRefusal(transcoded()), context));
+      return await stored;
+    } finally {
+      this.users -= 1;
+    }
+  }
+
+  async #noteRefusal(batch: Promise<ProducedBatch>): Promise<ProducedBatch> {
+    try {
+      return await batch;
+    } catch (error) {
+      if (this.#numbering === undefined) this.#failedSequence ??= Number.NaN;
+      throw error;
+    }
+  }
+
+  async #send(batch: ProducedBatch, context: Context): Promise<Sent<Appended>> {
+    const { sequence } = batch;
+    const stream = this.#stream;
+    if (sequence === undefined) return this.#pipeline.send({ stream, batch: messageOf(batch) }, context.signal);
+    const numbering = this.#numbering;
+    if (numbering?.id !== producerIdOf(sequence) || kafkaEpochOf(numbering.epoch) !== sequence.epoch) {
+      return { stored: Promise.resolve(await this.#appendAlone(batch, sequence, context)) };
+    }
+    const producer = positionOf(sequence, numbering);
+    const request = { stream, batch: messageOf(batch), producer, expectedEpoch: numbering.streamEpoch };
+    const { stored } = await this.#pipeline.send(request, context.signal);
+    return {
+      stored: stored.then(
+        (appended) => {
+          if (this.#numbering?.epoch === producer.epoch && this.#numbering.id === producer.id) {
+            this.#confirm(producer, batch, appended);
+          }
+          return appended;
+        },
+        (error: unknown) => {
+          if (mayBeStaleState(error)) return this.#mutex.run(() => this.#appendAlone(batch, sequence, context));
+          this.#failedSequence ??= sequence.first;
+          throw error;
+        },
+      ),
+    };
+  }
+
+  /** Asks where the producer stands. Later batches wait: sent with a numbering that is not confirmed, they could take its place. */
+  async #appendAlone(batch: ProducedBatch, sequence: Sequence, context: Context): Promise<Appended> {
+    const isNext = isNextOf(this.#numbering, sequence);
+    this.#numbering = undefined;
+    try {
+      return await this.#lookAndAppend(batch, sequence, isNext, context);
+    } catch (error) {
+      this.#failedSequence ??= sequence.first;
+      throw error;
+    }
+  }
+
+  /** @param isNext whether the batch before it was confirmed on this connection */
+  async #lookAndAppend(batch: ProducedBatch, sequence: Sequence, isNext: boolean, context: Context): Promise<Appended> {
+    const asked = { stream: this.#stream, producerId: producerIdOf(sequence) };
+    for (let attempt = 1; ; attempt += 1) {
+      const state = await this.#parts.api.call('GetProducer', asked, context);
+      if (!state.known && sequence.first !== 0 && !isNext) this.#requireOldest(sequence);
+      const producer = positionOf(sequence, state);
+      const begins = !state.known || producer.epoch !== state.epoch;
+      const records = begins ? await this.#firstOfNumbering(batch, producer, context) : { batch: messageOf(batch) };
+      const request = { stream: this.#stream, producer, expectedEpoch: state.streamEpoch, ...records };
+      try {
+        const appended = await (await this.#pipeline.send(request, context.signal)).stored;
+        this.#confirm(producer, batch, appended);
+        return appended;
+      } catch (error) {
+        if (!begins) throw inKafkaTerms(error, sequence, producer, batch);
+        if (!mayBeStaleState(error) || attempt === attemptsMax) throw error;
+      }
+    }
+  }
+
+  /**
+   * An unknown producer may begin anywhere, since it may have expired. But an earlier batch of it may have failed, or be on its way
+   * through another connection. Clients retry their oldest batch first, so a batch is taken when it comes for the second time.
+   */
+  #requireOldest(sequence: Sequence): void {
+    const failed = this.#failedSequence;
+    if (failed === sequence.first) return;
+    if (failed !== undefined && !isBefore(sequence.first, failed)) {
+      throw outOfOrder(sequence, 'an earlier batch of it was not stored');
+    }
+    this.#failedSequence = sequence.first;
+    this.awaitsRetry = true;
+    const message = `The shard does not know producer ${sequence.producerId}; send its oldest batch again.`;
+    throw new Refusal(ErrorCode.notLeaderOrFollower, message, 'PRODUCER_GAP');
+  }
+
+  /**
+   * Another batch may get this number first, through another node. If it had the same content, this one would pass for its repeat.
+   * A change of the producer's checkpoint makes that a refusal. Epoch 0 needs none, because every other numbering fences it.
+   */
+  async #firstOfNumbering(batch: ProducedBatch, producer: Position, context: Context): Promise<RequestInit<'Append'>> {
+    const { api, featureLevel } = this.#parts;
+    if (producer.epoch === 0 || featureLevel() < secondFeatureLevel) return { batch: messageOf(batch) };
+    const { version } = await api.call('ReadCheckpoint', { stream: this.#stream, producerId: producer.id }, context);
+    const set = [{ key: 'epoch', value: Buffer.from(String(producer.epoch)) }];
+    return { checkpointedBatch: messageOf(batch), checkpoint: { version: version + 1, set } };
+  }
+
+  #confirm({ id, epoch, firstRecordNumber }: Position, batch: ProducedBatch, { streamEpoch }: Appended): void {
+    this.#numbering = { id, known: true, epoch, nextRecordNumber: firstRecordNumber + batch.recordCount, streamEpoch };
+    this.#failedSequence = undefined;
+    this.awaitsRetry = false;
+  }
+}
+
+function isNextOf(numbering: Numbering | undefined, sequence: Sequence): boolean {
+  if (numbering?.id !== producerIdOf(sequence) || kafkaEpochOf(numbering.epoch) !== sequence.epoch) return false;
+  return nextSequenceOf(numbering) === sequence.first;
+}
+
+function messageOf(batch: ProducedBatch): RequestInit<'Append'>['batch'] {
+  const { codec, recordCount, uncompressedBytes, compressed } = batch;
+  return { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
+}
+
+function inKafkaTerms(error: unknown, sequence: Sequence, producer: Position, batch: ProducedBatch): unknown {
+  if (isLogboomError(error, 'PRODUCER_CONFLICT')) return outOfOrder(sequence, 'other records are stored under it');
+  if (!isLogboomError(error, 'PRODUCER_GAP') && !isLogboomError(error, 'PRODUCER_OVERLAP')) return error;
+  const stored = Number(error.facts['next_record_number']) - producer.firstRecordNumber;
+  if (stored < batch.recordCount)
+    return outOfOrder(sequence, `sequence ${(sequence.first + stored) & 0x7fff_ffff} is next`);
+  // Clients take this for a success without an offset.
+  const message = 'The records are stored already, in other batches, or were stored and deleted by retention.';
+  return new Refusal(ErrorCode.duplicateSequenceNumber, message, 'PRODUCER_OVERLAP');
+}

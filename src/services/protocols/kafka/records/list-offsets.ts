@@ -1,0 +1,87 @@
+/** ListOffsets: the ends of a shard, or its first record whose event time is at or after a time. */
+import { setImmediate } from 'node:timers/promises';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { handler } from '../wire/handler.js';
+import { listOffsetsApi } from './messages.js';
+import { codeOf } from './refusal.js';
+import { currentState, streamOf } from './shards.js';
+import type { Api, RequestContext } from '../../../../server/api/api.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+import type { ShardState } from './shards.js';
+
+const latest = -1;
+const earliest = -2;
+
+/** Below the 30 s after which Java's clients give up on a request. */
+const timeoutMs = 25_000;
+const looksAtOnce = 128;
+const searchesAtOnce = 4;
+const nanosPerMs = 1_000_000n;
+
+interface Found {
+  readonly offset: number;
+  readonly timestamp?: number;
+}
+
+export function listOffsetsHandler({ api, environment, stopped }: KafkaParts): Handler {
+  return handler(listOffsetsApi, async (request, call) => {
+    const context = { ...call.context, deadlineUnixMs: environment.clock.wallMs() + timeoutMs };
+    const topics = request.topics.map(({ name, partitions }) => ({
+      name,
+      asked: partitions.map(({ partitionIndex, timestamp }) => ({ name, timestamp, answer: { partitionIndex } })),
+    }));
+    const all = topics.flatMap(({ asked }) => asked);
+    const width = all.every(({ timestamp }) => timestamp < 0) ? looksAtOnce : searchesAtOnce;
+    await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, timestamp, answer }) => {
+      try {
+        const shard = await currentState(api, streamOf(name, answer.partitionIndex), context);
+        Object.assign(answer, await find(api, shard, timestamp, context));
+      } catch (error) {
+        Object.assign(answer, { errorCode: codeOf(error) });
+      }
+    });
+    return { topics: topics.map(({ name, asked }) => ({ name, partitions: asked.map(({ answer }) => answer) })) };
+  });
+}
+
+async function find(api: Api, shard: ShardState, timeMs: number, context: RequestContext): Promise<Found | undefined> {
+  if (timeMs === latest) return { offset: shard.nextSeq };
+  if (timeMs === earliest) return { offset: shard.firstSeq };
+  const nanos = BigInt(Math.max(0, timeMs)) * nanosPerMs;
+  if (BigInt.asIntN(64, nanos) !== nanos) return undefined;
+  return firstAtOrAfter(shard, (fromSeq, toSeq) => search(api, shard, { fromSeq, toSeq, nanos }, context));
+}
+
+/**
+ * A search gives the match with the earliest time, which has the lowest offset only if times ascend. So the range before it is
+ * searched again, which usually finds nothing. If it does, the range is halved from then on.
+ */
+async function firstAtOrAfter(
+  { firstSeq, nextSeq }: ShardState,
+  searchIn: (fromSeq: number, toSeq: number) => Promise<Found | undefined>,
+): Promise<Found | undefined> {
+  let best: Found | undefined;
+  // No match is below `low`, and `high` is the offset of the best.
+  for (let [low, high, round] = [firstSeq, nextSeq, 0]; low < high; round += 1) {
+    const to = round < 2 ? high : low + Math.ceil((high - low) / 2);
+    const found = await searchIn(low, to);
+    if (found === undefined) low = to;
+    else [best, high] = [found, found.offset];
+  }
+  return best;
+}
+
+/** The search index skips blocks by their least and greatest event time. It needs a replica on this node. */
+async function search(
+  api: Api,
+  { stream, epoch }: ShardState,
+  { fromSeq, toSeq, nanos }: { fromSeq: number; toSeq: number; nanos: bigint },
+  context: RequestContext,
+): Promise<Found | undefined> {
+  const request = { stream, epoch, fromSeq, toSeq, query: '{}', startUnixNanos: String(nanos), hits: { limit: 1 } };
+  for await (const { hits } of api.stream('SearchShard', request, context)) {
+    const [hit] = hits;
+    if (hit !== undefined) return { offset: hit.seq, timestamp: Number(BigInt(hit.timeUnixNanos) / nanosPerMs) };
+  }
+  return undefined;
+}

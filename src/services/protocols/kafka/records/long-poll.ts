@@ -1,0 +1,98 @@
+/** The wait of a fetch for `min_bytes`. */
+import { isTransient } from '../../../ingest/errors.js';
+import type { Clock } from '../../../../lib/base/ports/clock.js';
+import type { ShardState } from './shards.js';
+import type { Page, Watches } from './watches.js';
+
+/** One partition of a fetch, as it is learnt about. */
+export interface Wanted {
+  readonly offset: number;
+  readonly bytesMax: number;
+  /** Undefined until it is known, and after a failure. */
+  shard?: ShardState | undefined;
+  failure?: unknown;
+  /** Records from `offset` on, if a watch or an earlier fetch has brought them. */
+  page?: Page | undefined;
+  records?: Uint8Array;
+}
+
+export interface Poll {
+  readonly minBytes: number;
+  /** Monotonic. */
+  readonly untilMs: number;
+  readonly authorization: string | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** A fetch that cannot watch one of its shards ends after this long, and the client's next one looks again. */
+const unwatchedMs = 250;
+
+export function fail(wanted: Wanted, failure: unknown): void {
+  wanted.shard = undefined;
+  wanted.failure = failure;
+}
+
+/** Takes the ends of the shard from a page, unless it is older than the state. */
+export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, appliedLsn }: Page): ShardState {
+  wanted.shard = {
+    ...shard,
+    firstSeq: Math.max(firstSeq, shard.firstSeq),
+    nextSeq: Math.max(nextSeq, shard.nextSeq),
+    lsn: Math.max(appliedLsn, shard.lsn),
+  };
+  return wanted.shard;
+}
+
+/** Resolves when there is enough to read, a partition has failed, the time is over or the signal aborts. */
+export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, clock: Clock): Promise<void> {
+  const { minBytes, authorization, signal } = poll;
+  const leftMs = (): number => poll.untilMs - clock.monotonicMs();
+  let storedBytes = 0;
+  for (const { shard, offset } of all) storedBytes += shard === undefined ? Infinity : storedBytesFrom(shard, offset);
+  if (storedBytes >= minBytes || all.length === 0 || leftMs() <= 0 || signal.aborted) return Promise.resolve();
+
+  return new Promise((resolve) => {
+    let bytes = 0;
+    const cancels = new Map<Wanted, () => void>();
+    const timers = [clock.setTimer(leftMs(), finish)];
+    function finish(): void {
+      for (const cancel of cancels.values()) cancel();
+      for (const timer of timers) timer.cancel();
+      signal.removeEventListener('abort', finish);
+      resolve();
+    }
+    // From the fetch offset, so that what is there already counts with its uncompressed size.
+    function watch(wanted: Wanted, shard: ShardState, seq: number): void {
+      const cancel = watches.listen(shard, seq, authorization, (news) => {
+        if ('error' in news) return onError(wanted, news.error);
+        const { page } = news;
+        const known = learn(wanted, shard, page);
+        let end = seq;
+        for (const { batch, windowCount } of page.batches) {
+          bytes += ((batch?.uncompressedBytes ?? 0) * windowCount) / (batch?.recordCount || windowCount);
+          end += windowCount;
+        }
+        if (bytes < minBytes) return watch(wanted, known, end);
+        if (seq === wanted.offset && end === known.nextSeq) wanted.page = page;
+        finish();
+      });
+      if (cancel === undefined) finishSoon();
+      else cancels.set(wanted, cancel);
+    }
+    function finishSoon(): void {
+      if (timers.length === 1) timers.push(clock.setTimer(unwatchedMs, finish));
+    }
+    function onError(wanted: Wanted, error: unknown): void {
+      if (isTransient(error)) return finishSoon();
+      fail(wanted, error);
+      finish();
+    }
+    signal.addEventListener('abort', finish, { once: true });
+    for (const wanted of all) if (wanted.shard !== undefined) watch(wanted, wanted.shard, wanted.offset);
+  });
+}
+
+/** Estimated by the average size of the shard's records, and at least a byte for each. */
+export function storedBytesFrom({ firstSeq, nextSeq, storedBytes }: ShardState, offset: number): number {
+  return offset >= nextSeq ? 0 : (nextSeq - offset) * Math.max(1, storedBytes / Math.max(1, nextSeq - firstSeq));
+}

@@ -1,0 +1,50 @@
+/** The appends of one connection. They share an append session, which is open while any of them is in flight. */
+import { orAborted } from '../../../../lib/async/abort.js';
+import type { Api, AppendSession, RequestContext } from '../../../../server/api/api.js';
+import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
+
+export interface Sent<Result> {
+  readonly stored: Promise<Result>;
+}
+
+interface Open {
+  readonly session: AppendSession;
+  users: number;
+  /** Resolves when the last append was handed to the session, or given up. */
+  turn: Promise<unknown>;
+}
+
+export class AppendPipeline {
+  readonly #api: Api;
+  readonly #context: RequestContext;
+  #open: Open | undefined;
+
+  constructor(api: Api, context: RequestContext) {
+    this.#api = api;
+    this.#context = context;
+  }
+
+  /** Resolves when the append has its place in the order. After the signal has aborted, it may be stored all the same. */
+  send(request: RequestInit<'Append'>, signal: AbortSignal): Promise<Sent<ResponseOf<'Append'>>> {
+    const open = (this.#open ??= {
+      session: this.#api.openAppendSession(this.#context),
+      users: 0,
+      turn: Promise.resolve(),
+    });
+    const { session } = open;
+    open.users += 1;
+    const sent = open.turn.then(async () => {
+      await orAborted(session.ready(), signal);
+      return { stored: orAborted(session.append(request), signal) };
+    });
+    open.turn = sent.catch(() => {});
+    const leave = (): void => {
+      if (--open.users > 0) return;
+      // A session that has failed is replaced in this way too.
+      this.#open = undefined;
+      void session.close();
+    };
+    sent.then(({ stored }) => stored).then(leave, leave);
+    return sent;
+  }
+}

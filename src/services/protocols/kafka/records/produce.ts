@@ -1,0 +1,182 @@
+/** Produce and InitProducerId. Whatever `acks` says, a batch counts as stored when it is durable on a quorum. */
+import { setMaxListeners } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
+import { nextIdentity } from '../../../../lib/base/ports/random.js';
+import { ErrorCode, errorMessageOf, Refusal } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { Lane } from './lane.js';
+import { initProducerIdApi, produceApi } from './messages.js';
+import { AppendPipeline } from './pipeline.js';
+import { codeOf, noTransactions } from './refusal.js';
+import { streamOf } from './shards.js';
+import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { ProducedBatch } from './from-kafka.js';
+import type { ProduceJob, Transcoded } from './tasks.js';
+
+type Request = RequestOf<typeof produceApi>;
+type Response = ResponseInit<typeof produceApi>;
+type TopicAnswer = NonNullable<Response['responses']>[number];
+type PartitionAnswer = NonNullable<TopicAnswer['partitionResponses']>[number];
+
+interface Batch {
+  readonly topic: string;
+  readonly index: number;
+  readonly records: Buffer | null;
+}
+
+const protocol = 'kafka';
+const versions = { recordBatches: 3, zstd: 7 } as const;
+/** A request with a shorter timeout, or none, gets this long. */
+const timeoutMsMin = 1000;
+/** Of one connection, without those that are in use. Forgetting one costs its next batch a round trip. */
+const lanesMax = 4096;
+/** Of one request. The batches that begin together are served in one turn of the thread that runs consensus. */
+const batchesAtOnce = 256;
+
+export function produceHandler(parts: KafkaParts): Handler {
+  // The signal is the same for all requests of a connection.
+  const connections = new WeakMap<AbortSignal, Connection>();
+  return handler(produceApi, async (request, call) => {
+    const { context } = call;
+    const connection = connections.get(context.signal) ?? new Connection(parts, context);
+    connections.set(context.signal, connection);
+    const response = await connection.produce(request, call);
+    return request.acks === 0 ? undefined : response;
+  });
+}
+
+/** Ids are drawn from 2^53, so nodes need not agree on them. Two would have to be the same and meet in one shard to matter. */
+export function initProducerIdHandler({ environment, sink }: KafkaParts): Handler {
+  return handler(initProducerIdApi, ({ transactionalId }) => {
+    if (transactionalId === null) return { producerId: nextIdentity(environment.random), producerEpoch: 0 };
+    // Every client stops at this code. Some retry the others without end.
+    const refusal = noTransactions(ErrorCode.transactionalIdAuthorizationFailed);
+    sink.refused(protocol, refusal);
+    return { errorCode: refusal.kafkaCode };
+  });
+}
+
+class Connection {
+  readonly #parts: KafkaParts;
+  readonly #pipeline: AppendPipeline;
+  readonly #lanes = new Map<string, Lane>();
+
+  constructor(parts: KafkaParts, context: KafkaCall['context']) {
+    this.#parts = parts;
+    this.#pipeline = new AppendPipeline(parts.api, context);
+  }
+
+  /** Lets the next request begin when all batches have their places in the lanes. */
+  async produce(request: Request, call: KafkaCall): Promise<Response> {
+    const { environment, configuration, sink } = this.#parts;
+    const { clock } = environment;
+    if (this.#lanes.size > lanesMax) {
+      for (const [stream, lane] of this.#lanes) if (lane.users === 0 && !lane.awaitsRetry) this.#lanes.delete(stream);
+    }
+    const startedMs = clock.monotonicMs();
+    const over = new AbortController();
+    setMaxListeners(0, over.signal);
+    const unlink = linkAbort(over, call.context.signal);
+    const timeoutMs = Math.min(Math.max(timeoutMsMin, request.timeoutMs), configuration.ingest.waitMs);
+    const timer = clock.setTimer(timeoutMs, () => over.abort(timedOut(timeoutMs)));
+    const context = { ...call.context, signal: over.signal };
+
+    const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionAnswer> => {
+      try {
+        check(request, call.version);
+        sink.authorize(topic, context);
+        const lane = this.#laneOf(streamOf(topic, index));
+        const bodyBytes = records?.length ?? 0;
+        const appending = lane.append(transcoding.add(records ?? Buffer.alloc(0)), context);
+        const { firstSeq, lastSeq, repeated } = await orAborted(appending, over.signal);
+        const seconds = (clock.monotonicMs() - startedMs) / 1000;
+        sink.stored({ protocol, topic, bodyBytes, seconds }, repeated ? 0 : lastSeq - firstSeq + 1);
+        return { index, baseOffset: firstSeq };
+      } catch (error) {
+        sink.refused(protocol, error);
+        return { index, errorCode: codeOf(error), errorMessage: errorMessageOf(error) };
+      }
+    };
+    const batches = request.topicData.flatMap(({ name, partitionData }) =>
+      partitionData.map(({ index, records }) => ({ topic: name, index, records })),
+    );
+    const answers: PartitionAnswer[] = [];
+    while (answers.length < batches.length) {
+      if (answers.length > 0) await nextTurn();
+      const end = answers.length + batchesAtOnce;
+      const isLast = end >= batches.length;
+      const transcoding = new Transcoding(this.#parts, call.version, isLast);
+      const storing = batches.slice(answers.length, end).map((batch) => store(batch, transcoding));
+      if (isLast) call.startNext();
+      answers.push(...(await Promise.all(storing)));
+    }
+    timer.cancel();
+    unlink();
+    let next = 0;
+    const responses = request.topicData.map(({ name, partitionData: { length } }) => ({
+      name,
+      partitionResponses: answers.slice(next, (next += length)),
+    }));
+    return { responses };
+  }
+
+  #laneOf(stream: string): Lane {
+    const lane = this.#lanes.get(stream) ?? new Lane(this.#parts, this.#pipeline, stream);
+    this.#lanes.set(stream, lane);
+    return lane;
+  }
+}
+
+/** One task for batches of a request, which are views of one buffer. It starts when all have been added. */
+class Transcoding {
+  readonly #batches: Buffer[] = [];
+  readonly #results: Promise<Transcoded[]>;
+
+  /** @param isLast whether no other task needs the request's buffer, which is then moved to the worker */
+  constructor({ workers, sink }: KafkaParts, version: number, isLast: boolean) {
+    this.#results = Promise.resolve().then(() => {
+      const batches = isLast ? this.#batches : copied(this.#batches);
+      const filled = batches.find((batch) => batch.length > 0);
+      const job = { batches, limits: sink.limits, allowsZstd: version >= versions.zstd };
+      const moved = filled === undefined ? [] : [filled.buffer as ArrayBuffer];
+      return batches.length === 0 ? [] : workers.run<ProduceJob, Transcoded[]>({ name: 'kafka-produce' }, job, moved);
+    });
+    // A batch hears of a failure when its turn comes.
+    this.#results.catch(() => {});
+  }
+
+  add(batch: Buffer): () => Promise<ProducedBatch> {
+    const index = this.#batches.push(batch) - 1;
+    return async () => {
+      const result = (await this.#results)[index] as Transcoded;
+      if (!('refusal' in result)) return result;
+      const { code, reason, message } = result.refusal;
+      throw new Refusal(code, message, reason);
+    };
+  }
+}
+
+/** Views of one new buffer. */
+function copied(batches: readonly Buffer[]): Buffer[] {
+  const all = Buffer.allocUnsafeSlow(batches.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  return batches.map((batch) => all.subarray(at, (at += batch.copy(all, at))));
+}
+
+function check({ acks, transactionalId }: Request, version: number): void {
+  if (version < versions.recordBatches) {
+    const message = `Produce version ${version} has an old message format; configure the client for Kafka 0.11 or newer.`;
+    throw new Refusal(ErrorCode.unsupportedVersion, message, 'UNIMPLEMENTED');
+  }
+  if (acks < -1 || acks > 1) {
+    throw new Refusal(ErrorCode.invalidRequiredAcks, `acks is ${acks}; use 0, 1 or all.`);
+  }
+  if (transactionalId !== null) throw noTransactions(ErrorCode.transactionalIdAuthorizationFailed);
+}
+
+function timedOut(timeoutMs: number): Refusal {
+  const message = `The cluster did not confirm the batch within ${timeoutMs} ms. It may be stored; see \`logboom status\`, and send it again.`;
+  return new Refusal(ErrorCode.requestTimedOut, message, 'DEADLINE_EXCEEDED');
+}

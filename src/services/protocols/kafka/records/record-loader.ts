@@ -1,0 +1,221 @@
+/** Reads the records of a fetch and has them transcoded, within the node's memory for reads. */
+import { setImmediate } from 'node:timers/promises';
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { nextInteger } from '../../../../lib/base/ports/random.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { freeBytes } from '../../../../lib/platform/free-bytes.js';
+import { fail, learn, storedBytesFrom } from './long-poll.js';
+import { asStored } from './watches.js';
+import type { KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { Wanted } from './long-poll.js';
+import type { ReadAhead } from './read-ahead.js';
+import type { ShardState } from './shards.js';
+import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './to-kafka.js';
+import type { Page } from './watches.js';
+
+const mib = 2 ** 20;
+/** Clients allow 50 MiB. A smaller answer costs them another round trip, and keeps a worker from other requests for less long. */
+const answerBytesMax = 8 * mib;
+/** What a socket's buffers take at once. */
+const answerBytesMin = mib / 4;
+/** A stored batch that is larger than its page is read twice. */
+const pageBytesMin = mib;
+const pageRecordsMax = 10_000;
+const readsAtOnce = 8;
+/** A read is for so many answers, if they fit a page and there is room to keep it. */
+const answersPerRead = 8;
+/** An election takes less. Afterwards the other partitions are answered, and the client retries this one. */
+export const shardTimeoutMs = 5000;
+/** Until a shard's records have been seen. */
+const usualCompression = 4;
+const sizesMax = 20_000;
+const damageLogMs = 60_000;
+
+export class RecordLoader {
+  readonly #parts: KafkaParts;
+  readonly #ahead: ReadAhead;
+  readonly #loading: Semaphore;
+  readonly #sending: Semaphore;
+  /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
+  readonly #recordBytes = new Map<string, number>();
+  #nextLogMs = -Infinity;
+
+  constructor(parts: KafkaParts, ahead: ReadAhead) {
+    const { inFlightBytes } = parts.configuration.read;
+    this.#parts = parts;
+    this.#ahead = ahead;
+    // Those who wait are bounded by the limit on connections, each of which has one fetch at a time.
+    this.#loading = new Semaphore(inFlightBytes / 2);
+    this.#sending = new Semaphore(inFlightBytes / 2);
+  }
+
+  /** Gives `records` or a failure to those of the partitions that have records, as far as the limits go. */
+  async load(all: readonly Wanted[], requestBytesMax: number, call: KafkaCall): Promise<void> {
+    const ready = all.filter(({ shard, offset }) => shard !== undefined && shard.nextSeq > offset);
+    if (ready.length === 0) return;
+    // Not every client rotates its partitions, and the first ones would take the whole answer every time.
+    ready.push(...ready.splice(0, nextInteger(this.#parts.environment.random, ready.length)));
+    const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#answerBytesMax()));
+    const firstBatchBytesMax = Math.min(requestBytesMax, answerBytesMax);
+    const expectedBytes = ready.reduce((sum, wanted) => sum + this.#expectedBytes(wanted), 0);
+    const { signal } = call.context;
+    try {
+      const release = await this.#loading.acquire(Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax)), signal);
+      try {
+        const bytes = await this.#records(ready, { bytesMax, firstBatchBytesMax }, call);
+        if (bytes === undefined) return;
+        // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
+        call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
+        call.afterSent(() => freeBytes(bytes));
+      } finally {
+        release();
+      }
+    } catch (error) {
+      for (const wanted of ready) fail(wanted, error);
+    }
+  }
+
+  /** A consumer reads its socket only when it polls. Answers shrink as memory fills, so that a few busy ones do not hold all of it. */
+  #answerBytesMax(): number {
+    const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.used - this.#sending.used;
+    return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
+  }
+
+  /** Answers the bytes that the records of all partitions are views of. */
+  async #records(
+    ready: readonly Wanted[],
+    limits: Omit<FetchJob, 'partitions'>,
+    call: KafkaCall,
+  ): Promise<Uint8Array | undefined> {
+    const reserved: (() => void)[] = [];
+    let loaded: Loaded[];
+    let batches: KafkaBatches;
+    try {
+      loaded = await this.#readAll(ready, limits.bytesMax, reserved, call);
+      if (loaded.length === 0) return undefined;
+      const partitions = loaded.map(({ partition }) => partition);
+      batches = await this.#parts.workers.run<FetchJob, KafkaBatches>(
+        { name: 'kafka-fetch' },
+        { partitions, ...limits },
+        partitions.map(({ payloads }) => payloads.buffer),
+      );
+    } finally {
+      for (const release of reserved) release();
+    }
+    this.#handOut(loaded, batches, call);
+    return batches.bytes;
+  }
+
+  /** @param reserved gets the shares of the pages that are read ahead */
+  async #readAll(
+    ready: readonly Wanted[],
+    bytesMax: number,
+    reserved: (() => void)[],
+    call: KafkaCall,
+  ): Promise<Loaded[]> {
+    const { signal, authorization } = call.context;
+    const deadlineUnixMs = this.#parts.environment.clock.wallMs() + shardTimeoutMs;
+    const loaded: (Loaded | undefined)[] = [];
+    let bytesLeft = bytesMax;
+    const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded> => {
+      const allowed = Math.max(1, Math.min(wanted.bytesMax, bytesLeft));
+      const expected = Math.min(allowed, this.#expectedBytes(wanted));
+      const maxBytes = Math.max(pageBytesMin, allowed);
+      const isBehind = wanted.page === undefined && expected === allowed;
+      const share = isBehind ? this.#ahead.tryReserve(maxBytes) : undefined;
+      if (share !== undefined) reserved.push(share);
+      const answers = share === undefined ? 1 : answersPerRead;
+      const request = {
+        stream: shard.stream,
+        fromSeq: wanted.offset,
+        limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
+        maxBytes,
+        ...asStored,
+        // A replica here may answer, once it is as new as the shard was found to be.
+        bound: { atLeastLsn: shard.lsn },
+      };
+      bytesLeft -= expected;
+      const page =
+        wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
+      const known = learn(wanted, shard, page);
+      const partition = pack(wanted, page, allowed);
+      bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
+      return { wanted, shard: known, page, partition };
+    };
+    await inParallel(ready, { width: readsAtOnce, signal, pause: setImmediate }, async (wanted, _, index) => {
+      const { shard } = wanted;
+      if (shard === undefined || bytesLeft <= 0) return;
+      try {
+        loaded[index] = await read(wanted, shard);
+      } catch (error) {
+        fail(wanted, error);
+      }
+    });
+    return loaded.filter((each) => each !== undefined);
+  }
+
+  #handOut(loaded: readonly Loaded[], { bytes, partitions: ranges }: KafkaBatches, call: KafkaCall): void {
+    if (this.#recordBytes.size >= sizesMax) this.#recordBytes.clear();
+    ranges.forEach(({ start, end, recordCount, damage }, index) => {
+      const { wanted, shard, page } = loaded[index] as Loaded;
+      const { stream } = shard;
+      if (damage !== undefined) return this.#failDamaged(wanted, stream, new LogboomError('DATA_CORRUPT', damage));
+      wanted.records = bytes.subarray(start, end);
+      this.#ahead.keep(call, shard, page, wanted.offset + recordCount);
+      if (recordCount > 0) this.#recordBytes.set(stream, (end - start) / recordCount);
+    });
+  }
+
+  /** The answer has no place for a message, and the client asks again without end. */
+  #failDamaged(wanted: Wanted, stream: string, error: LogboomError): void {
+    const { clock, logger } = this.#parts.environment;
+    fail(wanted, error);
+    if (clock.monotonicMs() < this.#nextLogMs) return;
+    this.#nextLogMs = clock.monotonicMs() + damageLogMs;
+    logger.error('Kafka fetch found a corrupt batch', { stream, seq: wanted.offset, error });
+  }
+
+  #expectedBytes(wanted: Wanted): number {
+    const { shard, offset, bytesMax } = wanted;
+    if (shard === undefined) return 0;
+    return Math.max(1, Math.min(bytesMax, (shard.nextSeq - offset) * this.#recordBytesOf(wanted, shard)));
+  }
+
+  #recordBytesOf({ offset }: Wanted, shard: ShardState): number {
+    const known = this.#recordBytes.get(shard.stream);
+    return known ?? (usualCompression * storedBytesFrom(shard, offset)) / (shard.nextSeq - offset);
+  }
+}
+
+interface Loaded {
+  readonly wanted: Wanted;
+  readonly shard: ShardState;
+  readonly page: Page;
+  readonly partition: FetchedPartition;
+}
+
+/**
+ * Copies the batch at the offset, and those after it of which half seems to fit: the next fetch decompresses a cut one again. A
+ * batch has all its records, also those outside the page's window.
+ */
+function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): FetchedPartition {
+  const batches: FetchedBatch[] = [];
+  const pieces: Uint8Array[] = [];
+  let [end, bytes] = [0, 0];
+  for (const { batch, firstSeq, appendTimeUnixMs: appendTimeMs } of page.batches) {
+    const payload = batch?.compressed ?? batch?.records;
+    if (batch === undefined || payload === undefined) break;
+    const { codec, recordCount, uncompressedBytes } = batch;
+    const skip = Math.max(0, offset - firstSeq);
+    if (skip >= recordCount) continue;
+    if (bytes + uncompressedBytes / 2 > allowed && batches.length > 0) break;
+    bytes += uncompressedBytes * (1 - skip / recordCount);
+    end += payload.length;
+    pieces.push(payload);
+    batches.push({ codec, recordCount, uncompressedBytes, appendTimeMs, skip, end });
+  }
+  const payloads = Buffer.allocUnsafeSlow(end);
+  pieces.forEach((piece, index) => payloads.set(piece, batches[index - 1]?.end ?? 0));
+  return { offset, bytesMax, batches, payloads };
+}

@@ -1,0 +1,42 @@
+/** Finds the shard that a Kafka partition is. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { shardName, topicShardsMax } from '../../../../lib/base/shards.js';
+import type { Api, RequestContext } from '../../../../server/api/api.js';
+
+/** @throws LogboomError STREAM_NAME_INVALID, STREAM_NOT_FOUND */
+export function streamOf(topic: string, partition: number): string {
+  if (topic === '' || topic.includes('#')) {
+    throw new LogboomError('STREAM_NAME_INVALID', 'A topic name may not be empty or contain #.');
+  }
+  if (partition >= 0 && partition < topicShardsMax) return shardName(topic, partition);
+  throw new LogboomError('STREAM_NOT_FOUND', `The topic has no partition ${partition}.`);
+}
+
+export interface ShardState {
+  readonly stream: string;
+  readonly epoch: number;
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  readonly storedBytes: number;
+  /** A replica that has applied this LSN is at least as new. */
+  readonly lsn: number;
+}
+
+/**
+ * With all that was acknowledged before the call: a stale end stalls consumers, and one that goes back fails Spark's jobs.
+ *
+ * @param atLeastLsn for a consumer that is known to be behind: a replica that has got so far may answer
+ */
+export async function currentState(
+  api: Api,
+  name: string,
+  context: RequestContext,
+  atLeastLsn?: number,
+): Promise<ShardState> {
+  const bound = atLeastLsn === undefined ? undefined : { atLeastLsn };
+  const { stream, appliedLsn } = await api.call('GetStream', { name, bound }, context);
+  if (stream === undefined || stream.deleting)
+    throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
+  const { epoch, firstSeq, nextSeq, storedBytes } = stream;
+  return { stream: name, epoch, firstSeq, nextSeq, storedBytes, lsn: appliedLsn };
+}

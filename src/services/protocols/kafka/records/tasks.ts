@@ -1,0 +1,62 @@
+/** What the workers do for Produce and Fetch. */
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { freeBytes } from '../../../../lib/platform/free-bytes.js';
+import { asBuffer } from '../../../../lib/base/byte-buffer.js';
+import { fromKafka } from './from-kafka.js';
+import { codeOf } from './refusal.js';
+import { toKafka } from './to-kafka.js';
+import type { Reason } from '../../../../lib/base/errors.js';
+import type { IngestLimits } from '../../../ingest/limits.js';
+import type { Task } from '../../../../lib/platform/worker-pool.js';
+import type { ErrorCode } from '../wire/error-codes.js';
+import type { ProducedBatch } from './from-kafka.js';
+import type { FetchJob, KafkaBatches } from './to-kafka.js';
+
+export interface ProduceJob {
+  /** One for each partition. */
+  readonly batches: readonly Uint8Array[];
+  readonly allowsZstd: boolean;
+  readonly limits: IngestLimits;
+}
+
+export type Transcoded =
+  ProducedBatch | { readonly refusal: { readonly code: ErrorCode; readonly reason: Reason; readonly message: string } };
+
+export const produceTask: Task<ProduceJob, Transcoded[]> = {
+  name: 'kafka-produce',
+  run({ batches, limits, allowsZstd }) {
+    let bytesLeft = limits.bodyBytes;
+    const results = batches.map((bytes): Transcoded => {
+      try {
+        if (bytesLeft <= 0) throw tooMuchAtOnce(limits.bodyBytes);
+        const batch = fromKafka(asBuffer(bytes), limits.records, { allowsZstd });
+        bytesLeft -= batch.uncompressedBytes;
+        return batch;
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        // It may have been decompressed up to the limit before it was refused.
+        bytesLeft -= limits.records.batchBytesMax;
+        return { refusal: { code: codeOf(error), reason: error.reason, message: error.message } };
+      }
+    });
+    if (batches[0] !== undefined) freeBytes(batches[0]);
+    return results;
+  },
+  moved: (results) => results.flatMap((each) => ('refusal' in each ? [] : [each.compressed.buffer as ArrayBuffer])),
+};
+
+export const fetchTask: Task<FetchJob, KafkaBatches> = {
+  name: 'kafka-fetch',
+  run(job) {
+    const batches = toKafka(job);
+    for (const { payloads } of job.partitions) freeBytes(payloads);
+    return batches;
+  },
+  moved: ({ bytes }) => [bytes.buffer as ArrayBuffer],
+};
+
+/** Clients retry this, and the batches before it are then out of the way. */
+function tooMuchAtOnce(bytesMax: number): LogboomError {
+  const message = `Uncompressed, the request exceeds the ${bytesMax} bytes of ingest.bodyBytes; send this batch again.`;
+  return new LogboomError('QUEUE_FULL', message);
+}

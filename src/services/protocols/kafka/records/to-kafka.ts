@@ -1,0 +1,276 @@
+/** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
+import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../../lib/base/varint.js';
+import { ByteBuffer, reusedRoom } from '../../../../lib/base/byte-buffer.js';
+import { Codec } from '../../../../lib/base/ports/compressor.js';
+import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../../lib/records/reader.js';
+import { recordSetOf } from '../../../../lib/zstd/sync.js';
+import { headerBytes, writeHeader } from './batch-header.js';
+import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
+
+export interface FetchedBatch {
+  readonly codec: number;
+  readonly recordCount: number;
+  readonly uncompressedBytes: number;
+  readonly appendTimeMs: number;
+  /** Its records before the fetch offset. */
+  readonly skip: number;
+  /** Where it ends in `payloads`; it begins at the end of the one before. */
+  readonly end: number;
+}
+
+/** Consecutive batches of one shard. */
+export interface FetchedPartition {
+  readonly offset: number;
+  readonly bytesMax: number;
+  readonly batches: readonly FetchedBatch[];
+  readonly payloads: Uint8Array<ArrayBuffer>;
+}
+
+export interface FetchJob {
+  readonly partitions: readonly FetchedPartition[];
+  readonly bytesMax: number;
+  /**
+   * The answer's first batch has this limit in place of the others: each fetch of a part of it would decompress all of it. Only
+   * its first record may exceed this too.
+   */
+  readonly firstBatchBytesMax: number;
+}
+
+/** A range of `bytes`, which is empty if no record fits. */
+interface Written {
+  readonly start: number;
+  readonly end: number;
+  readonly recordCount: number;
+  /** What is wrong with the batch at the fetch offset. */
+  readonly damage: string | undefined;
+}
+
+export interface KafkaBatches {
+  readonly bytes: Uint8Array;
+  readonly partitions: readonly Written[];
+}
+
+export function toKafka(job: FetchJob): KafkaBatches {
+  const { partitions, bytesMax } = job;
+  let expectedBytes = 0;
+  for (const { batches } of partitions) for (const batch of batches) expectedBytes += batch.uncompressedBytes;
+  const out = new ByteBuffer(Math.min(expectedBytes, bytesMax) + partitions.length * headerBytes);
+  const written = partitions.map((partition) => writePartition(out, partition, job));
+  return { bytes: out.written, partitions: written };
+}
+
+/** Writes the records that fit. They have no gap, so the next fetch goes on with the rest. */
+function writePartition(
+  out: ByteBuffer,
+  { offset, bytesMax, batches, payloads }: FetchedPartition,
+  job: FetchJob,
+): Written {
+  const writer = new BatchWriter(out);
+  const endMax = Math.min(writer.start + bytesMax, job.bytesMax);
+  let damage: string | undefined;
+  let start = 0;
+  try {
+    for (const batch of batches) {
+      const isFirst = writer.start === 0 && writer.recordCount === 0;
+      if (!isFirst && out.length >= endMax) break;
+      const recordSet = recordSetOf(batch, payloads.subarray(start, batch.end), room);
+      if (!writer.addAll(batch, recordSet, isFirst ? job.firstBatchBytesMax : endMax)) break;
+      start = batch.end;
+    }
+  } catch (error) {
+    if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+    // The records before a damaged batch are answered, and the next fetch begins with it.
+    if (writer.recordCount === 0) damage = error.message;
+  }
+  const recordCount = writer.finish(offset);
+  return { start: writer.start, end: out.length, recordCount, damage };
+}
+
+// A thread has one batch open at a time.
+const room = reusedRoom();
+const records = new RecordReader();
+
+// Of one record, as Kafka encodes them.
+const key = new ByteBuffer(256);
+const headers = new ByteBuffer(1024);
+
+const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
+const nullLength = zigzag(-1);
+const lengthBytesMax = 5;
+
+class BatchWriter implements AttributeVisitor {
+  readonly start: number;
+  recordCount = 0;
+  readonly #out: ByteBuffer;
+  #baseMs = 0;
+  #maxMs = -Infinity;
+  /** Of the timestamps that attributes hold. */
+  #maxExactMs: bigint | undefined;
+  // Of one record.
+  #headerCount = 0;
+  #isValueEmpty = false;
+  #isValueNull = false;
+  #exactMs: bigint | undefined;
+
+  constructor(out: ByteBuffer) {
+    this.#out = out;
+    this.start = out.length;
+    out.reserve(headerBytes);
+    out.length += headerBytes;
+  }
+
+  /** False if a record did not fit. */
+  addAll(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
+    records.open(recordSet, batch.codec === Codec.zstdLabels, batch.recordCount);
+    while (records.next(batch.skip)) if (!this.#add(batch, recordSet, endMax)) return false;
+    return true;
+  }
+
+  finish(baseOffset: number): number {
+    const { recordCount } = this;
+    const out = this.#out;
+    if (recordCount === 0) {
+      out.length = this.start;
+      return 0;
+    }
+    const exact = this.#maxExactMs;
+    const maxTimestamp = exact !== undefined && exact > this.#maxMs ? exact : BigInt(this.#maxMs);
+    const batch = out.bytes.subarray(this.start, out.length);
+    writeHeader(batch, { baseOffset, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
+    return recordCount;
+  }
+
+  attribute(bytes: Buffer, nameStart: number, nameEnd: number, start: number, end: number): void {
+    const name = reservedOf(bytes, nameStart, nameEnd);
+    if (name !== undefined && this.#takeReserved(name, bytes, nameStart + name.length, nameEnd, start, end)) return;
+    this.#beginHeader(bytes, nameStart, nameEnd);
+    writeBytes(headers, bytes, start, end);
+  }
+
+  #add(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
+    records.enter();
+    const { valueStart, valueEnd } = records;
+    const timeMs = records.timestampMs(batch.appendTimeMs);
+    const valueBytes = valueEnd - valueStart;
+    const exactMs = this.#readAttributes(recordSet);
+    if (key.length === 0) writeLength(key, nullLength, 0);
+    if (this.recordCount === 0) this.#baseMs = timeMs;
+    const timeDelta = exactMs === undefined ? zigzag(timeMs - this.#baseMs) : bigZigzag(exactMs, this.#baseMs);
+    const valueLength = this.#isValueNull ? nullLength : zigzag(valueBytes);
+    const length =
+      1 +
+      (typeof timeDelta === 'number' ? varintBytes(timeDelta) : bigVarintBytes(timeDelta)) +
+      varintBytes(zigzag(this.recordCount)) +
+      key.length +
+      varintBytes(valueLength) +
+      valueBytes +
+      varintBytes(zigzag(this.#headerCount)) +
+      headers.length;
+    const out = this.#out;
+    const total = varintBytes(zigzag(length)) + length;
+    if (out.length + total > endMax && (this.start > 0 || this.recordCount > 0)) return false;
+
+    out.reserve(total);
+    const { bytes } = out;
+    let at = writeVarint(bytes, out.length, zigzag(length));
+    bytes[at++] = 0;
+    at = typeof timeDelta === 'number' ? writeVarint(bytes, at, timeDelta) : writeBigVarint(bytes, at, timeDelta);
+    out.length = writeVarint(bytes, at, zigzag(this.recordCount));
+    out.append(key);
+    out.length = writeVarint(bytes, out.length, valueLength);
+    out.copy(recordSet, valueStart, valueEnd);
+    out.length = writeVarint(bytes, out.length, zigzag(this.#headerCount));
+    out.append(headers);
+
+    this.recordCount += 1;
+    if (exactMs === undefined) this.#maxMs = Math.max(this.#maxMs, timeMs);
+    else if (this.#maxExactMs === undefined || exactMs > this.#maxExactMs) this.#maxExactMs = exactMs;
+    return true;
+  }
+
+  /** Answers the timestamp, if an attribute holds it. */
+  #readAttributes(recordSet: Buffer): bigint | undefined {
+    key.length = headers.length = this.#headerCount = 0;
+    this.#isValueEmpty = records.valueEnd === records.valueStart;
+    this.#isValueNull = false;
+    this.#exactMs = undefined;
+    if (records.labelSet > 0) visitAttributes(recordSet, records.labelsStart(), records.labelsEnd(), this);
+    if (records.attributesEnd > 0) visitAttributes(recordSet, records.attributesStart, records.attributesEnd, this);
+    return this.#exactMs;
+  }
+
+  /** False for an attribute of another sender that does not follow the rules: it stays a header, so that nothing is lost. */
+  #takeReserved(name: Buffer, bytes: Buffer, restStart: number, restEnd: number, start: number, end: number): boolean {
+    switch (name) {
+      case reserved.key:
+        if (key.length > 0) return false;
+        writeBytes(key, bytes, start, end);
+        return true;
+      case reserved.binaryKey:
+        if (key.length > 0 || !isBase64(bytes, start, end)) return false;
+        writeBase64(key, bytes, start, end);
+        return true;
+      case reserved.nullValue:
+        if (this.#isValueNull || !this.#isValueEmpty || !isSame(bytes, start, end, trueText)) return false;
+        this.#isValueNull = true;
+        return true;
+      case reserved.timestamp:
+        if (this.#exactMs !== undefined) return false;
+        this.#exactMs = int64Of(bytes.toString('latin1', start, end));
+        return this.#exactMs !== undefined;
+      case reserved.binaryHeader:
+        if (!isBase64(bytes, start, end)) return false;
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeBase64(headers, bytes, start, end);
+        return true;
+      case reserved.nullHeader:
+        if (!isSame(bytes, start, end, trueText)) return false;
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeLength(headers, nullLength, 0);
+        return true;
+      default:
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeBytes(headers, bytes, start, end);
+        return true;
+    }
+  }
+
+  #beginHeader(bytes: Buffer, nameStart: number, nameEnd: number): void {
+    this.#headerCount += 1;
+    writeBytes(headers, bytes, nameStart, nameEnd);
+  }
+}
+
+/** Also makes room for the bytes that follow. */
+function writeLength(out: ByteBuffer, encoded: number, following: number): void {
+  out.reserve(lengthBytesMax + following);
+  out.length = writeVarint(out.bytes, out.length, encoded);
+}
+
+function writeBytes(out: ByteBuffer, bytes: Buffer, start: number, end: number): void {
+  writeLength(out, zigzag(end - start), end - start);
+  out.copy(bytes, start, end);
+}
+
+function isBase64(bytes: Buffer, start: number, end: number): boolean {
+  return (end - start) % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(bytes.toString('latin1', start, end));
+}
+
+function writeBase64(out: ByteBuffer, bytes: Buffer, start: number, end: number): void {
+  const text = bytes.toString('latin1', start, end);
+  const length = Buffer.byteLength(text, 'base64');
+  writeLength(out, zigzag(length), length);
+  out.length += out.bytes.write(text, out.length, length, 'base64');
+}
+
+function int64Of(text: string): bigint | undefined {
+  const value = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined;
+  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
+}
+
+/** The delta wraps around, as the addition does in clients. */
+function bigZigzag(exactMs: bigint, baseMs: number): bigint {
+  const delta = BigInt.asIntN(64, exactMs - BigInt(baseMs));
+  return (delta << 1n) ^ (delta >> 63n);
+}

@@ -1,0 +1,73 @@
+/** Sends the answers of a connection in the order of its requests. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import type { Socket } from 'node:net';
+import type { Clock } from '../../../../lib/base/ports/clock.js';
+
+/** Undefined if the request gets none. */
+export type Answer = readonly Uint8Array[] | undefined;
+
+export interface AnswerQueueParts {
+  readonly socket: Socket;
+  readonly clock: Clock;
+  /** For one answer to leave. */
+  readonly timeoutMs: number;
+  /** Is to destroy the socket. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** The next request of a connection is not read while so many are unanswered. */
+const unansweredMax = 64;
+
+export class AnswerQueue {
+  readonly #parts: AnswerQueueParts;
+  /** Each resolves when its answer has left, or never will. Oldest first. */
+  readonly #unanswered: Promise<void>[] = [];
+
+  constructor(parts: AnswerQueueParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the answer has left, or never will. One that rejects costs the connection, after those before it have left. */
+  add(answer: Promise<Answer>): Promise<void> {
+    // The rejection is handled in its turn.
+    answer.catch(() => {});
+    const sent = this.allSent()
+      .then(() => answer)
+      .then((pieces) => pieces && this.#write(pieces))
+      .catch(this.#parts.onFailure)
+      .finally(() => void this.#unanswered.shift());
+    this.#unanswered.push(sent);
+    return sent;
+  }
+
+  /** Resolves when another answer may be added. */
+  room(): Promise<void> {
+    return this.#unanswered.at(-unansweredMax) ?? Promise.resolve();
+  }
+
+  allSent(): Promise<void> {
+    return this.#unanswered.at(-1) ?? Promise.resolve();
+  }
+
+  #write(pieces: readonly Uint8Array[]): Promise<void> {
+    const { socket, clock, timeoutMs, onFailure } = this.#parts;
+    if (!socket.writable) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(timeoutMs, () => onFailure(notRead(timeoutMs)));
+      const onDone = (): void => {
+        timer.cancel();
+        socket.off('close', onDone);
+        resolve();
+      };
+      socket.on('close', onDone).cork();
+      for (const [index, piece] of pieces.entries())
+        socket.write(piece, index === pieces.length - 1 ? onDone : undefined);
+      socket.uncork();
+    });
+  }
+}
+
+function notRead(timeoutMs: number): LogboomError {
+  const message = `the client did not read an answer within ingest.receiveTimeoutMs (${timeoutMs} ms)`;
+  return new LogboomError('DEADLINE_EXCEEDED', message);
+}

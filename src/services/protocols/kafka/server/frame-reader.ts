@@ -1,0 +1,132 @@
+/** Cuts the bytes of a connection into frames, within the node's budget of memory. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { GrowingMemory } from '../../common/growing-memory.js';
+import { StallWatch } from '../../common/stall-watch.js';
+import { malformed } from '../wire/bytes.js';
+import type { Connection } from '../../common/tcp-server.js';
+import type { KafkaParts } from '../wire/handler.js';
+import type { MemoryPool, RequestMemory } from './request-memory.js';
+
+export interface FrameHead {
+  /** Of the frame, without the four bytes that state it. */
+  readonly size: number;
+  /** Only a Produce may be large, and must be finished after its client has left. */
+  readonly isProduce: boolean;
+}
+
+export interface Frame {
+  /** They have an ArrayBuffer to themselves. */
+  readonly bytes: Buffer;
+  readonly release: () => void;
+}
+
+const produceKey = 0;
+/** The size and the API key. No request, and no message of SASL/PLAIN, is shorter. */
+const headBytes = 6;
+const unauthenticatedBytesMax = 16 * 1024;
+/** Of a request without records. The largest are the assignments of a group. */
+const controlBytesMax = 8 * 2 ** 20;
+/** Heartbeats and fetches do not wait for memory. A connection buffers about as much by itself. */
+const unreservedBytes = 64 * 1024;
+/** Memory is reserved at most this far ahead of the bytes, so that a client that stalls keeps little from the others. */
+const reserveStepBytes = 2 ** 20;
+
+export class FrameReader {
+  readonly #parts: KafkaParts;
+  readonly #connection: Connection;
+  readonly #memory: RequestMemory;
+  #unread: Buffer = Buffer.alloc(0);
+
+  constructor(parts: KafkaParts, connection: Connection, memory: RequestMemory) {
+    this.#parts = parts;
+    this.#connection = connection;
+    this.#memory = memory;
+  }
+
+  /**
+   * Undefined at the end. A client has `ingest.receiveTimeoutMs` for each request, and as long for all until it is admitted.
+   *
+   * @throws LogboomError DEADLINE_EXCEEDED, INVALID_ARGUMENT
+   */
+  async head(isAdmitted: boolean): Promise<FrameHead | undefined> {
+    if (isAdmitted) this.#connection.restartTimeout();
+    while (this.#unread.length < headBytes) {
+      const chunk = await this.#connection.read(!isAdmitted || this.#unread.length > 0);
+      if (chunk === undefined) return undefined;
+      this.#unread = this.#unread.length === 0 ? chunk : Buffer.concat([this.#unread, chunk]);
+    }
+    return { size: this.#unread.readUInt32BE(0), isProduce: this.#unread.readInt16BE(4) === produceKey };
+  }
+
+  /**
+   * The frame that `head` has found; undefined if the bytes end before it does.
+   *
+   * @throws LogboomError REQUEST_TOO_LARGE, INVALID_ARGUMENT, DEADLINE_EXCEEDED, QUEUE_FULL, SHUTTING_DOWN
+   */
+  async frame(head: FrameHead, isAdmitted: boolean): Promise<Frame | undefined> {
+    this.#checkSize(head, isAdmitted);
+    this.#unread = this.#unread.subarray(4);
+    const pool = head.isProduce ? this.#memory.produce : this.#memory.other;
+    const isReserved = isAdmitted && (head.isProduce || head.size > unreservedBytes);
+    const memory = isReserved ? new GrowingMemory(pool) : undefined;
+    const release = (): void => memory?.release();
+    let bytes: Buffer | undefined;
+    try {
+      bytes = await this.#read(head.size, pool, memory);
+      return bytes && { bytes, release };
+    } finally {
+      if (bytes === undefined) release();
+    }
+  }
+
+  async #read(
+    size: number,
+    { sink, clock }: MemoryPool,
+    memory: GrowingMemory | undefined,
+  ): Promise<Buffer | undefined> {
+    let stall: LogboomError | undefined;
+    const isMemoryAwaited = (): boolean => sink.isMemoryAwaited;
+    const stallWatch = new StallWatch({ clock, isMemoryAwaited }, (error) => {
+      stall = error;
+      this.#connection.stopReading(0, 0);
+    });
+    // Pages that nothing was written to take no memory.
+    const bytes = Buffer.allocUnsafeSlow(size);
+    try {
+      for (let length = 0, reserved = 0; ;) {
+        const taken = Math.min(this.#unread.length, size - length);
+        if (memory !== undefined && length + taken > reserved) {
+          const wanted = Math.min(size, length + taken + reserveStepBytes);
+          stallWatch.stop();
+          await memory.reserve(wanted - reserved);
+          reserved = wanted;
+          if (length + taken < size) stallWatch.start();
+        }
+        length += this.#unread.copy(bytes, length, 0, taken);
+        this.#unread = this.#unread.subarray(taken);
+        if (length === size) return bytes;
+        const chunk = await this.#connection.read(true);
+        if (stall !== undefined) throw stall;
+        if (chunk === undefined) return undefined;
+        stallWatch.count(chunk.length);
+        this.#unread = chunk;
+      }
+    } finally {
+      stallWatch.stop();
+    }
+  }
+
+  #checkSize({ size, isProduce }: FrameHead, isAdmitted: boolean): void {
+    const { bodyBytes } = this.#parts.sink.limits;
+    const [max, limit] = !isAdmitted
+      ? [unauthenticatedBytesMax, 'the limit before SASL authentication']
+      : isProduce
+        ? [bodyBytes, 'ingest.bodyBytes']
+        : [controlBytesMax, 'the limit of a request without records'];
+    if (size <= max) return;
+    if (/^(GET|PUT|PRI|POST|HEAD) /.test(this.#unread.toString('latin1', 0, headBytes))) {
+      throw malformed('the client speaks HTTP or gRPC, and this port is for Kafka clients');
+    }
+    throw new LogboomError('REQUEST_TOO_LARGE', `a request has ${size} bytes, and ${limit} is ${max}`);
+  }
+}

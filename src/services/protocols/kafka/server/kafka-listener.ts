@@ -1,0 +1,79 @@
+/** The listener for Kafka clients. */
+import { setMaxListeners } from 'node:events';
+import { shuttingDown } from '../../../../server/api/common/admission.js';
+import { listenerAddress } from '../../../../server/config/index.js';
+import { formatAddress } from '../../../../lib/platform/listen.js';
+import { withPeer } from '../../common/node-receiver.js';
+import { TcpServer } from '../../common/tcp-server.js';
+import { BrokerDirectory } from '../cluster/brokers.js';
+import { metadataHandler } from '../cluster/metadata.js';
+import { topicAdminHandlers } from '../cluster/topic-admin.js';
+import { groupHandlers } from '../groups/index.js';
+import { recordHandlers } from '../records/index.js';
+import { KafkaMetrics } from './kafka-metrics.js';
+import { requestMemory } from './request-memory.js';
+import { Session } from './session.js';
+import type { Listener, ListenerParts } from '../../common/listener.js';
+import type { KafkaCluster } from '../cluster/brokers.js';
+import type { ClusterParts } from '../cluster/topics.js';
+import type { Handler } from '../wire/handler.js';
+
+/** What this listener needs of its node, beyond what all listeners get. */
+export interface KafkaNode {
+  readonly featureLevel: () => number;
+  readonly cluster: KafkaCluster;
+}
+
+/** These are advertised, with ApiVersions and SASL. */
+function allHandlers(parts: ClusterParts): Handler[] {
+  return [metadataHandler(parts), ...topicAdminHandlers(parts), ...recordHandlers(parts), ...groupHandlers(parts)];
+}
+
+export class KafkaListener implements Listener {
+  readonly #tcp: TcpServer;
+  readonly #brokers: BrokerDirectory;
+  readonly #draining = new AbortController();
+  readonly #stopped = new AbortController();
+
+  constructor(node: ListenerParts & KafkaNode, makeHandlers = allHandlers) {
+    const { environment, configuration, sink, tls } = node;
+    const [draining, stopped] = [this.#draining.signal, this.#stopped.signal];
+    setMaxListeners(0, draining, stopped);
+    this.#brokers = new BrokerDirectory(node.cluster, configuration);
+    const parts = { ...node, brokers: this.#brokers, draining, stopped };
+    const metrics = new KafkaMetrics(environment.metrics);
+    const shared = { parts, handlers: makeHandlers(parts), metrics, memory: requestMemory(parts) };
+    const { connections, receiveTimeoutMs } = configuration.ingest;
+    const refused = (error: unknown, peer?: string): void => sink.refused('kafka', withPeer(error, peer));
+    const address = listenerAddress(configuration, 'kafka');
+    this.#tcp = new TcpServer(
+      { ...address, clock: environment.clock, tls, connections, receiveTimeoutMs, sink: { refused } },
+      'kafka',
+      (connection) => {
+        metrics.countConnection(1);
+        return new Session(shared, connection).run().finally(() => metrics.countConnection(-1));
+      },
+    );
+  }
+
+  /** Returns `HOST:PORT`, as in `bootstrap.servers`. */
+  async run(): Promise<string> {
+    const { address, port } = await this.#tcp.listen();
+    this.#brokers.announce(port);
+    return formatAddress(address, port);
+  }
+
+  /** Requests that have begun are answered. Clients send the others again, to another broker. */
+  drain(): Promise<void> {
+    this.#brokers.withdraw();
+    this.#draining.abort(shuttingDown());
+    return this.#tcp.drain((connection) => connection.stopReading(0, 0));
+  }
+
+  stop(): void {
+    this.#brokers.withdraw();
+    this.#draining.abort(shuttingDown());
+    this.#stopped.abort(shuttingDown());
+    this.#tcp.stop();
+  }
+}

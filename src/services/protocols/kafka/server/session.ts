@@ -1,0 +1,196 @@
+/** One connection: reads its requests in order, lets in those that it may make, and gives each to its handler. */
+import { setMaxListeners } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { ErrorCode } from '../wire/error-codes.js';
+import { readRequest, responseFrame, sized } from '../wire/frames.js';
+import { handler } from '../wire/handler.js';
+import { AnswerQueue } from './answer-queue.js';
+import { FrameReader } from './frame-reader.js';
+import { apiVersions } from './messages.js';
+import { Sasl } from './sasl.js';
+import type { Connection } from '../../common/tcp-server.js';
+import type { RequestFrame } from '../wire/frames.js';
+import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { ResponseInit } from '../wire/schema.js';
+import type { Answer } from './answer-queue.js';
+import type { Frame } from './frame-reader.js';
+import type { KafkaMetrics } from './kafka-metrics.js';
+import type { RequestMemory } from './request-memory.js';
+
+export interface SessionParts {
+  readonly parts: KafkaParts;
+  /** Those for clients that are admitted. */
+  readonly handlers: readonly Handler[];
+  readonly metrics: KafkaMetrics;
+  readonly memory: RequestMemory;
+}
+
+/** A client that sends requests without a pause lets other work run this often. */
+const turnMs = 2;
+
+export class Session {
+  readonly #parts: KafkaParts;
+  readonly #metrics: KafkaMetrics;
+  readonly #connection: Connection;
+  readonly #frames: FrameReader;
+  readonly #answers: AnswerQueue;
+  readonly #sasl: Sasl;
+  /** Those that need no token. */
+  readonly #greetings: readonly Handler[];
+  readonly #handlers: readonly Handler[];
+  readonly #closed = new AbortController();
+  /** Resolves when the next request may begin. */
+  #mayStart: Promise<void> = Promise.resolve();
+  #wake: (() => void) | undefined;
+  #lastProduce: Promise<void> | undefined;
+  #failure: unknown;
+
+  constructor({ parts, handlers, metrics, memory }: SessionParts, connection: Connection) {
+    const { environment, configuration, authenticator } = parts;
+    const { socket } = connection;
+    const onFailure = (error: unknown): void => {
+      this.#failure ??= error;
+      socket.destroy();
+    };
+    this.#parts = parts;
+    this.#metrics = metrics;
+    this.#connection = connection;
+    this.#frames = new FrameReader(parts, connection, memory);
+    const timeoutMs = configuration.ingest.receiveTimeoutMs;
+    this.#answers = new AnswerQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
+    this.#sasl = new Sasl(authenticator, onFailure);
+    this.#greetings = [handler(apiVersions, () => this.#versions(ErrorCode.none)), ...this.#sasl.handlers];
+    this.#handlers = [...handlers, ...this.#greetings];
+    setMaxListeners(0, this.#closed.signal);
+    socket.once('close', () => this.#close());
+  }
+
+  /** Resolves when the connection is to be closed; rejects if that is for a fault. */
+  async run(): Promise<void> {
+    const { draining } = this.#parts;
+    try {
+      await this.#serve();
+    } catch (error) {
+      if (!draining.aborted) this.#failure ??= error;
+    }
+    // With acks=0, a producer may leave as soon as it has sent its records.
+    await this.#untilClosed(draining.aborted ? this.#answers.allSent() : this.#lastProduce);
+    this.#close();
+    if (this.#failure !== undefined) throw this.#failure as Error;
+  }
+
+  async #serve(): Promise<void> {
+    const { clock } = this.#parts.environment;
+    const sasl = this.#sasl;
+    for (let turnEndMs = clock.monotonicMs() + turnMs; ;) {
+      // Read before the last request is answered, which is how a client that leaves a long poll is noticed.
+      const head = await this.#frames.head(sasl.isAdmitted);
+      if (head === undefined) return;
+      await this.#untilClosed(this.#mayStart);
+      if (clock.monotonicMs() >= turnEndMs) {
+        await nextTurn();
+        turnEndMs = clock.monotonicMs() + turnMs;
+      }
+      if (this.#connection.socket.destroyed) return;
+      const frame = await this.#frames.frame(head, sasl.isAdmitted);
+      if (frame === undefined) return;
+      const sent = this.#start(frame);
+      if (head.isProduce) this.#lastProduce = sent;
+      if (sasl.isAdmitted && sasl.failure === undefined) continue;
+      await this.#untilClosed(sent);
+      if (sasl.failure !== undefined) throw sasl.failure as Error;
+    }
+  }
+
+  /** Resolves when the answer has left, or never will. */
+  #start({ bytes, release }: Frame): Promise<void> {
+    const callbacks: (() => void)[] = [];
+    let isSent = false;
+    let startNext = (): void => {};
+    const started = new Promise<void>((resolve) => (startNext = resolve));
+    const answer = this.#answer(bytes, {
+      startNext,
+      afterSent: (callback) => (isSent ? callback() : void callbacks.push(callback)),
+    });
+    const sent = this.#answers.add(answer.finally(release)).then(() => {
+      isSent = true;
+      startNext();
+      for (const callback of callbacks) callback();
+    });
+    this.#mayStart = started.then(() => this.#answers.room());
+    return sent;
+  }
+
+  async #answer(bytes: Buffer, flow: Pick<KafkaCall, 'startNext' | 'afterSent'>): Promise<Answer> {
+    if (this.#sasl.awaitsBareToken) {
+      this.#sasl.authenticate(bytes);
+      return sized(() => {});
+    }
+    const { clock } = this.#parts.environment;
+    const [startedMs, requestBytes] = [clock.monotonicMs(), bytes.length];
+    const frame = explained('a request header', () => readRequest(bytes));
+    const { key, version } = frame;
+    // Version 0 is what any client can read. It then asks again in a version that the answer lists.
+    if (key === apiVersions.key && version > apiVersions.versions[1]) {
+      return responseFrame(apiVersions, { ...frame, version: 0 }, this.#versions(ErrorCode.unsupportedVersion));
+    }
+    const { api, serve } = this.#handlerOf(frame);
+    const request = explained(`${api.name} version ${version}`, () => frame.body(api));
+    const context = { authorization: this.#sasl.authorization, signal: this.#closed.signal };
+    const clientId = frame.clientId ?? '';
+    const response = await serve(request, { ...flow, version, clientId, host: this.#connection.peer, context });
+    const pieces = response === undefined ? undefined : responseFrame(api, frame, response);
+    const responseBytes = pieces?.reduce((sum, piece) => sum + piece.length, 0) ?? 0;
+    const seconds = (clock.monotonicMs() - startedMs) / 1000;
+    this.#metrics.served({ api: api.name, seconds, requestBytes, responseBytes, response });
+    return pieces;
+  }
+
+  /** A response has no common place for an error, so these refusals cost the connection, as they do in Kafka. */
+  #handlerOf({ key, version }: RequestFrame): Handler {
+    const found = this.#handlers.find(({ api }) => api.key === key);
+    if (found === undefined) throw new LogboomError('UNIMPLEMENTED', `the Kafka API with key ${key} is not supported`);
+    const { name, versions } = found.api;
+    if (!this.#sasl.isAdmitted && !this.#greetings.includes(found)) {
+      throw new LogboomError(
+        'TOKEN_MISSING',
+        `the client sent ${name} without authenticating: use SASL with the mechanism PLAIN and a token as the password`,
+      );
+    }
+    if (version >= versions[0] && version <= versions[1]) return found;
+    throw new LogboomError(
+      'UNIMPLEMENTED',
+      `${name} is supported in versions ${versions.join(' to ')}, not ${version}`,
+    );
+  }
+
+  #versions(errorCode: ErrorCode): ResponseInit<typeof apiVersions> {
+    const apiKeys = this.#handlers
+      .map(({ api: { key, versions } }) => ({ apiKey: key, minVersion: versions[0], maxVersion: versions[1] }))
+      .sort((one, other) => one.apiKey - other.apiKey);
+    return { errorCode, apiKeys };
+  }
+
+  #untilClosed(event: Promise<void> | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+      if (event === undefined || this.#closed.signal.aborted) resolve();
+      else void event.then(resolve);
+    });
+  }
+
+  #close(): void {
+    this.#closed.abort(new LogboomError('CANCELLED', 'the connection is closed'));
+    this.#sasl.close();
+    this.#wake?.();
+  }
+}
+
+function explained<Value>(what: string, decode: () => Value): Value {
+  try {
+    return decode();
+  } catch (error) {
+    throw isLogboomError(error) ? new LogboomError(error.reason, `cannot read ${what}: ${error.message}`) : error;
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * A push to Loki in protobuf, compressed as one raw block of snappy:
+ *
+ *     streams(1) { labels(1): selector text; entries(2) { time(1) { seconds(1), nanos(2) }, line(2), metadata(3) { name(1), value(2) } } }
+ */
+import { createRequire } from 'node:module';
+import type * as Snappy from 'snappy';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { ProtobufError, ProtobufReader, readVarint32 } from '../../../lib/base/protobuf.js';
+import { bodyTooLarge } from '../../ingest/errors.js';
+import type { Format } from '../../ingest/format.js';
+import type { LabelSet } from '../../ingest/label-sets.js';
+import type { RecordWriter } from '../../ingest/record-writer.js';
+import { countMalformed } from '../common/malformed.js';
+import { parseSelector } from './selector.js';
+
+const require = createRequire(import.meta.url);
+
+export const lokiProtobuf: Format<undefined> = {
+  name: 'loki-protobuf',
+  decode(body, out) {
+    const bytes = uncompress(body, out.limits.bodyBytes);
+    try {
+      for (const reader = new ProtobufReader(bytes); reader.next();) {
+        if (reader.field === 1) decodeStream(bytes, reader.range(), reader.position, out);
+        else reader.skip();
+      }
+    } catch (error) {
+      if (!(error instanceof ProtobufError)) throw error;
+      throw new LogboomError('INVALID_ARGUMENT', `the body is not a push request in protobuf: ${error.message}`);
+    }
+  },
+};
+
+function uncompress(body: Buffer, bytesMax: number): Buffer {
+  if (body.length === 0) return body;
+  // A block begins with its size, which the library allocates without asking.
+  const declaredBytes = readVarint32(body, 0, body.length);
+  if (declaredBytes > bytesMax) throw bodyTooLarge(bytesMax, 'decompressed ');
+  // Native code, which only a worker that meets this format has to load.
+  const { uncompressSync } = require('snappy') as typeof Snappy;
+  try {
+    if (declaredBytes >= 0) return uncompressSync(body, { asBuffer: true }) as Buffer;
+  } catch {
+    // Told below.
+  }
+  throw new LogboomError(
+    'INVALID_ARGUMENT',
+    'the body is not a raw snappy block; if it is JSON, send it with "Content-Type: application/json"',
+  );
+}
+
+function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWriter): void {
+  let selector = '';
+  for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
+    if (reader.field === 1) selector = bytes.toString('utf8', reader.range(), reader.position);
+    else reader.skip();
+  }
+  // Some senders escape nothing in values, and their lines matter more than their labels.
+  const labels = out.labels(parseSelector(selector) ?? [['unparsed_labels', selector]]);
+  for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
+    if (reader.field === 2) decodeEntry(bytes, reader.message(), labels, out);
+    else reader.skip();
+  }
+}
+
+function decodeEntry(bytes: Buffer, entry: ProtobufReader, labels: LabelSet, out: RecordWriter): void {
+  let time: ProtobufReader | undefined;
+  let lineStart = 0;
+  let lineEnd = 0;
+  out.begin();
+  try {
+    while (entry.next()) {
+      if (entry.field === 1) time = entry.message();
+      else if (entry.field === 2) {
+        lineStart = entry.range();
+        lineEnd = entry.position;
+      } else if (entry.field === 3) decodeMetadata(bytes, entry.message(), out);
+      else entry.skip();
+    }
+    if (time !== undefined) decodeTime(time, out);
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+    countMalformed(out);
+    out.reject('INVALID_ARGUMENT', `an entry is malformed: ${error.message}`);
+    return;
+  }
+  out.value(bytes, lineStart, lineEnd);
+  out.end(labels);
+}
+
+function decodeTime(time: ProtobufReader, out: RecordWriter): void {
+  let seconds = 0;
+  let nanos = 0;
+  while (time.next()) {
+    if (time.field === 1) seconds = time.int64();
+    else if (time.field === 2) nanos = time.int32();
+    else time.skip();
+  }
+  out.timestamp(BigInt(seconds) * 1_000_000_000n + BigInt(nanos));
+}
+
+function decodeMetadata(bytes: Buffer, pair: ProtobufReader, out: RecordWriter): void {
+  let nameStart = 0;
+  let nameEnd = 0;
+  let valueStart = 0;
+  let valueEnd = 0;
+  while (pair.next()) {
+    if (pair.field === 1) {
+      nameStart = pair.range();
+      nameEnd = pair.position;
+    } else if (pair.field === 2) {
+      valueStart = pair.range();
+      valueEnd = pair.position;
+    } else pair.skip();
+  }
+  out.rawAttribute(bytes, nameStart, nameEnd, bytes, valueStart, valueEnd);
+}

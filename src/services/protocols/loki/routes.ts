@@ -1,0 +1,46 @@
+/** Loki's API: push, and the routes of search/. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { IngestResult } from '../../ingest/sink.js';
+import type { ListenerParts } from '../common/listener.js';
+import type { Body } from '../http/server/errors.js';
+import type { Exchange, Route } from '../http/server/exchange.js';
+import { lokiJson } from './json-format.js';
+import { lokiProtobuf } from './protobuf-format.js';
+import { lokiSearchRoutes } from './search/search-routes.js';
+
+const protocol = 'loki';
+
+/** Senders copy the first line of an error into their own log, and Grafana shows all of it. */
+const textBody = (text: string): Body => ({ type: 'text/plain; charset=utf-8', content: `${text}\n` });
+const errorBody = ({ reason, message }: LogboomError): Body => textBody(`${reason}: ${message}`);
+
+export function lokiRoutes(parts: ListenerParts): Route[] {
+  const { sink, isReady } = parts;
+  const push = async (exchange: Exchange): Promise<void> => {
+    const { topic, context } = exchange;
+    sink.authorize(topic, context);
+    const format = exchange.mediaType === 'application/json' ? lokiJson : lokiProtobuf;
+    // Protobuf is always in snappy, whether the header says so or not.
+    const encodings = exchange.encodings.filter((name) => name !== 'snappy');
+    const body = await exchange.readBody();
+    answer(
+      exchange,
+      await sink.write({ protocol, topic, format, options: undefined, body, givesBody: true, encodings }, context),
+    );
+  };
+  const ready = (exchange: Exchange): void =>
+    isReady() ? exchange.send(200, textBody('ready')) : exchange.send(503, textBody('not ready'));
+  return [
+    { method: 'POST', path: '/loki/api/v1/push', protocol, handle: push, errorBody },
+    { method: 'GET', path: '/ready', isPublic: true, handle: ready, errorBody },
+    ...lokiSearchRoutes(parts).map((route) => ({ ...route, errorBody })),
+  ];
+}
+
+/** The protocol has no partial success, and senders count all entries as lost on 400. So that is for when they all are. */
+function answer(exchange: Exchange, { accepted, rejected, problems: [first] }: IngestResult): void {
+  if (first === undefined) return exchange.send(204);
+  const headers = { 'x-logboom-rejected': rejected };
+  if (accepted > 0) exchange.send(204, undefined, headers);
+  else exchange.send(400, errorBody(new LogboomError(first.reason, first.message)), headers);
+}

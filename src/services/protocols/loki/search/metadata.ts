@@ -1,0 +1,158 @@
+/** What there is to query: labels, series, sizes and fields. */
+import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
+import type { RequestInit } from '../../../../lib/proto/methods.js';
+import { labelName, topicLabel } from '../../../query/common/records.js';
+import type { Answer, Searches } from '../../http/search/searches.js';
+import { nanosOfMs } from '../../http/search/time-range.js';
+import { badParameter } from '../../http/server/query.js';
+import { write } from '../../http/server/sending.js';
+import type { lokiFieldsTask } from './fields-task.js';
+import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
+import type { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask, SourcesJob, VolumeJob } from './sources-tasks.js';
+import { warningsOf } from './warnings.js';
+
+type Sources = Answer<ListSourcesResponse>;
+
+const selectorsMax = 16;
+
+export async function labels(searches: Searches, request: LokiRequest): Promise<void> {
+  const found = await sourcesOf(searches, request, browsedRange(request), { namesOnly: true });
+  await sendList(searches, request, 'names', [found]);
+}
+
+export async function labelValues(searches: Searches, request: LokiRequest): Promise<void> {
+  const by = [labelName(request.exchange.params['name'] ?? '')];
+  await sendList(searches, request, 'values', [await sourcesOf(searches, request, browsedRange(request), { by })]);
+}
+
+export async function detectedLabels(searches: Searches, request: LokiRequest): Promise<void> {
+  await sendList(searches, request, 'detected-labels', [await sourcesOf(searches, request, browsedRange(request))]);
+}
+
+export async function series(searches: Searches, request: LokiRequest): Promise<void> {
+  const selectors = [...request.parameters.all('match[]'), ...request.parameters.all('match')];
+  if (selectors.length > selectorsMax) throw badParameter('match[]', `may be given ${selectorsMax} times at most`);
+  const range = browsedRange(request);
+  const found: Sources[] = [];
+  for (const selector of selectors.length === 0 ? [''] : selectors)
+    found.push(await sourcesOf(searches, request, range, { selector }));
+  await sendList(searches, request, 'series', found);
+}
+
+export async function indexStats(searches: Searches, request: LokiRequest): Promise<void> {
+  const range = request.range();
+  const all = await sourcesOf(searches, request, range);
+  // The totals are exact also where the streams are too many to count.
+  const totals = all.rest.truncated ? await sourcesOf(searches, request, range, { by: [topicLabel] }) : all;
+  const { blocksCounted = 0, blocksScanned = 0 } = all.rest.stats ?? {};
+  const fields = { streams: all.count, chunks: blocksCounted + blocksScanned, warnings: warningsOfSources([all]) };
+  await sendList(searches, request, 'totals', [totals], fields);
+}
+
+export async function volume(searches: Searches, request: LokiRequest): Promise<void> {
+  const range = request.range();
+  const { by, ...aggregation } = await aggregationOf(searches, request);
+  const found = await sourcesOf(searches, request, range, { by });
+  const timeMs = Number(range.endNanos / 1_000_000n);
+  const warnings = warningsOfSources([found]) ?? [];
+  await sendVolume(searches, request, { ...aggregation, messages: found.messages, timeMs, warnings });
+}
+
+/** A sample has the bytes of the step that ends with it. */
+export async function volumeRange(searches: Searches, request: LokiRequest): Promise<void> {
+  const range = request.range();
+  const stepMs = request.stepMs(range);
+  const { by, ...aggregation } = await aggregationOf(searches, request);
+  // The line break ends a comment.
+  const bytes = `bytes_over_time(${request.query()}\n[${stepMs}ms])`;
+  const startNanos = range.startNanos + nanosOfMs(stepMs);
+  const endNanos = range.endNanos > range.startNanos ? range.endNanos + nanosOfMs(stepMs) - 1n : startNanos;
+  const { messages, rest } = await searches.query(request.exchange, {
+    query: `sum by (${by.join(', ')}) (${bytes})`,
+    ...request.tenants,
+    ...rangeFields({ startNanos, endNanos }),
+    stepMs,
+  });
+  const warnings = warningsOf(rest.gaps) ?? [];
+  await sendVolume(searches, request, { ...aggregation, messages, timeMs: undefined, warnings });
+}
+
+/** Of the newest lines. With a name in the path, the values of that field. */
+export async function detectedFields(searches: Searches, request: LokiRequest): Promise<void> {
+  const { exchange, parameters } = request;
+  const limit = request.limit('limit', request.limit('field_limit', 1000));
+  const { messages, rest } = await searches.query(exchange, {
+    query: parameters.text('query') ?? '{}',
+    ...request.tenants,
+    ...rangeFields(request.range()),
+    direction: 1,
+    limit: Math.min(request.limit('line_limit', 1000), searches.parts.configuration.query.hits),
+  });
+  if (rest.type !== ResultType.RESULT_TYPE_HITS) throw badParameter('query', 'must be a log query');
+  const job = { messages, name: exchange.params['name'], limit, warnings: warningsOf(rest.gaps) ?? [] };
+  await sendJson(searches, request, await searches.run<typeof lokiFieldsTask>(exchange, 'loki-fields', job));
+}
+
+/**
+ * A second more on each side. For "Show context", Grafana asks for the labels from a line's millisecond up to the same millisecond,
+ * and would select by no label if that found none.
+ */
+function browsedRange(request: LokiRequest): Range {
+  const { startNanos, endNanos } = request.range(6 * hourMs);
+  return { startNanos: startNanos - nanosOfMs(1000), endNanos: endNanos + nanosOfMs(1000) };
+}
+
+function sourcesOf(
+  searches: Searches,
+  request: LokiRequest,
+  range: Range,
+  more: RequestInit<'ListSources'> = {},
+): Promise<Sources> {
+  const selector = request.parameters.text('query');
+  return searches.sources(request.exchange, { selector, ...request.tenants, ...rangeFields(range), ...more });
+}
+
+async function aggregationOf(
+  searches: Searches,
+  request: LokiRequest,
+): Promise<Pick<VolumeJob, 'targets' | 'isByName' | 'limit'> & { readonly by: readonly string[] }> {
+  const { exchange, parameters } = request;
+  const aggregateBy = parameters.text('aggregateBy') ?? 'series';
+  if (aggregateBy !== 'series' && aggregateBy !== 'labels')
+    throw badParameter('aggregateBy', 'must be series or labels');
+  const targets = parameters.list('targetLabels').map(labelName);
+  const names = await searches.run<typeof lokiSelectorTask>(exchange, 'loki-selector', { selector: request.query() });
+  const by = [targets, names].find(({ length }) => length > 0) ?? [topicLabel];
+  return { by, targets, isByName: aggregateBy === 'labels', limit: request.limit('limit', 100) };
+}
+
+function warningsOfSources(found: readonly Sources[]): string[] | undefined {
+  return warningsOf(
+    found.flatMap(({ rest }) => rest.gaps),
+    found.some(({ rest }) => rest.truncated) &&
+      'There are more streams, names or values than query.sources allows. Narrow the selector or the time to see the others.',
+  );
+}
+
+async function sendList(
+  searches: Searches,
+  request: LokiRequest,
+  list: SourcesJob['list'],
+  found: readonly Sources[],
+  fields: object = { warnings: warningsOfSources(found) },
+): Promise<void> {
+  const job = { messages: found.flatMap(({ messages }) => messages), list, fields };
+  await sendJson(searches, request, await searches.run<typeof lokiSourcesTask>(request.exchange, 'loki-sources', job));
+}
+
+async function sendVolume(searches: Searches, request: LokiRequest, job: VolumeJob): Promise<void> {
+  await sendJson(searches, request, await searches.run<typeof lokiVolumeTask>(request.exchange, 'loki-volume', job));
+}
+
+function sendJson(searches: Searches, { exchange }: LokiRequest, json: Uint8Array): Promise<void> {
+  return searches.send(exchange, [json], async () => {
+    exchange.response.writeHead(200, { 'content-type': 'application/json' });
+    await write(exchange, json);
+    exchange.response.end('\n');
+  });
+}

@@ -1,0 +1,69 @@
+/** `query` and `query_range` */
+import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
+import type { RequestInit } from '../../../../lib/proto/methods.js';
+import type { Searches } from '../../http/search/searches.js';
+import { asField } from '../../http/search/time-range.js';
+import { badParameter } from '../../http/server/query.js';
+import { write } from '../../http/server/sending.js';
+import { rangeFields, type LokiRequest } from './request.js';
+import type { lokiResultTask, ResultJob } from './result-task.js';
+import { warningsOf } from './warnings.js';
+
+const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
+  [ResultType.RESULT_TYPE_MATRIX]: 'matrix',
+  [ResultType.RESULT_TYPE_VECTOR]: 'vector',
+  [ResultType.RESULT_TYPE_SCALAR]: 'scalar',
+};
+
+export function instantQuery(searches: Searches, request: LokiRequest): Promise<void> {
+  return answer(searches, request, { endUnixNanos: asField(request.time('time') ?? request.nowNanos) });
+}
+
+export function rangeQuery(searches: Searches, request: LokiRequest): Promise<void> {
+  if ((request.durationMs('interval') ?? 0) > 0) throw badParameter('interval', 'is not supported: leave it out');
+  const range = request.range();
+  return answer(searches, request, { ...rangeFields(range), stepMs: request.stepMs(range) });
+}
+
+async function answer(searches: Searches, request: LokiRequest, time: RequestInit<'Query'>): Promise<void> {
+  const { exchange, isCategorized } = request;
+  const limit = request.limit('limit', 100);
+  const asked = { query: request.query(), ...request.tenants, ...time, direction: request.direction(), limit };
+  const { messages, count, rest } = await searches.query(exchange, asked);
+  const type = metricTypes[rest.type] ?? 'streams';
+  const warnings = warningsOf(
+    rest.gaps,
+    rest.nextPageToken !== '' &&
+      count < limit &&
+      `The answer ends after ${count} lines, at query.resultBytes. Choose a shorter time to see the others.`,
+  );
+  // Grafana reads in one pass: the flags must come before the result, and the statistics behind it.
+  const flags = isCategorized ? '"encodingFlags":["categorize-labels"],' : '';
+  const head = JSON.stringify({ status: 'success', warnings }).slice(0, -1);
+  await searches.send(exchange, messages, async () => {
+    exchange.response.writeHead(200, { 'content-type': 'application/json' });
+    await write(exchange, `${head},"data":{"resultType":"${type}",${flags}"result":[`);
+    for (const [index, message] of messages.entries()) {
+      const job = { messages: [message], type, isCategorized };
+      const bytes = await searches.run<typeof lokiResultTask>(exchange, 'loki-result', job);
+      if (index > 0) await write(exchange, ',');
+      await write(exchange, bytes);
+    }
+    exchange.response.end(`],"stats":${JSON.stringify(statsOf(rest.stats, count))}}}\n`);
+  });
+}
+
+function statsOf(stats: QueryStats | undefined, count: number): object {
+  const { bytesScanned = 0, recordsScanned = 0, elapsedMs = 0 } = stats ?? {};
+  const perSecond = (amount: number): number => (elapsedMs > 0 ? Math.round((amount * 1000) / elapsedMs) : 0);
+  return {
+    summary: {
+      bytesProcessedPerSecond: perSecond(bytesScanned),
+      linesProcessedPerSecond: perSecond(recordsScanned),
+      totalBytesProcessed: bytesScanned,
+      totalLinesProcessed: recordsScanned,
+      totalEntriesReturned: count,
+      execTime: elapsedMs / 1000,
+    },
+  };
+}

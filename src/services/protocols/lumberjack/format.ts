@@ -1,0 +1,108 @@
+/** Turns the frames of a Lumberjack window into records, by the field names of Beats. */
+import { JsonFields } from '../../../lib/parsers/json-fields.js';
+import { JsonError } from '../../../lib/parsers/json-scanner.js';
+import { TimeParser } from '../../../lib/parsers/time.js';
+import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
+import { forEachEvent } from './frames.js';
+import type { Format } from '../../ingest/format.js';
+import type { LabelSet } from '../../ingest/label-sets.js';
+import type { MessageOutput } from '../common/fitting.js';
+
+/**
+ * The labels choose the shard, so only fields that stay the same for a source are among them. `agent.ephemeral_id` and
+ * `agent.version` would move a file to another shard when its Beat is restarted or upgraded.
+ */
+const labelNames: ReadonlyMap<string, string> = new Map([
+  ['host.name', 'host'],
+  ['host', 'host'],
+  ...[
+    ...['agent.id', 'agent.name', 'agent.type', 'input.type', 'log.file.path', 'service.name', 'winlog.channel'],
+    ...['container.id', 'container.name', 'container.image.name'],
+    ...['kubernetes.namespace', 'kubernetes.node.name', 'kubernetes.pod.name', 'kubernetes.container.name'],
+  ].map((name) => [name, name] as const),
+]);
+/** A longer value does not name a source, and is an attribute. */
+const labelBytesMax = 4096;
+/** Fields that have the same name on all protocols. */
+const attributeNames: ReadonlyMap<string, string> = new Map([
+  ['log.level', 'level'],
+  ['trace.id', 'trace_id'],
+  ['span.id', 'span_id'],
+]);
+
+export const lumberjackFormat: Format<undefined, MessageOutput> = {
+  name: 'lumberjack',
+  decode(body, out) {
+    const writer = new EventWriter(out);
+    forEachEvent(body, out.limits.bodyBytes, (bytes, start, end) => writer.write(bytes, start, end));
+  },
+};
+
+class EventWriter {
+  readonly #out: MessageOutput;
+  readonly #fields: JsonFields;
+  readonly #time = new TimeParser();
+  #lastSource: { readonly pairs: ReadonlyMap<string, string>; readonly labels: LabelSet } | undefined;
+
+  constructor(out: MessageOutput) {
+    this.#out = out;
+    this.#fields = new JsonFields(out.limits.nesting);
+  }
+
+  write(bytes: Buffer, start: number, end: number): void {
+    const [out, fields] = [this.#out, this.#fields];
+    const event = bytes.subarray(start, end);
+    try {
+      fields.scanner.reset(bytes, start, end);
+      fields.read();
+      fields.scanner.finish();
+    } catch (error) {
+      if (!(error instanceof JsonError)) throw error;
+      return this.#writeWhole(event, error.kind === 'limit' ? 'too many fields' : 'not a JSON object');
+    }
+    const pairs = new Map<string, string>();
+    let message: Buffer | undefined;
+    let [hasTime, fieldBytes] = [false, 0];
+    out.begin();
+    for (let index = 0; index < fields.count; index += 1) {
+      const key = fields.keyText(index);
+      const [value, from, to] = [fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index)];
+      if (key === 'message' && message === undefined && !fields.isNull(index)) message = value.subarray(from, to);
+      else if (key === '@timestamp' && !hasTime && this.#time.parse(value, from, to)) hasTime = true;
+      else fieldBytes += this.#writeField(key, index, pairs);
+    }
+    const labels = this.#labels(pairs);
+    if (!fieldsFit(out, fields.count, fieldBytes)) return this.#writeWhole(event, 'too many fields', labels, hasTime);
+    // An event without a message, such as one of Metricbeat, is its own value.
+    writeFittingValue(out, message ?? event, fieldBytes);
+    if (hasTime) out.timestampWords(this.#time.low, this.#time.high);
+    out.end(labels);
+  }
+
+  /** As a label into `pairs`, or as an attribute. Answers the bytes that it takes. */
+  #writeField(key: string, index: number, pairs: Map<string, string>): number {
+    const value = this.#fields.valueText(index);
+    const valueBytes = Buffer.byteLength(value);
+    const label = labelNames.get(key);
+    if (label !== undefined && !pairs.has(label) && valueBytes <= labelBytesMax) pairs.set(label, value);
+    else this.#out.attribute(attributeNames.get(key) ?? key, value);
+    return Buffer.byteLength(key) + valueBytes + fieldOverheadBytes;
+  }
+
+  #writeWhole(event: Buffer, why: string, labels?: LabelSet, hasTime = false): void {
+    const out = this.#out;
+    out.begin();
+    writeFittingValue(out, event, labels?.encoded.length ?? 0);
+    if (hasTime) out.timestampWords(this.#time.low, this.#time.high);
+    markUnparsed(out, why);
+    out.end(labels);
+  }
+
+  #labels(pairs: ReadonlyMap<string, string>): LabelSet {
+    const last = this.#lastSource;
+    if (last?.pairs.size === pairs.size && [...pairs].every(([key, value]) => last.pairs.get(key) === value))
+      return last.labels;
+    this.#lastSource = { pairs, labels: this.#out.labels(pairs) };
+    return this.#lastSource.labels;
+  }
+}

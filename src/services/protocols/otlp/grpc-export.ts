@@ -1,0 +1,130 @@
+/** OTLP over gRPC: `LogsService/Export`, on the node's gRPC port. */
+import type { ServerHttp2Stream } from 'node:http2';
+import { Metadata, type sendUnaryData, type ServerReadableStream } from '@grpc/grpc-js';
+import { callerGaveUp } from '../../../server/api/common/calls.js';
+import { ErrorReporter } from '../../../server/api/common/error-reporter.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
+import { boundedText, encodeStatus, statusTrailer } from '../../../lib/proto/status.js';
+import { asBearer } from '../common/basic-authentication.js';
+import type { ListenerParts } from '../common/listener.js';
+import type { GrpcHandler } from '../grpc/handlers.js';
+import { BodyReader } from '../http/server/body.js';
+import { otlpProtobuf } from './protobuf-format.js';
+import { protobufResponse, protocol, statusCodeOf } from './responses.js';
+
+type Call = ServerReadableStream<Buffer, Buffer>;
+type Parts = Pick<ListenerParts, 'environment' | 'configuration' | 'sink'>;
+
+/** Before a message: whether it is compressed (one byte), and its length (four). */
+const prefixBytes = 5;
+/** Until its message is whole, a call may hold its HTTP/2 window outside of the budget. */
+const arrivingCallsMax = 512;
+const retryAfterMs = 1000;
+
+/**
+ * The method is unary. It is served as a client stream, which on the wire is the same, because only then does grpc-js call
+ * before it has read the message. The message is then read here: grpc-js has one limit of size for all methods, no bound on
+ * what all calls hold together, and would decompress on the main thread.
+ */
+export function otlpGrpcHandler(parts: Parts): GrpcHandler {
+  const exports = new Exports(parts);
+  const errors = new ErrorReporter(parts.environment);
+  return {
+    method: { path: '/opentelemetry.proto.collector.logs.v1.LogsService/Export', kind: 'clientStream' },
+    takesBasic: true,
+    handle: (call: Call, respond: sendUnaryData<Buffer>) =>
+      void exports.serve(call).then(
+        (response) => respond(null, response),
+        (error: unknown) => respond(statusOf(errors.publicError(error, 'Export'))),
+      ),
+  };
+}
+
+class Exports {
+  readonly #parts: Parts;
+  readonly #bodies: BodyReader;
+  #arriving = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    const { environment, configuration, sink } = parts;
+    this.#bodies = new BodyReader({
+      clock: environment.clock,
+      bodyBytesMax: sink.limits.bodyBytes,
+      receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
+      reserve: (bytes, signal) => sink.reserve(bytes, signal),
+      isMemoryAwaited: () => sink.isMemoryAwaited,
+    });
+  }
+
+  async serve(call: Call): Promise<Buffer> {
+    const { sink, configuration } = this.#parts;
+    // grpc-js has no public way to these.
+    const { stream, incomingEncoding } = (
+      call as unknown as { call: { stream: ServerHttp2Stream; incomingEncoding: string } }
+    ).call;
+    stream.removeAllListeners('data');
+    const ended = new AbortController();
+    call.once('cancelled', () => ended.abort(callerGaveUp));
+    const header = (name: string): string | undefined => call.metadata.get(name)[0]?.toString() || undefined;
+    const topic = header('x-logboom-topic') ?? header('x-scope-orgid') ?? configuration.ingest.topic;
+    const context = { authorization: asBearer(header('authorization')), signal: ended.signal };
+    const releases: (() => void)[] = [];
+    try {
+      let message: Buffer;
+      try {
+        sink.authorize(topic, context);
+        message = await this.#read(stream, ended, releases);
+      } catch (error) {
+        sink.refused(protocol, error);
+        // Whatever still comes is dropped, so that the stream can end.
+        stream.on('data', () => {}).resume();
+        throw error;
+      }
+      const encodings = message[0] === 0 ? [] : [incomingEncoding];
+      const body = message.subarray(prefixBytes);
+      return protobufResponse(
+        await sink.write(
+          { protocol, topic, format: otlpProtobuf, options: undefined, body, givesBody: true, encodings },
+          context,
+        ),
+      );
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  /** The message with its prefix. Adds the functions that give back its memory to `releases`. */
+  async #read(stream: ServerHttp2Stream, ended: AbortController, releases: (() => void)[]): Promise<Buffer> {
+    if (this.#arriving >= arrivingCallsMax) {
+      throw new LogboomError(
+        'QUEUE_FULL',
+        `${arrivingCallsMax} exports, which is the limit, are arriving or wait for memory; send again later`,
+      );
+    }
+    const { bodyBytes } = this.#parts.sink.limits;
+    // A quick refusal where the size is told in one piece; the reader holds all others to the limit.
+    stream.once('data', (first: Buffer) => {
+      if (first.length >= prefixBytes && first.readUInt32BE(1) > bodyBytes) ended.abort(bodyTooLarge(bodyBytes));
+    });
+    this.#arriving += 1;
+    const message = await this.#bodies
+      .read({ request: stream, bytesMax: undefined, signal: ended.signal, releases, onReady: () => {} })
+      .finally(() => (this.#arriving -= 1));
+    if (message.length >= prefixBytes && message.readUInt32BE(1) === message.length - prefixBytes) return message;
+    throw new LogboomError('INVALID_ARGUMENT', 'the call does not hold exactly one message');
+  }
+}
+
+function statusOf(error: LogboomError): { code: number; details: string; metadata: Metadata } {
+  const code = statusCodeOf(error);
+  // At least a second: exporters take the hint in place of their backoff, and give up after a few attempts.
+  const hint = { facts: error.facts, retryAfterMs: Math.max(retryAfterMs, error.retryAfterMs ?? 0) };
+  const metadata = new Metadata();
+  metadata.set(
+    statusTrailer,
+    encodeStatus(isTransient(error) ? new LogboomError(error.reason, error.message, hint) : error, code),
+  );
+  return { code, details: boundedText(error.message), metadata };
+}

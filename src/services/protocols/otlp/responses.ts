@@ -1,0 +1,30 @@
+/** What OTLP answers, in protobuf and in JSON. */
+import { GrpcStatus, type LogboomError } from '../../../lib/base/errors.js';
+import { isTransient } from '../../ingest/errors.js';
+import type { IngestResult } from '../../ingest/sink.js';
+import { field, message } from '../../../lib/proto/schema.js';
+
+/** In metrics. */
+export const protocol = 'otlp';
+
+const partialSuccess = message({ rejectedLogRecords: field.int64(1), errorMessage: field.string(2) });
+const exportResponse = message({ partialSuccess: field.message(1, partialSuccess) });
+
+const messageOf = ({ problems }: IngestResult): string => problems.map((problem) => problem.message).join('; ');
+
+export function protobufResponse(result: IngestResult): Buffer {
+  if (result.rejected === 0) return exportResponse.encode({});
+  return exportResponse.encode({
+    partialSuccess: { rejectedLogRecords: result.rejected, errorMessage: messageOf(result) },
+  });
+}
+
+export function jsonResponse(result: IngestResult): object {
+  if (result.rejected === 0) return {};
+  return { partialSuccess: { rejectedLogRecords: String(result.rejected), errorMessage: messageOf(result) } };
+}
+
+/** Exporters retry UNAVAILABLE, but INTERNAL never, and not all of them RESOURCE_EXHAUSTED. */
+export function statusCodeOf(error: LogboomError): GrpcStatus {
+  return isTransient(error) ? GrpcStatus.unavailable : error.status;
+}

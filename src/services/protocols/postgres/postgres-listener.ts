@@ -1,0 +1,186 @@
+/** The listener for PostgreSQL clients. It takes a connection through TLS and authentication to its session. */
+import { randomInt } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { shuttingDown } from '../../../server/api/common/admission.js';
+import { linkAbort } from '../../../lib/async/abort.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { listenerAddress } from '../../../server/config/index.js';
+import { formatAddress } from '../../../lib/platform/listen.js';
+import { databaseName } from '../../sql/common/sql.js';
+import { withPeer } from '../common/node-receiver.js';
+import { Connection, TcpServer } from '../common/tcp-server.js';
+import { PostgresMetrics } from './postgres-metrics.js';
+import { Session } from './session.js';
+import { askForToken, negotiate, settingsOf } from './startup.js';
+import { TlsUpgrade } from './tls-upgrade.js';
+import { authenticationOk, backendKey, report } from './wire/backend.js';
+import { Channel } from './wire/channel.js';
+import { decodeGreeting } from './wire/frontend.js';
+import { asPostgresError, PostgresError, protocolViolation, SqlState } from './wire/sql-state.js';
+import type { Listener, ListenerParts } from '../common/listener.js';
+import type { Startup } from './startup.js';
+
+const keyMax = 2 ** 31;
+const clientLeft = new LogboomError('CANCELLED', 'the client has closed the connection');
+
+export class PostgresListener implements Listener {
+  readonly #parts: ListenerParts;
+  readonly #tcp: TcpServer;
+  readonly #tls: TlsUpgrade | undefined;
+  readonly #metrics: PostgresMetrics;
+  /** By the id that a client cancels with. */
+  readonly #sessions = new Map<number, { readonly secret: number; readonly session: Session }>();
+  readonly #draining = new AbortController();
+
+  constructor(parts: ListenerParts) {
+    const { environment, configuration, sink, tls } = parts;
+    const { connections, receiveTimeoutMs } = configuration.ingest;
+    const refused = (error: unknown, peer?: string): void => sink.refused('postgres', withPeer(error, peer));
+    const address = listenerAddress(configuration, 'postgres');
+    setMaxListeners(0, this.#draining.signal);
+    this.#parts = parts;
+    this.#metrics = new PostgresMetrics(environment.metrics);
+    this.#tls = tls && new TlsUpgrade(tls, receiveTimeoutMs, refused);
+    this.#tcp = new TcpServer(
+      { ...address, clock: environment.clock, tls: undefined, connections, receiveTimeoutMs, sink: { refused } },
+      'postgres',
+      (connection) => this.#serve(connection, false),
+    );
+  }
+
+  /** Returns a URL that psql takes. */
+  async run(): Promise<string> {
+    const { address, port } = await this.#tcp.listen();
+    return `postgresql://${formatAddress(address, port)}/${databaseName}`;
+  }
+
+  /** A statement that has begun is finished. Each connection hears of it by the signal, for it may be within TLS. */
+  drain(): Promise<void> {
+    this.#draining.abort(shuttingDown());
+    return this.#tcp.drain(() => {});
+  }
+
+  stop(): void {
+    this.#tcp.stop();
+  }
+
+  /** Rejects if the connection ends for a fault, of which the client is told. */
+  async #serve(connection: Connection, isSecure: boolean): Promise<void> {
+    const { environment, configuration } = this.#parts;
+    const channel = new Channel(connection, environment.clock, configuration.ingest.receiveTimeoutMs);
+    const closing = new AbortController();
+    closing.signal.addEventListener('abort', () => connection.stopReading(0, 0));
+    const unlink = linkAbort(closing, this.#draining.signal);
+    try {
+      const startup = await this.#greet(channel, isSecure);
+      if (startup !== undefined) await this.#admit(channel, startup);
+      if (startup !== undefined) this.#draining.signal.throwIfAborted();
+    } catch (error) {
+      const failure = asPostgresError(error);
+      if (error === clientLeft) return;
+      if (failure === undefined) throw error;
+      this.#metrics.failed(failure.state);
+      channel.send(report('FATAL', failure));
+      await channel.flush();
+      if (failure.state === SqlState.shuttingDown) return;
+      const reason = failure.state === SqlState.tooManyConnections ? 'QUEUE_FULL' : 'INVALID_ARGUMENT';
+      throw error instanceof PostgresError ? new LogboomError(reason, error.message) : error;
+    } finally {
+      unlink();
+    }
+  }
+
+  /** Undefined if nothing is left to do on this channel. */
+  async #greet(channel: Channel, isSecure: boolean): Promise<Startup | undefined> {
+    for (const offers = new Set(isSecure ? [] : ['ssl', 'gss']); ;) {
+      const body = await channel.greeting();
+      if (body === undefined) return undefined;
+      const greeting = decodeGreeting(body);
+      // Most clients cancel without TLS, whatever their session has.
+      if (greeting.type === 'cancel') {
+        const target = this.#sessions.get(greeting.id);
+        if (target?.secret === greeting.secret) target.session.cancel();
+        return undefined;
+      }
+      if (greeting.type === 'startup') {
+        if (isSecure || this.#tls === undefined) return greeting;
+        throw new PostgresError(
+          SqlState.invalidAuthorization,
+          'this node requires TLS: connect with sslmode=verify-full',
+        );
+      }
+      if (!offers.delete(greeting.type)) throw protocolViolation('the client has asked for encryption twice');
+      if (channel.hasUnread)
+        throw protocolViolation('the client has sent more before its request for encryption was answered');
+      if (greeting.type === 'ssl' && this.#tls !== undefined) {
+        await this.#serveSecurely(channel.connection, this.#tls);
+        return undefined;
+      }
+      channel.send(Buffer.from('N'));
+      await channel.flush();
+    }
+  }
+
+  /** It never rejects: from here on, nothing may be written to the plain socket. */
+  async #serveSecurely(plain: Connection, tls: TlsUpgrade): Promise<void> {
+    const { environment, configuration, sink } = this.#parts;
+    plain.socket.write('S');
+    const socket = await tls.secure(plain.socket);
+    if (socket === undefined) return;
+    const closed = new Promise((resolve) => socket.once('close', resolve));
+    const connection = new Connection(socket, environment.clock, configuration.ingest.receiveTimeoutMs);
+    await this.#serve(connection, true).catch((error: unknown) =>
+      sink.refused('postgres', withPeer(error, plain.peer)),
+    );
+    if (socket.destroyed) return;
+    connection.close();
+    await closed;
+  }
+
+  async #admit(channel: Channel, startup: Startup): Promise<void> {
+    const { authenticator } = this.#parts;
+    const { connection } = channel;
+    negotiate(channel, startup);
+    const authorization = authenticator.isOpen ? undefined : await askForToken(channel);
+    if (authorization === undefined && !authenticator.isOpen) return;
+    const ended = new AbortController();
+    const end = (cause: LogboomError): void => {
+      ended.abort(cause);
+      connection.stopReading(0, 0);
+    };
+    const caller = authenticator.enter('PostgreSQL', authorization, end);
+    for (const event of ['end', 'close']) connection.socket.once(event, () => end(clientLeft));
+    connection.socket.on('readable', () => {
+      if (!this.#draining.signal.aborted) channel.readAhead();
+    });
+    try {
+      const user = caller.name ?? startup.parameters.get('user')?.slice(0, 63) ?? '';
+      const [id, secret] = [this.#freeId(), randomInt(keyMax)];
+      const facts = { id, user, authorization, settings: settingsOf(startup), ended: ended.signal };
+      const session = new Session({ ...this.#parts, ...facts, metrics: this.#metrics, channel });
+      this.#metrics.sessions.set(this.#sessions.set(id, { secret, session }).size);
+      channel.send(authenticationOk, backendKey(id, secret));
+      await session.run().finally(() => {
+        this.#sessions.delete(id);
+        this.#metrics.sessions.set(this.#sessions.size);
+      });
+    } finally {
+      caller.leave();
+    }
+  }
+
+  /** Random, so that it is as hard to guess as the secret. */
+  #freeId(): number {
+    const { connections } = this.#parts.configuration.postgres;
+    if (this.#sessions.size >= connections) {
+      throw new PostgresError(
+        SqlState.tooManyConnections,
+        `the node has as many sessions as postgres.connections (${connections}) allows`,
+      );
+    }
+    for (;;) {
+      const id = randomInt(1, keyMax);
+      if (!this.#sessions.has(id)) return id;
+    }
+  }
+}

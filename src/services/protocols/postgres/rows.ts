@@ -1,0 +1,106 @@
+/** The result of one query, taken some rows at a time. */
+import { linkAbort, orAborted } from '../../../lib/async/abort.js';
+import { typeOfDuckdb } from '../../sql/postgres/types.js';
+import { report } from './wire/backend.js';
+import { PostgresError, SqlState } from './wire/sql-state.js';
+import type { Description, SqlEvent } from '../../sql/common/sql.js';
+import type { Field } from './wire/backend.js';
+import type { Channel } from './wire/channel.js';
+import type { Formats } from './wire/frontend.js';
+
+export const fieldsOf = ({ columns }: Pick<Description, 'columns'>): Field[] =>
+  columns.map(({ name, type }) => ({ name, type: typeOfDuckdb(type) }));
+
+type State = 'new' | 'running' | 'over';
+
+export class Rows {
+  readonly formats: Formats;
+  readonly #allowsPartial: boolean;
+  readonly #ended = new AbortController();
+  readonly #events: AsyncGenerator<SqlEvent, void, void>;
+  #fields: readonly Field[] | undefined;
+  /** Whole DataRow messages. */
+  #unsent: Buffer = Buffer.alloc(0);
+  #state: State = 'new';
+
+  constructor(
+    formats: Formats,
+    allowsPartial: boolean,
+    start: (signal: AbortSignal) => AsyncGenerator<SqlEvent, void, void>,
+  ) {
+    this.formats = formats;
+    this.#allowsPartial = allowsPartial;
+    this.#events = start(this.#ended.signal);
+  }
+
+  /** While it is running it has one of the turns of `sql.concurrent`, or waits for one. */
+  get state(): State {
+    return this.#state;
+  }
+
+  /** Starts the query, if it has not started. */
+  async fields(signal: AbortSignal): Promise<readonly Field[]> {
+    if (this.#state === 'new') {
+      this.#state = 'running';
+      const event = await this.#until(signal, () => this.#next());
+      if (event?.type === 'columns') this.#fields = fieldsOf(event);
+    }
+    this.#ended.signal.throwIfAborted();
+    return this.#fields ?? [];
+  }
+
+  /** Sends at most `rowsMax` rows, or skips them. Returns their number; if it is less, there are no more. */
+  async send(channel: Channel, rowsMax: number, isSkipped: boolean, signal: AbortSignal): Promise<number> {
+    await this.fields(signal);
+    return this.#until(signal, async () => {
+      let count = 0;
+      while (count < rowsMax && this.#state === 'running') {
+        if (this.#unsent.length === 0) this.#take(await this.#next(), channel);
+        let end = 0;
+        for (; end < this.#unsent.length && count < rowsMax; count++) end += 1 + this.#unsent.readUInt32BE(end + 1);
+        if (!isSkipped) channel.send(this.#unsent.subarray(0, end));
+        this.#unsent = this.#unsent.subarray(end);
+        await channel.flushIfFull();
+      }
+      return count;
+    });
+  }
+
+  close(cause: unknown = new PostgresError(SqlState.unknownCursor, 'the portal is closed')): void {
+    this.#state = 'over';
+    this.#ended.abort(cause);
+    // Nobody is left to hear how it ends.
+    this.#events.return().catch(() => {});
+  }
+
+  #take(event: SqlEvent | undefined, channel: Channel): void {
+    if (event === undefined) this.#state = 'over';
+    if (event?.type === 'rows') this.#unsent = event.bytes;
+    if (event?.type !== 'done') return;
+    for (const { message, reason } of event.gaps) {
+      const problem = `the result is incomplete: ${message}`;
+      // Most drivers show no warnings.
+      if (!this.#allowsPartial)
+        throw new PostgresError(SqlState.wrongState, `${problem} SET allow_partial = on accepts that.`, reason);
+      channel.send(report('WARNING', new PostgresError(SqlState.warning, problem, reason)));
+    }
+  }
+
+  async #next(): Promise<SqlEvent | undefined> {
+    const next = await orAborted(this.#events.next(), this.#ended.signal);
+    return next.done ? undefined : next.value;
+  }
+
+  /** A failure is kept, so that a later fetch cannot take it for the end of the rows. */
+  async #until<Value>(signal: AbortSignal, work: () => Promise<Value>): Promise<Value> {
+    const unlink = linkAbort(this.#ended, signal);
+    try {
+      return await work();
+    } catch (error) {
+      this.close(error);
+      throw error;
+    } finally {
+      unlink();
+    }
+  }
+}

@@ -1,0 +1,41 @@
+/**
+ * TLS on a connection that began without it. Sockets go through a `tls.Server` that does not listen, because only a server
+ * verifies client certificates: a `TLSSocket` by itself asks for one and accepts any.
+ */
+import { createServer } from 'node:tls';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Socket } from 'node:net';
+import type { Server, TLSSocket } from 'node:tls';
+import type { ListenerTls } from '../common/listener.js';
+
+/** A TLS socket does not tell which socket it wraps, but has the same addresses. */
+const keyOf = (socket: Socket): string => [socket.localAddress, socket.remoteAddress, socket.remotePort].join(' ');
+
+export class TlsUpgrade {
+  readonly #server: Server;
+  readonly #waiting = new Map<string, (socket: TLSSocket) => void>();
+
+  constructor(tls: ListenerTls, handshakeTimeout: number, refused: (error: LogboomError, peer?: string) => void) {
+    const server = createServer({ ...tls.options(), handshakeTimeout }, (socket) =>
+      (this.#waiting.get(keyOf(socket)) ?? (() => socket.destroy()))(socket),
+    );
+    tls.onRenewal(() => server.setSecureContext(tls.options()));
+    server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
+      const cause = (socket.authorizationError as unknown as string | null) ?? error.code ?? error.message;
+      refused(new LogboomError('INVALID_ARGUMENT', `the TLS handshake failed: ${cause}`), socket.remoteAddress);
+      socket.destroy();
+    });
+    this.#server = server;
+  }
+
+  /** Undefined if the handshake fails, which is reported. */
+  secure(socket: Socket): Promise<TLSSocket | undefined> {
+    const key = keyOf(socket);
+    return new Promise<TLSSocket | undefined>((resolve) => {
+      if (socket.destroyed || socket.readableEnded) return resolve(undefined);
+      this.#waiting.set(key, resolve);
+      socket.once('close', () => resolve(undefined));
+      this.#server.emit('connection', socket);
+    }).finally(() => this.#waiting.delete(key));
+  }
+}

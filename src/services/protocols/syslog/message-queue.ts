@@ -1,0 +1,118 @@
+/** Gathers the messages of all senders into few writes. One write is in flight at a time, which keeps their order. */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { entryBytes, writeEntry } from './format.js';
+import type { LogboomError, Reason } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Entry } from './format.js';
+
+export interface MessageQueueParts {
+  readonly clock: Clock;
+  /** Of one write; the largest entry fits into it. */
+  readonly bodyBytes: number;
+  readonly write: (body: Buffer) => Promise<unknown>;
+  readonly onDropped: (messages: number, bytes: number, error: LogboomError) => void;
+}
+
+interface Batch {
+  readonly bytes: Buffer;
+  length: number;
+  messages: number;
+  /** Of the messages alone. */
+  messageBytes: number;
+}
+
+const retryBackoff = { minMs: 50, maxMs: 5000 };
+/**
+ * The batch itself may be the cause of these, and would then block every sender for ever. All other failures (no leader, a
+ * full disk, an expired token) pass or can be repaired, so the batch waits.
+ */
+const batchFaults: readonly Reason[] = ['WORKER_FAILED', 'REQUEST_TOO_LARGE', 'BATCH_TOO_LARGE', 'RECORD_TOO_LARGE'];
+const batchFaultsMax = 3;
+
+export class MessageQueue {
+  /** Of the messages that are not stored yet. */
+  bytes = 0;
+  readonly #parts: MessageQueueParts;
+  readonly #batches: Batch[] = [];
+  readonly #stopping = new AbortController();
+  /** The last batch, until its write begins. */
+  #open: Batch | undefined;
+  #spare: Buffer | undefined;
+  #isWriting = false;
+  #waiters: (() => void)[] = [];
+  #stopReason: LogboomError | undefined;
+
+  constructor(parts: MessageQueueParts) {
+    this.#parts = parts;
+  }
+
+  /** Copies the message. Callers bound the queue by looking at `bytes`. */
+  add(entry: Entry): void {
+    if (this.#stopReason !== undefined) return this.#parts.onDropped(1, entry.message.length, this.#stopReason);
+    const size = entryBytes(entry);
+    if (this.#open === undefined || this.#open.length + size > this.#open.bytes.length) {
+      const bytes = this.#spare ?? Buffer.allocUnsafeSlow(this.#parts.bodyBytes);
+      this.#open = { bytes, length: 0, messages: 0, messageBytes: 0 };
+      this.#spare = undefined;
+      this.#batches.push(this.#open);
+    }
+    this.#open.length = writeEntry(entry, this.#open.bytes, this.#open.length);
+    this.#open.messages += 1;
+    this.#open.messageBytes += entry.message.length;
+    this.bytes += size;
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    // After all that has arrived in this turn of the event loop.
+    setImmediate(() => void this.#writeAll());
+  }
+
+  /** Resolves when `bytes` has fallen, for those who have waited longest first. */
+  shrunk(): Promise<void> {
+    return new Promise((resolve) => this.#waiters.push(resolve));
+  }
+
+  /** Drops what is not stored yet, and all that is added later. */
+  stop(reason: LogboomError): void {
+    this.#stopReason = reason;
+    this.#stopping.abort();
+    for (const { messages, messageBytes } of this.#batches.splice(0))
+      this.#parts.onDropped(messages, messageBytes, reason);
+    this.#release(this.bytes);
+  }
+
+  async #writeAll(): Promise<void> {
+    for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
+      if (batch === this.#open) this.#open = undefined;
+      await this.#write(batch);
+      if (this.#stopReason !== undefined) return;
+      this.#batches.shift();
+      this.#spare = batch.bytes;
+      this.#release(batch.length);
+    }
+    this.#isWriting = false;
+  }
+
+  async #write({ bytes, length, messages, messageBytes }: Batch): Promise<void> {
+    const { clock, write, onDropped } = this.#parts;
+    const { signal } = this.#stopping;
+    for (let failures = 1, faults = 0; !signal.aborted; failures += 1) {
+      try {
+        await write(bytes.subarray(0, length));
+        return;
+      } catch (error) {
+        if (isLogboomError(error) && batchFaults.includes(error.reason) && ++faults === batchFaultsMax)
+          return onDropped(messages, messageBytes, error);
+      }
+      await sleep(clock, backoffMs(retryBackoff, failures), signal);
+    }
+  }
+
+  #release(bytes: number): void {
+    this.bytes -= bytes;
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    for (const wake of waiters) wake();
+  }
+}

@@ -1,0 +1,137 @@
+/** Syslog over UDP, TCP and TLS. The protocol has no acknowledgement, so the only way to refuse without loss is not to read. */
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { formatAddress, listenError } from '../../../lib/platform/listen.js';
+import { emptyKernelQueue } from '../common/kernel-queue.js';
+import { peerName, TcpServer } from '../common/tcp-server.js';
+import { entryOverheadBytesMax, syslogFormat } from './format.js';
+import { SyslogFramer, withoutTrailer } from './framing.js';
+import { MessageQueue } from './message-queue.js';
+import type { Socket } from 'node:dgram';
+import type { AddressInfo } from 'node:net';
+import type { Listener } from '../common/listener.js';
+import type { ReceiverParts } from '../common/receiver.js';
+import type { Connection } from '../common/tcp-server.js';
+
+export interface SyslogOptions {
+  /** `auto`: unless TCP uses TLS. */
+  readonly udp: boolean | 'auto';
+  readonly timeZone: string;
+  readonly messageBytes: number;
+  readonly queueBytes: number;
+}
+
+const mib = 2 ** 20;
+/** At a stop, a sender that has been silent for so long has nothing more on its way. */
+const quietMs = 100;
+
+export class SyslogListener implements Listener {
+  readonly #parts: ReceiverParts;
+  readonly #options: SyslogOptions;
+  readonly #tcp: TcpServer;
+  readonly #queue: MessageQueue;
+  readonly #messageBytes: number;
+  /** TCP senders wait from here on. The rest of the queue is for UDP, which cannot wait. */
+  readonly #holdBytes: number;
+  readonly #queueFull: LogboomError;
+  #udp: Socket | undefined;
+  #datagrams = 0;
+
+  constructor(parts: ReceiverParts, options: SyslogOptions) {
+    const { clock, sink } = parts;
+    const { messageBytes, queueBytes, timeZone } = options;
+    const bodyBytes = Math.min(sink.bodyBytes, Math.max(mib, messageBytes + entryOverheadBytesMax));
+    this.#parts = parts;
+    this.#options = options;
+    this.#messageBytes = Math.min(messageBytes, bodyBytes - entryOverheadBytesMax);
+    this.#holdBytes = Math.min(2 * mib, queueBytes / 2);
+    this.#queueFull = new LogboomError('QUEUE_FULL', `syslog.queueBytes (${queueBytes}) is full, and UDP cannot wait`);
+    this.#tcp = new TcpServer(parts, 'syslog', (connection) => this.#serve(connection));
+    this.#queue = new MessageQueue({
+      clock,
+      bodyBytes,
+      write: (body) => sink.write(syslogFormat, { timeZone, nowMs: clock.wallMs() }, body),
+      onDropped: (messages, bytes, error) => sink.dropped(messages, bytes, error),
+    });
+  }
+
+  async run(): Promise<string> {
+    const { udp } = this.#options;
+    const { isTls } = this.#tcp;
+    const address = await this.#tcp.listen();
+    const hasUdp = udp === 'auto' ? !isTls : udp;
+    if (hasUdp) await this.#bind(address);
+    return `${hasUdp ? 'udp+' : ''}${isTls ? 'tls' : 'tcp'}://${formatAddress(address.address, address.port)}`;
+  }
+
+  async drain(): Promise<void> {
+    // The other half is for storing what was read.
+    const readMs = this.#parts.drainMs / 2;
+    const tcp = this.#tcp.drain((connection) => {
+      // Senders notice this end of the connection, and keep further messages for the next one.
+      connection.socket.end();
+      connection.stopReading(quietMs, readMs);
+    });
+    await emptyKernelQueue(() => this.#datagrams, this.#parts.clock, readMs);
+    this.#closeUdp();
+    await tcp;
+    while (this.#queue.bytes > 0) await this.#queue.shrunk();
+  }
+
+  stop(): void {
+    this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
+    this.#tcp.stop();
+    this.#closeUdp();
+  }
+
+  async #serve(connection: Connection): Promise<void> {
+    const queue = this.#queue;
+    const { peer } = connection;
+    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) =>
+      queue.add({ message, missingBytes, isUnfinished, peer }),
+    );
+    try {
+      for (let chunk; (chunk = await connection.read(framer.isInFrame)) !== undefined;) {
+        while (queue.bytes >= this.#holdBytes) await queue.shrunk();
+        if (framer.push(chunk)) connection.restartTimeout();
+      }
+    } finally {
+      const wasCut = !connection.hasEndedFreely;
+      // The connection keeps its place among ingest.connections while it waits, or last frames could fill the memory.
+      while (framer.isInFrame && queue.bytes >= this.#holdBytes) await queue.shrunk();
+      framer.end(wasCut);
+    }
+  }
+
+  async #bind({ address, family, port }: AddressInfo): Promise<void> {
+    const socket = createSocket(family === 'IPv6' ? 'udp6' : 'udp4');
+    this.#udp = socket;
+    socket.on('message', (datagram, sender) => this.#onDatagram(withoutTrailer(datagram), peerName(sender.address)));
+    try {
+      await once(socket.bind({ address, port }), 'listening');
+    } catch (error) {
+      throw listenError(error, `${formatAddress(address, port)} (UDP)`, 'syslog.port');
+    }
+    socket.on('error', (error) => this.#parts.sink.refused(error));
+    try {
+      socket.setRecvBufferSize(4 * mib);
+    } catch {
+      // Linux grants what net.core.rmem_max allows; other systems refuse, and keep their default.
+    }
+  }
+
+  #onDatagram(whole: Buffer, peer: string): void {
+    this.#datagrams += 1;
+    if (whole.length === 0) return;
+    if (this.#queue.bytes >= this.#options.queueBytes)
+      return this.#parts.sink.dropped(1, whole.length, this.#queueFull);
+    const message = whole.subarray(0, this.#messageBytes);
+    this.#queue.add({ message, missingBytes: whole.length - message.length, peer });
+  }
+
+  #closeUdp(): void {
+    this.#udp?.close();
+    this.#udp = undefined;
+  }
+}

@@ -1,0 +1,128 @@
+/** Query, ListSources and SearchShard: their turns, their time, their messages and their metrics. */
+import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
+import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { ResultType, type QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
+import { methods } from '../../../lib/proto/methods.js';
+import type { QueryParts } from '../common/parts.js';
+import type { ShardSearcher } from '../common/shard-search.js';
+import { LocalSearches } from './local-searches.js';
+import { logPage } from './log-page.js';
+import { metricResult } from './metric-result.js';
+import { parseInWorker } from './plan.js';
+import { withProgress } from './progress.js';
+import { QueryRun } from './query-run.js';
+import { RoutedSearches } from './routed-searches.js';
+import { sourceList } from './source-list.js';
+import { withTimeLimit } from './time-limit.js';
+
+export function fanOutMethods(
+  parts: QueryParts,
+  searcher: ShardSearcher,
+): Pick<QueryMethods, 'query' | 'listSources' | 'searchShard'> {
+  const local = new LocalSearches(parts, searcher);
+  const runs = new QueryRuns(parts, new RoutedSearches(parts, local));
+  return {
+    query: (request, sink, context) => runs.run(request, context, (run) => answerQuery(parts, run, request, sink)),
+    listSources: (request, context) =>
+      runs.run(request, context, async (run) => {
+        const sources = await sourceList(parts, run, request);
+        // Encoded messages that follow each other are one message with the fields of all.
+        return Buffer.concat([sources, encodeColdResponse(methods.ListSources, { stats: run.stats, gaps: run.gaps })]);
+      }),
+    searchShard: (request, sink, context) => local.serve(request, sink, context),
+  };
+}
+
+async function answerQuery(
+  parts: QueryParts,
+  run: QueryRun,
+  request: QueryRequest,
+  sink: MessageSink<Init<QueryResponse> | Buffer>,
+): Promise<void> {
+  const { signal } = run.context;
+  // With the query's signal, so that a caller that stops reading loses its turn at the timeout.
+  const write = (message: Init<QueryResponse> | Buffer): Promise<void> => orAborted(sink.write(message), signal);
+  const query = await parseInWorker(parts, request.query, signal);
+  // Whether an instant query is a vector or a scalar is known only with its result.
+  const metricType = request.stepMs > 0 ? ResultType.RESULT_TYPE_MATRIX : ResultType.RESULT_TYPE_UNSPECIFIED;
+  const expected = query.type === 'log' ? ResultType.RESULT_TYPE_HITS : metricType;
+  const answer = await withProgress(
+    { clock: parts.environment.clock, signal },
+    () => write({ type: expected, stats: run.stats, done: false }),
+    () => (query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query)),
+  );
+  const { type, messages, nextPageToken = '', tailToken = '' } = answer;
+  const head = encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
+  for (const message of messages) await write(Buffer.concat([head, message]));
+  await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
+}
+
+class QueryRuns {
+  readonly #parts: QueryParts;
+  readonly #searches: RoutedSearches;
+  readonly #turns: Semaphore;
+  readonly #count: Counter;
+  readonly #seconds: Histogram;
+  readonly #scannedBytes: Counter;
+  readonly #running: Gauge;
+
+  constructor(parts: QueryParts, searches: RoutedSearches) {
+    const { metrics } = parts.environment;
+    const { concurrent, waiting } = parts.configuration.query;
+    this.#parts = parts;
+    this.#searches = searches;
+    this.#turns = new Semaphore(concurrent, { max: waiting, setting: 'query.waiting', what: 'queries' });
+    this.#count = metrics.counter(
+      'logboom_query_requests_total',
+      'Calls of Query and ListSources, by outcome: complete, partial, or the reason of the error.',
+    );
+    this.#seconds = metrics.histogram(
+      'logboom_query_duration_seconds',
+      'Duration of Query and ListSources calls, including time in the queue (query.concurrent).',
+      [...latencyBoundsSeconds, 30, 60],
+    );
+    this.#scannedBytes = metrics.counter(
+      'logboom_query_scanned_bytes_total',
+      'Uncompressed bytes that were scanned, on any node, for the queries that this node received.',
+    );
+    this.#running = metrics.gauge('logboom_query_running', 'Running queries, limited by query.concurrent.');
+    this.#running.set(0);
+  }
+
+  async run<Result>(
+    { allowPartial }: { readonly allowPartial: boolean },
+    outer: CallContext,
+    work: (run: QueryRun) => Promise<Result>,
+  ): Promise<Result> {
+    const { clock } = this.#parts.environment;
+    const startMs = clock.monotonicMs();
+    let outcome = 'complete';
+    try {
+      return await withTimeLimit(this.#parts, outer, async (context) => {
+        const run = new QueryRun(this.#searches, clock, context, allowPartial);
+        const release = await this.#turns.acquire(1, context.signal);
+        this.#running.set(this.#turns.used);
+        try {
+          return await work(run);
+        } finally {
+          release();
+          this.#running.set(this.#turns.used);
+          this.#scannedBytes.add(run.stats.bytesScanned);
+          if (run.gaps.length > 0) outcome = 'partial';
+        }
+      });
+    } catch (error) {
+      outcome = isLogboomError(error) ? error.reason : 'INTERNAL';
+      throw error;
+    } finally {
+      this.#count.add(1, { outcome });
+      this.#seconds.observe((clock.monotonicMs() - startMs) / 1000);
+    }
+  }
+}

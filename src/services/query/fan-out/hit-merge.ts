@@ -1,0 +1,87 @@
+/** One page of hits, put together from those of the shards in whatever order they answer. It never holds more than the page. */
+import type { Direction } from '../../../core/streams/index.js';
+import type { EncodedHit } from '../common/records.js';
+import type { HitKey, ShardResult } from '../common/shard-search.js';
+import type { PageKey } from './page-token.js';
+
+export interface PageLimits {
+  readonly direction: Direction;
+  readonly limit: number;
+  /** The hit that reaches it is the last. */
+  readonly bytesMax: number;
+}
+
+export type RankedHit = EncodedHit & PageKey;
+
+export class HitMerge {
+  readonly #limits: PageLimits;
+  readonly #sign: number;
+  #hits: RankedHit[] = [];
+  /** Set once a hit is known or suspected behind this one. The page must not go beyond it, or that hit would be skipped. */
+  #end: PageKey | undefined;
+  /** By rank. */
+  readonly #restFromSeqs = new Map<number, number>();
+
+  constructor(limits: PageLimits) {
+    this.#limits = limits;
+    this.#sign = limits.direction === 'forward' ? 1 : -1;
+  }
+
+  get hits(): readonly RankedHit[] {
+    return this.#hits;
+  }
+
+  /** Where the next page begins; undefined when this is the last. */
+  get next(): PageKey | undefined {
+    return this.#end;
+  }
+
+  /** Later pages need nothing of the shard below this seq. Undefined for one that has not answered. */
+  restFromSeq(rank: number): number | undefined {
+    return this.#restFromSeqs.get(rank);
+  }
+
+  add(rank: number, { hits, hasMore, restFromSeq }: Pick<ShardResult, 'hits' | 'hasMore' | 'restFromSeq'>): void {
+    this.#restFromSeqs.set(rank, restFromSeq);
+    const last = hits.at(-1);
+    if (last === undefined) return;
+    const lastKey = { timeNanos: last.timeNanos, seq: last.seq, rank };
+    if (hasMore && (this.#end === undefined || this.#compare(lastKey, this.#end) < 0)) this.#end = lastKey;
+    // Two sorted runs, which the sort merges in linear time.
+    const all = [...this.#hits, ...hits.map(({ timeNanos, seq, bytes }) => ({ timeNanos, seq, rank, bytes }))];
+    all.sort((left, right) => this.#compare(left, right));
+    this.#hits = this.#cut(all).map((hit) => (hit.rank === rank ? detached(hit) : hit));
+    if (this.#hits.length < all.length) this.#end = this.#hits.at(-1);
+    for (const hit of all.slice(this.#hits.length)) {
+      if (hit.seq < (this.#restFromSeqs.get(hit.rank) ?? 0)) this.#restFromSeqs.set(hit.rank, hit.seq);
+    }
+  }
+
+  #cut(hits: readonly RankedHit[]): RankedHit[] {
+    const { limit, bytesMax } = this.#limits;
+    let count = 0;
+    let bytes = 0;
+    for (const hit of hits) {
+      if (count === limit || bytes >= bytesMax || (this.#end !== undefined && this.#compare(hit, this.#end) > 0)) break;
+      count += 1;
+      bytes += hit.bytes.length;
+    }
+    return hits.slice(0, count);
+  }
+
+  #compare(left: PageKey, right: PageKey): number {
+    if (left.timeNanos !== right.timeNanos) return left.timeNanos < right.timeNanos ? -this.#sign : this.#sign;
+    return this.#sign * (left.rank - right.rank || left.seq - right.seq);
+  }
+}
+
+/** A view keeps all of its buffer alive: one hit from each of many shards would keep all their answers. */
+function detached(hit: RankedHit): RankedHit {
+  return hit.bytes.buffer.byteLength > 2 * hit.bytes.length ? { ...hit, bytes: Buffer.from(hit.bytes) } : hit;
+}
+
+/** The key in the order of one shard. Of the hits with its time, a shard of a lower rank has all below it. */
+export function keyInShard({ timeNanos, seq, rank }: PageKey, shardRank: number): HitKey {
+  if (shardRank === rank) return { timeNanos, seq };
+  return { timeNanos, seq: shardRank < rank ? Number.MAX_SAFE_INTEGER : -1 };
+}

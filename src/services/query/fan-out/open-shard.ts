@@ -1,0 +1,47 @@
+/** Finds a pinned shard among the replicas on this node. */
+import { withTimeout } from '../../../server/api/common/timeout.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { requireEpoch, requireStream, type StreamView } from '../../../core/streams/index.js';
+import { localShard } from '../common/local-shard.js';
+import type { QueryParts } from '../common/parts.js';
+import type { LocalShard } from '../common/shard-search.js';
+import { invalidField } from './requests.js';
+import type { PinnedShard } from './shards.js';
+
+type Parts = Pick<QueryParts, 'environment' | 'services'>;
+
+/** Whether a replica here has applied the shard's range. Stored records never change, so it need not lead. */
+export const holdsShard = (parts: Parts, shard: PinnedShard): boolean => streamOf(parts, shard) !== undefined;
+
+/** @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, REPLICA_LAGGING, INVALID_ARGUMENT */
+export async function openShard(parts: Parts, shard: PinnedShard, signal: AbortSignal): Promise<LocalShard> {
+  const stream = streamOf(parts, shard) ?? (await confirmedStreamOf(parts, shard, signal));
+  return localShard(parts.services.router.replicaOfStream(shard.stream), stream.id);
+}
+
+function streamOf({ services }: Parts, { stream: name, epoch, nextSeq }: PinnedShard): StreamView | undefined {
+  const { router, hasReplica } = services;
+  if (!hasReplica(router.partitionOf(name))) return undefined;
+  const stream = router.replicaOfStream(name).machine.streamByName(name);
+  const isThere = stream?.epoch === epoch && stream.nextSeq >= nextSeq && stream.sharding?.isDeleting !== true;
+  return isThere ? stream : undefined;
+}
+
+/** A replica that may lag never has the last word on what is missing. */
+async function confirmedStreamOf(
+  { services, environment }: Parts,
+  shard: PinnedShard,
+  signal: AbortSignal,
+): Promise<StreamView> {
+  const replica = services.router.replicaOfStream(shard.stream);
+  await withTimeout(
+    environment.clock,
+    { signal, deadlineUnixMs: Infinity },
+    () => new LogboomError('REPLICA_LAGGING', `the replica of partition ${replica.partitionId} is behind`),
+    (limited) => replica.awaitLinearizable(limited),
+  );
+  const stream = requireStream(replica.machine, shard.stream);
+  requireEpoch(stream, shard.epoch);
+  if (stream.nextSeq < shard.nextSeq) throw invalidField('to_seq', 'is beyond the end of the shard');
+  return stream;
+}

@@ -1,0 +1,73 @@
+/**
+ * Where a log query goes on. After its kind (token-bytes.ts) a token has: the direction, a hash of the query's scope, the last hit's
+ * time, shard and seq, whether the first page lacked shards, and for each shard its name, epoch, first seq and count of records.
+ */
+import { createHash } from 'node:crypto';
+import { requireDirection, type Direction } from '../../../core/streams/index.js';
+import type { TimeRange } from '../common/records.js';
+import type { HitKey } from '../common/shard-search.js';
+import { compareShards, shardOf, type PinnedShard } from './shards.js';
+import { TokenReader, TokenWriter } from './token-bytes.js';
+
+/** What all pages have in common. */
+export interface PageScope {
+  readonly query: string;
+  readonly topics: readonly string[];
+  readonly time: TimeRange;
+  readonly direction: Direction;
+}
+
+/** A place in the order of all hits. */
+export interface PageKey extends HitKey {
+  /** The shard's place among those of the query. */
+  readonly rank: number;
+}
+
+export interface PagePosition {
+  /** In order. One that has no further hit has an empty range. */
+  readonly shards: readonly PinnedShard[];
+  /** Some shards could not be pinned. */
+  readonly isPartial: boolean;
+  readonly last: PageKey;
+}
+
+const directions = ['forward', 'backward'] as const;
+
+export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last }: PagePosition): string {
+  const writer = new TokenWriter('page');
+  const time = BigInt.asUintN(64, last.timeNanos);
+  writer.numbers(directions.indexOf(scope.direction), hashOf(scope));
+  writer.numbers(Number(time >> 32n), Number(time & 0xffff_ffffn), last.rank, last.seq, Number(isPartial));
+  for (const { stream, epoch, firstSeq, nextSeq } of shards) {
+    writer.name(stream);
+    writer.numbers(epoch, firstSeq, nextSeq - firstSeq);
+  }
+  return writer.finish();
+}
+
+/** @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_DIRECTION */
+export function decodeQueryPageToken(scope: PageScope, token: string): PagePosition {
+  const reader = new TokenReader('page', token);
+  requireDirection(directions[reader.number()], scope.direction);
+  if (reader.number() !== hashOf(scope))
+    throw reader.invalid('it belongs to another query, other topics or other times');
+  const timeNanos = BigInt.asIntN(64, (BigInt(reader.number()) << 32n) | BigInt(reader.number()));
+  const last = { timeNanos, rank: reader.number(), seq: reader.number() };
+  const isPartial = reader.number() === 1;
+  const shards: PinnedShard[] = [];
+  while (reader.hasMore) {
+    const [name, epoch, firstSeq] = [shardOf(reader.name()), reader.number(), reader.number()];
+    const nextSeq = firstSeq + reader.number();
+    const before = shards.at(-1);
+    if (!Number.isSafeInteger(nextSeq) || (before !== undefined && compareShards(before, name) >= 0)) {
+      throw reader.invalid('its content is impossible');
+    }
+    shards.push({ ...name, epoch, firstSeq, nextSeq });
+  }
+  return { shards, isPartial, last };
+}
+
+function hashOf({ query, topics, time }: PageScope): number {
+  const scope = [query, [...new Set(topics)].toSorted(), String(time.startNanos), String(time.endNanos)];
+  return createHash('sha256').update(JSON.stringify(scope)).digest().readUIntBE(0, 6);
+}

@@ -1,0 +1,54 @@
+/** The work of a query so far, and the messages that report it. */
+import { orAborted } from '../../../lib/async/abort.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
+import { noWork, type Work } from '../common/shard-search.js';
+
+const counters = Object.keys(noWork) as (keyof Work)[];
+
+/** A sum of searches that each report their own total so far. */
+export class Tally {
+  readonly #sum: Record<keyof Work, number> = { ...noWork };
+
+  get work(): Work {
+    return { ...this.#sum };
+  }
+
+  /** Known before the searches begin, so that a progress bar does not move backward. */
+  expect(records: number): void {
+    this.#sum.recordsTotal += records;
+  }
+
+  /** Answers the function that one search reports to. */
+  track(): (work: Work) => void {
+    let before = noWork;
+    return (reported) => {
+      const work = { ...reported, recordsTotal: 0 };
+      for (const name of counters) this.#sum[name] += work[name] - before[name];
+      before = work;
+    };
+  }
+}
+
+const progressEveryMs = 250;
+
+/** Calls `report` a few times a second while `work` runs. A caller that reads slowly gets fewer reports, and delays no search. */
+export async function withProgress<Result>(
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  report: () => Promise<void>,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const over = new AbortController();
+  const reportAll = async (): Promise<void> => {
+    for (;;) {
+      await sleep(clock, progressEveryMs, over.signal);
+      if (over.signal.aborted) return;
+      await report();
+    }
+  };
+  // A write fails only when the caller is gone, which ends the work too.
+  const reporting = reportAll().catch(() => {});
+  const result = await work().finally(() => over.abort());
+  // A sink takes one message at a time.
+  await orAborted(reporting, signal);
+  return result;
+}

@@ -1,0 +1,131 @@
+/** One run of a query over its shards: the searches, their stats, and what is missing from the answer. */
+import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { SeqRange } from '../common/records.js';
+import { noWork, type ShardResult, type ShardSearch } from '../common/shard-search.js';
+import { shardsAtOnce } from './local-searches.js';
+import { Tally } from './progress.js';
+import type { RoutedSearches } from './routed-searches.js';
+import { readRight } from './shard-listing.js';
+import { failureOf, gapOf, isUnreachable, type PinnedShard } from './shards.js';
+
+export interface ShardJob {
+  readonly shard: PinnedShard;
+  /** Called when the job begins. */
+  search(): ShardSearch;
+  /** Not called when the shard becomes a gap. */
+  take(result: ShardResult): void | Promise<void>;
+}
+
+/** Of Query. */
+export interface Answer {
+  readonly type: ResultType;
+  /** Encoded QueryResponses that have only hits or series. */
+  readonly messages: Iterable<Uint8Array>;
+  readonly nextPageToken?: string;
+  readonly tailToken?: string;
+}
+
+const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
+
+export class QueryRun {
+  readonly context: CallContext;
+  readonly #searches: RoutedSearches;
+  readonly #clock: Clock;
+  readonly #allowsPartial: boolean;
+  readonly #startMs: number;
+  readonly #tally = new Tally();
+  readonly #failed = new Map<PartitionId, LogboomError>();
+  /** By their content: a metric query may search a shard several times. */
+  readonly #gaps = new Map<string, Gap>();
+  readonly #deleted = new Set<PinnedShard>();
+  #shards = 0;
+
+  constructor(searches: RoutedSearches, clock: Clock, context: CallContext, allowsPartial: boolean) {
+    this.context = context;
+    this.#searches = searches;
+    this.#clock = clock;
+    this.#allowsPartial = allowsPartial;
+    this.#startMs = clock.monotonicMs();
+  }
+
+  get stats(): QueryStats {
+    return { ...this.#tally.work, shards: this.#shards, elapsedMs: this.#clock.monotonicMs() - this.#startMs };
+  }
+
+  get gaps(): Gap[] {
+    return [...this.#gaps.values()];
+  }
+
+  isDeleted(shard: PinnedShard): boolean {
+    return this.#deleted.has(shard);
+  }
+
+  /** Notes a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
+  miss(gap: Gap): void {
+    if (!this.#allowsPartial) throw failureOf(gap);
+    this.#note(gap);
+  }
+
+  /** Notes records that could have been in the answer, had retention not deleted them. */
+  lose(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): void {
+    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the query began.`;
+    this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
+  }
+
+  /** Empty shards are skipped. */
+  async search(all: readonly ShardJob[]): Promise<void> {
+    const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
+    this.#shards = new Set(jobs.map(({ shard }) => shard)).size;
+    for (const { shard } of jobs) this.#tally.expect(recordsOf(shard));
+    await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal, pause: setImmediate }, (job, signal) =>
+      this.#do(job, signal),
+    );
+    // A right may have been withdrawn meanwhile.
+    for (const topic of new Set(jobs.map(({ shard }) => shard.topic))) this.context.caller.require(readRight, topic);
+  }
+
+  async #do(job: ShardJob, signal: AbortSignal): Promise<void> {
+    // A search listens once for each of its loads and scans.
+    setMaxListeners(0, signal);
+    const { shard } = job;
+    const { authorization, deadlineUnixMs } = this.context;
+    const search = job.search();
+    const onProgress = this.#tally.track();
+    const call = { shard, search, signal, onProgress, authorization, deadlineUnixMs, failed: this.#failed };
+    const result = await this.#searches.search(call).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#fail(shard, error);
+    });
+    onProgress({ ...(result?.work ?? noWork), recordsDone: recordsOf(shard) });
+    if (result === undefined) return;
+    // A count that lacks only the beginning of a shard is what it would have been a moment later. Pages judge for themselves.
+    for (const range of search.type === 'hits' ? [] : result.trimmed) {
+      if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
+    }
+    await job.take(result);
+  }
+
+  #fail(shard: PinnedShard, error: unknown): void {
+    if (!isLogboomError(error)) throw error;
+    const { reason } = error;
+    const isOfShard: boolean = reason === 'UNIMPLEMENTED' || reason === 'DATA_CORRUPT' || isUnreachable(error);
+    if (reason === 'STREAM_NOT_FOUND' || reason === 'STREAM_EPOCH_MISMATCH') {
+      this.#deleted.add(shard);
+      const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
+      this.#note(gapOf(shard, { reason: 'STREAM_NOT_FOUND', message }));
+    } else if (isOfShard) {
+      this.miss(gapOf(shard, error));
+    } else throw error;
+  }
+
+  #note(gap: Gap): void {
+    this.#gaps.set(JSON.stringify(gap), gap);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Takes the search of a shard to a replica. The leader's comes first, which spreads a query over the nodes; when that fails, the one
+ * here if it has the range, or else the next leader's.
+ */
+import type { CallContext } from '../../../server/api/common/context.js';
+import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
+import { linkAbort } from '../../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import { methods } from '../../../lib/proto/methods.js';
+import type { QueryParts } from '../common/parts.js';
+import type { ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
+import type { LocalSearches } from './local-searches.js';
+import { shardRequestOf, ShardResponses } from './shard-messages.js';
+import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
+
+export interface RoutedSearch extends ShardSearchOptions, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
+  readonly shard: PinnedShard;
+  readonly search: ShardSearch;
+  /** Partitions that the query has given up, so that it waits once for each. */
+  readonly failed: Map<PartitionId, LogboomError>;
+}
+
+const retryAfterMs = 100;
+/** A node that searches sends a message several times a second. */
+const silenceMsMax = 5000;
+
+export class RoutedSearches {
+  readonly #parts: QueryParts;
+  readonly #local: LocalSearches;
+
+  constructor(parts: QueryParts, local: LocalSearches) {
+    this.#parts = parts;
+    this.#local = local;
+  }
+
+  /** @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0 */
+  async search(call: RoutedSearch): Promise<ShardResult> {
+    const { environment, services } = this.#parts;
+    const { clock } = environment;
+    const { signal, failed, shard } = call;
+    const partition = services.router.partitionOf(shard.stream);
+    const failure = failed.get(partition);
+    if (failure !== undefined && !this.#local.holds(shard)) throw failure;
+    let untilMs: number | undefined;
+    const onProgress = (work: Work): void => {
+      // A long search may meet more than one election.
+      if (work.recordsDone > 0) untilMs = undefined;
+      call.onProgress(work);
+    };
+    for (;;) {
+      try {
+        return await this.#attempt({ ...call, onProgress }, partition);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (isUnreachable(error)) {
+          untilMs ??= clock.monotonicMs() + leaderWaitMs;
+          if (clock.monotonicMs() >= untilMs) {
+            const last = lastWordOn(partition, error);
+            failed.set(partition, last);
+            throw last;
+          }
+        } else if (!isLogboomError(error, 'QUEUE_FULL')) throw error;
+        await sleep(clock, retryAfterMs, signal);
+      }
+    }
+  }
+
+  async #attempt(call: RoutedSearch, partition: PartitionId): Promise<ShardResult> {
+    const { shard, search, signal } = call;
+    const { leaders } = this.#parts.cluster;
+    const route = leaders.routeOf(partition);
+    if (route?.type === 'remote') {
+      try {
+        return await this.#searchAt(route, partition, call);
+      } catch (error) {
+        signal.throwIfAborted();
+        const isOfNode = isUnreachable(error) || isUnknownMethod(error) || isLogboomError(error, 'QUEUE_FULL');
+        if (!isOfNode) throw error;
+        // A replica here that is a little behind catches up, which a node that knows no search never does.
+        const mayCatchUp = isUnknownMethod(error) && this.#parts.services.hasReplica(partition);
+        if (!mayCatchUp && !this.#local.holds(shard)) throw isUnknownMethod(error) ? tooOld(route) : error;
+      }
+    } else if (route === undefined && !this.#local.holds(shard)) throw leaders.notLeader(partition);
+    return this.#local.search(shard, search, call);
+  }
+
+  async #searchAt(node: RemoteNode, partitionId: PartitionId, call: RoutedSearch): Promise<ShardResult> {
+    const { environment, cluster } = this.#parts;
+    const { path, request, response } = methods.SearchShard;
+    const { authorization, deadlineUnixMs } = call;
+    const controller = new AbortController();
+    const unlink = linkAbort(controller, call.signal);
+    const lost = (): LogboomError =>
+      new LogboomError('NODE_UNREACHABLE', `node ${node.nodeId} (${node.address}) has stopped answering`);
+    const watch = (): { cancel(): void } => environment.clock.setTimer(silenceMsMax, () => controller.abort(lost()));
+    let silence = watch();
+    const responses = new ShardResponses();
+    const write = (message: Buffer): Promise<void> => {
+      silence.cancel();
+      silence = watch();
+      responses.add(response.decode(message));
+      call.onProgress(responses.work);
+      return Promise.resolve();
+    };
+    // The replica has the range whoever leads, so a change of leaders ends no search.
+    const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
+    try {
+      const bytes = request.encode(shardRequestOf(call.shard, call.search));
+      await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
+    } finally {
+      silence.cancel();
+      unlink();
+    }
+    if (responses.result === undefined) throw lost();
+    return responses.result;
+  }
+}
+
+function tooOld({ nodeId, address }: RemoteNode): LogboomError {
+  const message = `its leader, node ${nodeId} (${address}), runs a release without search and is yet to be upgraded`;
+  return new LogboomError('UNIMPLEMENTED', message);
+}

@@ -1,0 +1,226 @@
+/** Finds the shards that a caller may read, each with all records that were acknowledged before the call. */
+import { setImmediate } from 'node:timers/promises';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
+import { requireTopicName, topicNotFound } from '../../../server/api/topics/topic-catalog.js';
+import { linkAbort, orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { isSystemStream, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { leaderWaitMs } from '../../../server/cluster/leadership/leaders.js';
+import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import { methods } from '../../../lib/proto/methods.js';
+import { readLimits } from '../../../core/streams/index.js';
+import { leavesOf } from '../logql/leaves.js';
+import type { QueryParts } from '../common/parts.js';
+import { topicLabel } from '../common/records.js';
+import type { Query } from '../common/syntax.js';
+import { invalidField } from './requests.js';
+import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, type PinnedShard } from './shards.js';
+
+export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'>;
+
+export interface ListingRequest {
+  /** Each must be readable; empty for all that the query may match, as far as equalities on `topic` tell. */
+  readonly topics: readonly string[];
+  readonly allowMissingTopics?: boolean;
+  readonly query: Query;
+}
+
+export interface ShardListing {
+  /** By topic and index; empty ones too. */
+  readonly shards: readonly PinnedShard[];
+  /** Shards that cannot be reached. One without a topic stands for whatever else its partition holds, and comes last. */
+  readonly gaps: readonly Gap[];
+}
+
+export const readRight = { on: 'stream', anyOf: ['read'] } as const;
+
+const topicsMax = 10_000;
+const callsAtOnce = 32;
+/** A leader that hangs is given up after an election has had its time. */
+const answerWithinMs = 2 * leaderWaitMs;
+
+/** @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, STREAM_NAME_INVALID */
+export async function listShards(
+  parts: ListingParts,
+  { topics, query, allowMissingTopics = false }: ListingRequest,
+  context: CallContext,
+): Promise<ShardListing> {
+  if (topics.length > topicsMax) {
+    throw invalidField('topics', `has ${topics.length} names, more than ${topicsMax}; match the label topic instead`);
+  }
+  const lister = new Lister(parts, context);
+  for (const topic of topics) {
+    requireTopicName(topic);
+    context.caller.require(readRight, topic);
+  }
+  const named = topics.length > 0 ? topics : topicsOf(query);
+  if (named === undefined) await lister.list('');
+  else await lister.get([...new Set(named)].filter((name) => topicOfStream(name) === name));
+  const missing = topics.find((topic) => lister.lacks(topic));
+  if (missing !== undefined && !allowMissingTopics) throw topicNotFound(missing);
+  return lister.listing();
+}
+
+/** That of each selector; undefined unless every one has an equality on `topic`. */
+export function topicsOf(query: Query): string[] | undefined {
+  const logs = query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log);
+  const names = logs.map(({ selector }) => selector.find((each) => each.name === topicLabel && each.operator === '='));
+  return names.every((each) => each !== undefined) ? names.map(({ value }) => value) : undefined;
+}
+
+class Lister {
+  readonly #parts: ListingParts;
+  readonly #context: CallContext;
+  readonly #streams = new Map<string, Stream>();
+  readonly #missed = new Map<string, LogboomError>();
+  /** A partition is waited for once, not for each of its shards. */
+  readonly #failed = new Map<PartitionId, LogboomError>();
+  readonly #unlisted: Gap[] = [];
+  readonly #turns = new Semaphore(1);
+
+  constructor(parts: ListingParts, context: CallContext) {
+    this.#parts = parts;
+    this.#context = { ...context, isForwarded: false };
+  }
+
+  async get(topics: readonly string[]): Promise<void> {
+    await this.#getStreams(topics.filter((topic) => this.#mayRead(topic)));
+    await this.#getStreams([...this.#streams.values()].flatMap((first) => shardsOf(first).slice(1)));
+    // Only the first shard knows how many there are.
+    for (const topic of topics.filter((name) => this.#missed.has(name))) await this.list(`${topic}#`);
+  }
+
+  /** Partition by partition, so that one without a leader does not hide the others. */
+  async list(prefix: string): Promise<void> {
+    const partitions = this.#parts.cluster.nodes.partitions.map(({ id }) => id);
+    const options = { width: partitions.length, signal: this.#context.signal };
+    await inParallel(partitions, options, async (partition, signal) => {
+      const failure = await this.#ask(partition, signal, (context) => this.#listPartition(partition, prefix, context));
+      if (failure === undefined) return;
+      // A replica here may be behind, but it can name what is missing.
+      const { services } = this.#parts;
+      const known = services.hasReplica(partition)
+        ? services.router.replica(partition).machine.sortedStreamNames()
+        : [];
+      for (const name of known) if (name.startsWith(prefix) && this.#mayRead(name)) this.#miss(name, failure);
+      if (prefix !== '') return;
+      const message = `the topics of partition ${partition} cannot be listed: ${failure.message}`;
+      this.#unlisted.push(gapOf(shardOf(''), { reason: failure.reason, message }));
+    });
+    if (this.#failed.size === 0) return;
+    for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {
+      const failure = this.#failed.get(this.#parts.services.router.partitionOf(name));
+      if (failure !== undefined) this.#miss(name, failure);
+    }
+  }
+
+  lacks(topic: string): boolean {
+    return this.#streams.get(topic)?.deleting ?? !this.#failed.has(this.#parts.services.router.partitionOf(topic));
+  }
+
+  listing(): ShardListing {
+    const shards = [...this.#streams.values()]
+      .map(({ name, epoch, firstSeq, nextSeq }) => ({ ...shardOf(name), epoch, firstSeq, nextSeq }))
+      .filter(({ topic }) => !this.lacks(topic));
+    const missed = [...this.#missed]
+      .map(([name, failure]) => ({ ...shardOf(name), failure }))
+      .filter(({ topic }) => !this.lacks(topic));
+    const gaps = missed.toSorted(compareShards).map((shard) => gapOf(shard, shard.failure));
+    return { shards: shards.toSorted(compareShards), gaps: [...gaps, ...this.#unlisted] };
+  }
+
+  /** GetStream and ListStreams also show streams that the caller may only append to or administer. */
+  #mayRead(stream: string): boolean {
+    return !isSystemStream(stream) && this.#context.caller.mayOn(stream, readRight.anyOf);
+  }
+
+  #add(stream: Stream): void {
+    this.#streams.set(stream.name, stream);
+    if (this.#streams.size <= shardsMax) return;
+    const message = `The query covers more than ${shardsMax} shards. Name the topics to search.`;
+    throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'shards', max: shardsMax } });
+  }
+
+  #miss(stream: string, failure: LogboomError): void {
+    if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
+  }
+
+  async #getStreams(names: readonly string[]): Promise<void> {
+    const { forwarding, router, streams } = this.#parts.services;
+    await inParallel(
+      names,
+      { width: callsAtOnce, signal: this.#context.signal, pause: setImmediate },
+      async (name, signal) => {
+        const failure = await this.#ask(router.partitionOf(name), signal, async (context) => {
+          const request = { name, bound: undefined };
+          const call = { method: 'GetStream', request, context } as const;
+          try {
+            const { stream } = await callLeaderOf(forwarding, call, () => streams.getStream(request, context));
+            if (stream !== undefined) this.#add(stream);
+          } catch (error) {
+            if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+          }
+        });
+        if (failure !== undefined) this.#miss(name, failure);
+      },
+    );
+  }
+
+  async #listPartition(partition: PartitionId, prefix: string, context: CallContext): Promise<void> {
+    const { forwarding, streams } = this.#parts.services;
+    const { request, response } = methods.ListStreams;
+    const send = forwarding.ofPartition({ name: 'ListStreams', isIdempotent: true }, partition, async (bytes) =>
+      response.encode(await streams.listStreams(request.decode(bytes), context)),
+    );
+    let pageToken = '';
+    do {
+      // One page in each turn of the event loop: together, those of all partitions would hold up consensus.
+      await this.#turns.run(() => setImmediate());
+      const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
+      const page = response.decode(await send(asked, context));
+      for (const stream of page.streams) {
+        // A node of release 0.1.0 lists all of its partitions.
+        if (stream.partition === partition && this.#mayRead(stream.name)) this.#add(stream);
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken !== '');
+  }
+
+  /** Answers why the partition cannot be reached, if so. */
+  async #ask(
+    partition: PartitionId,
+    signal: AbortSignal,
+    call: (context: CallContext) => Promise<void>,
+  ): Promise<LogboomError | undefined> {
+    if (this.#failed.has(partition)) return this.#failed.get(partition);
+    const limited = new AbortController();
+    const unlink = linkAbort(limited, signal);
+    const timer = this.#parts.environment.clock.setTimer(answerWithinMs, () => {
+      const message = `the leader of partition ${partition} does not answer within ${answerWithinMs} ms`;
+      limited.abort(new LogboomError('NODE_UNREACHABLE', message));
+    });
+    try {
+      await orAborted(call({ ...this.#context, signal: limited.signal }), limited.signal);
+      return undefined;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isUnreachable(error)) throw error;
+      this.#failed.set(partition, lastWordOn(partition, error));
+      return this.#failed.get(partition);
+    } finally {
+      timer.cancel();
+      unlink();
+    }
+  }
+}
+
+/** The shards that a topic is known to have from one of them. Only the first has a count. */
+function shardsOf({ name, shardCount }: Stream): string[] {
+  const { topic, index } = shardOf(name);
+  return Array.from({ length: Math.max(shardCount, index + 1) }, (_, each) => shardName(topic, each));
+}

@@ -1,0 +1,126 @@
+/** The messages of SearchShard. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import type { SearchShardRequest, SearchShardResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { allTime, type EncodedHit, type TimeRange } from '../common/records.js';
+import { inMessages, messageBytes } from '../common/messages.js';
+import { noWork, type ShardResult, type ShardSearch, type Work } from '../common/shard-search.js';
+import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
+import { shardOf, type PinnedShard } from './shards.js';
+
+export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<SearchShardRequest> {
+  const range = { stream: shard.stream, epoch: shard.epoch, fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+  switch (search.type) {
+    case 'hits': {
+      const { query, time, direction, after, untilNanos, limit, bytesMax } = search;
+      const key = after && { afterUnixNanos: String(after.timeNanos), afterSeq: after.seq };
+      const hits = { direction: direction === 'forward' ? 0 : 1, limit, maxBytes: bytesMax, ...key } as const;
+      return { ...range, ...boundsOf(time), query, hits: { ...hits, untilUnixNanos: untilNanos?.toString() } };
+    }
+    case 'samples': {
+      const { query, leaf, steps } = search;
+      const stepMs = Number(steps.stepNanos / nanosPerMs);
+      return {
+        ...range,
+        startUnixNanos: String(steps.firstNanos),
+        query,
+        samples: { leaf, stepMs, steps: steps.count },
+      };
+    }
+    case 'sources': {
+      const { selector, time, by, namesOnly, limit } = search;
+      return { ...range, ...boundsOf(time), query: selector, sources: { by, namesOnly, limit } };
+    }
+  }
+}
+
+/** The end of all time does not fit into 64 bits. */
+export function boundsOf({
+  startNanos,
+  endNanos,
+}: TimeRange): Pick<SearchShardRequest, 'startUnixNanos' | 'endUnixNanos'> {
+  return {
+    startUnixNanos: String(startNanos),
+    endUnixNanos: endNanos < allTime.endNanos ? String(endNanos) : undefined,
+  };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function pinnedShardOf({
+  stream,
+  epoch,
+  fromSeq,
+  toSeq,
+}: Pick<SearchShardRequest, 'stream' | 'epoch' | 'fromSeq' | 'toSeq'>): PinnedShard {
+  if (toSeq < fromSeq) throw invalidField('to_seq', 'is below from_seq');
+  return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq };
+}
+
+/** Within this node's limits. @throws LogboomError INVALID_ARGUMENT */
+export function shardSearchOf(
+  request: SearchShardRequest,
+  limits: { readonly hits: number; readonly resultBytes: number; readonly sources: number },
+): ShardSearch {
+  const { query, hits, samples, sources } = request;
+  const time = timeOf(request);
+  const within = (value: number, max: number): number => Math.max(1, Math.min(value, max));
+  if (hits !== undefined) {
+    const { afterUnixNanos, afterSeq, untilUnixNanos } = hits;
+    const untilNanos = untilUnixNanos === undefined ? undefined : BigInt(untilUnixNanos);
+    const after = afterUnixNanos === undefined ? undefined : { timeNanos: BigInt(afterUnixNanos), seq: afterSeq };
+    const page = { limit: within(hits.limit, limits.hits), bytesMax: within(hits.maxBytes, limits.resultBytes) };
+    return { type: 'hits', query, time, direction: directionOf(hits.direction), after, untilNanos, ...page };
+  }
+  if (samples !== undefined) {
+    const { leaf, stepMs, steps: count } = samples;
+    if (stepMs < 1 || count < 1 || count > stepsMax + 1) throw invalidField('samples', 'has impossible steps');
+    const steps = { firstNanos: time.startNanos, stepNanos: BigInt(stepMs) * nanosPerMs, count };
+    return { type: 'samples', query, leaf, steps };
+  }
+  if (sources === undefined) throw invalidField('search', 'is required');
+  return {
+    type: 'sources',
+    selector: query,
+    time,
+    ...sources,
+    by: byOf(sources),
+    limit: within(sources.limit, limits.sources),
+  };
+}
+
+export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {
+  const { partial, hasMore, restFromSeq, trimmed, work } = result;
+  for (const hits of inMessages(result.hits)) {
+    yield {
+      hits: hits.map(({ timeNanos, seq, bytes }) => ({ timeUnixNanos: String(timeNanos), seq, hit: asBuffer(bytes) })),
+    };
+  }
+  for (let at = 0; at < partial.length; at += messageBytes)
+    yield { partial: asBuffer(partial.subarray(at, at + messageBytes)) };
+  yield { done: true, hasMore, restFromSeq, trimmed, stats: work };
+}
+
+/** Puts a result together from its messages. */
+export class ShardResponses {
+  readonly #hits: EncodedHit[] = [];
+  readonly #partial: Uint8Array[] = [];
+  work: Work = noWork;
+  /** Undefined before the last message. */
+  result: ShardResult | undefined;
+
+  add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed }: SearchShardResponse): void {
+    for (const { timeUnixNanos, seq, hit } of hits)
+      this.#hits.push({ timeNanos: BigInt(timeUnixNanos), seq, bytes: hit });
+    this.#partial.push(partial);
+    this.work = stats ?? this.work;
+    if (!done) return;
+    this.result = {
+      hits: this.#hits,
+      hasMore,
+      restFromSeq,
+      partial: Buffer.concat(this.#partial),
+      work: this.work,
+      trimmed,
+    };
+  }
+}

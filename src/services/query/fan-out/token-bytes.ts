@@ -1,0 +1,100 @@
+/** What page tokens and tail tokens are made of: base64url of `| kind | varints and names ... | CRC-32 of all before it |`. */
+import { crc32 } from '@node-rs/crc32';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
+import { defaultStreamsLimits } from '../../../core/streams/index.js';
+import { shardsMax } from './shards.js';
+
+/** 1 and 2 are the page tokens of streams and topics. */
+const kinds = { page: 3, tail: 4 } as const;
+type Kind = keyof typeof kinds;
+
+const checksumBytes = 4;
+const nameBytesMax = defaultStreamsLimits.streamNameBytesMax;
+
+export class TokenWriter {
+  #bytes = Buffer.alloc(256);
+  #length = 0;
+  #name = Buffer.alloc(0);
+
+  constructor(kind: Kind) {
+    this.numbers(kinds[kind]);
+  }
+
+  /** Safe integers from 0. */
+  numbers(...values: number[]): void {
+    this.#reserve(values.length * varintBytesMax);
+    for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
+  }
+
+  /** Only what differs from the name before it is written: the shards of a topic cost a few bytes each. */
+  name(text: string): void {
+    const name = Buffer.from(text);
+    let shared = 0;
+    while (shared < name.length && name[shared] === this.#name[shared]) shared += 1;
+    this.numbers(shared, name.length - shared);
+    this.#reserve(name.length);
+    this.#length += name.copy(this.#bytes, this.#length, shared);
+    this.#name = name;
+  }
+
+  finish(): string {
+    this.#reserve(checksumBytes);
+    const end = this.#bytes.writeUInt32BE(crc32(this.#bytes.subarray(0, this.#length)), this.#length);
+    return this.#bytes.toString('base64url', 0, end);
+  }
+
+  #reserve(bytes: number): void {
+    const needed = this.#length + bytes;
+    if (needed > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], 2 * needed);
+  }
+}
+
+/** The checksum finds accidents. Anyone can compute it, so a token grants nothing. All methods throw PAGE_TOKEN_INVALID. */
+export class TokenReader {
+  readonly #kind: Kind;
+  readonly #bytes: Buffer;
+  #position = 1;
+  #names = 0;
+  #name = Buffer.alloc(0);
+
+  constructor(kind: Kind, token: string) {
+    const bytes = Buffer.from(token, 'base64url');
+    this.#kind = kind;
+    this.#bytes = bytes.subarray(0, -checksumBytes);
+    const { length } = this.#bytes;
+    if (bytes[0] !== kinds[kind]) throw this.invalid(`it is no ${kind} token of a query`);
+    const isWhole = length > 0 && bytes.toString('base64url') === token;
+    if (!isWhole || bytes.readUInt32BE(length) !== crc32(this.#bytes)) {
+      throw this.invalid('it was cut or altered');
+    }
+  }
+
+  get hasMore(): boolean {
+    return this.#position < this.#bytes.length;
+  }
+
+  number(): number {
+    const value = readVarint(this.#bytes, this.#position, (problem) => this.invalid(problem));
+    this.#position += varintBytes(value);
+    return value;
+  }
+
+  name(): string {
+    this.#names += 1;
+    if (this.#names > shardsMax) throw this.invalid('it has more shards than a query can have');
+    const shared = this.number();
+    const added = this.number();
+    const end = this.#position + added;
+    if (shared > this.#name.length || shared + added > nameBytesMax || end > this.#bytes.length) {
+      throw this.invalid('it has an impossible name');
+    }
+    this.#name = Buffer.concat([this.#name.subarray(0, shared), this.#bytes.subarray(this.#position, end)]);
+    this.#position = end;
+    return this.#name.toString();
+  }
+
+  invalid(why: string): LogboomError {
+    return new LogboomError('PAGE_TOKEN_INVALID', `The ${this.#kind} token is not valid: ${why}. Begin without one.`);
+  }
+}

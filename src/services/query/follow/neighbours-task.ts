@@ -1,0 +1,83 @@
+/** Finds in one page the records that have the source of given ones. */
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import type { Direction } from '../../../core/streams/index.js';
+import type { Labels } from '../common/records.js';
+import { plainEntry } from '../pipeline/plain-entry.js';
+import { BatchReader } from '../records/batch-reader.js';
+import { encodeHit } from '../records/hit.js';
+import type { Slice } from './pages.js';
+
+/** Forward it is for the record itself and those after it, backward for those before it. */
+export interface Wanted {
+  readonly seq: number;
+  /** Undefined until a page had the record. */
+  readonly source: string | undefined;
+  readonly count: number;
+}
+
+export interface NeighboursInput {
+  readonly topic: string;
+  readonly shard: number;
+  /** Ascending. */
+  readonly slices: readonly Slice[];
+  readonly direction: Direction;
+  readonly wanted: readonly Wanted[];
+  readonly bytesMax: number;
+}
+
+export interface Neighbours {
+  /** For each that was wanted; its seqs in the direction. */
+  readonly found: readonly { readonly source: string | undefined; readonly seqs: readonly number[] }[];
+  /** Encoded, by seq. Undefined when they have more than `bytesMax`. */
+  readonly hits: ReadonlyMap<number, Uint8Array> | undefined;
+}
+
+export const neighboursTask: Task<NeighboursInput, Neighbours> = {
+  name: 'neighbours',
+  run({ topic, shard, slices, direction, wanted, bytesMax }) {
+    const reader = new BatchReader(topic);
+    const firstSeq = slices[0]?.window.fromSeq ?? 0;
+    const sources = sourcesOf(reader, slices);
+    const found = wanted.map(({ seq, count, source = sources[seq - firstSeq] }) => {
+      const seqs: number[] = [];
+      const step = direction === 'forward' ? 1 : -1;
+      let at = step === 1 ? Math.max(0, seq - firstSeq) : Math.min(sources.length, seq - firstSeq) - 1;
+      for (; at >= 0 && at < sources.length && seqs.length < count; at += step) {
+        if (sources[at] === source) seqs.push(firstSeq + at);
+      }
+      return { source, seqs };
+    });
+    const needed = new Set(found.flatMap(({ seqs }) => seqs));
+    const hits = new Map<number, Uint8Array>();
+    let bytes = 0;
+    for (const slice of slices) {
+      if (hits.size === needed.size) break;
+      for (reader.open(slice); reader.next();) {
+        if (!needed.has(reader.seq)) continue;
+        const hit = encodeHit(plainEntry(reader), shard).bytes;
+        if ((bytes += hit.length) > bytesMax) return { found, hits: undefined };
+        hits.set(reader.seq, hit);
+      }
+    }
+    return { found, hits };
+  },
+};
+
+/** For each record of the page a text that is equal for records of one source. */
+function sourcesOf(reader: BatchReader, slices: readonly Slice[]): string[] {
+  const sources: string[] = [];
+  for (const slice of slices) {
+    const known = new Map<Labels, string>();
+    reader.open(slice);
+    while (reader.nextFrom(0, slice.window.fromSeq) && reader.seq < slice.window.toSeq) {
+      const { labels } = reader;
+      // Every record has the label `topic`.
+      const source =
+        known.get(labels) ??
+        JSON.stringify(labels.size === 1 ? slice.producerId : [...labels].sort(([a], [b]) => (a < b ? -1 : 1)));
+      known.set(labels, source);
+      sources.push(source);
+    }
+  }
+  return sources;
+}

@@ -1,0 +1,35 @@
+/** What a tail and a context take from the pages of Read and Tail. */
+import type { RequestContext } from '../../../server/api/api.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
+import type { Batch, SeqRange } from '../common/records.js';
+
+export interface Slice extends Batch {
+  /** The records of the batch that belong to the page. */
+  readonly window: SeqRange;
+  readonly producerId: string;
+}
+
+/** So that batches come as they are stored. */
+export const acceptCodecs = Object.values(Codec);
+
+export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }: BatchSliceMessage): Slice {
+  const payload = batch?.compressed ?? batch?.records ?? new Uint8Array();
+  return {
+    firstSeq,
+    recordCount: batch?.recordCount ?? 0,
+    appendTimeMs: slice.appendTimeUnixMs,
+    codec: (batch?.codec ?? Codec.none) as Codec,
+    uncompressedBytes: batch?.uncompressedBytes ?? 0,
+    payload,
+    window: { fromSeq: firstSeq + windowOffset, toSeq: firstSeq + windowOffset + windowCount },
+    producerId: slice.producer?.id ?? '',
+  };
+}
+
+/** A call of the node's own API with the caller's token, so that each is checked for its right. */
+export const onBehalfOf = ({ authorization }: CallContext, signal: AbortSignal): RequestContext => ({
+  authorization,
+  signal,
+});

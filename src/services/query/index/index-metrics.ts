@@ -1,0 +1,70 @@
+/** The metrics of the search index. */
+import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
+import type { FiledSegment } from './stream-index.js';
+
+/** What one stream adds to the totals. */
+export interface Share {
+  readonly bytes: number;
+  readonly blocks: number;
+  /** Retained, and in a block. */
+  readonly records: number;
+}
+
+export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
+
+export function shareOf(segments: readonly FiledSegment[], firstSeq: number): Share {
+  return segments.reduce(
+    ({ bytes, blocks, records }, { fileBytes, blockCount, fromSeq, toSeq }) => ({
+      bytes: bytes + fileBytes,
+      blocks: blocks + blockCount,
+      records: records + Math.max(0, toSeq - Math.max(fromSeq, firstSeq)),
+    }),
+    noShare,
+  );
+}
+
+export class IndexMetrics {
+  readonly rounds: Counter;
+  readonly rebuilds: Counter;
+  readonly failures: Counter;
+  readonly #gauges: Readonly<Record<'bytes' | 'blocks' | 'unindexedRecords' | 'waitingStreams', Gauge>>;
+  readonly #total = { ...noShare };
+
+  constructor(metrics: Metrics) {
+    this.rounds = metrics.counter(
+      'logboom_index_rounds_total',
+      'Completed indexer passes over all streams. Two passes after an append, the indexer has caught up with it.',
+    );
+    this.rebuilds = metrics.counter('logboom_index_rebuilds_total', 'Search index files found missing or corrupt.');
+    this.failures = metrics.counter(
+      'logboom_index_failures_total',
+      'Times that the search index of a stream could not be extended, as on a full disk.',
+    );
+    this.#gauges = {
+      bytes: metrics.gauge('logboom_index_bytes', 'Bytes of the files of the search index that are in use.'),
+      blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index.'),
+      unindexedRecords: metrics.gauge(
+        'logboom_index_unindexed_records',
+        'Unindexed records, which searches must scan. Up to about one block per stream is normal.',
+      ),
+      waitingStreams: metrics.gauge(
+        'logboom_index_waiting_streams',
+        'Streams that wait for the indexer, or whose last attempt failed.',
+      ),
+    };
+  }
+
+  replace(before: Share, after: Share): void {
+    for (const field of ['bytes', 'blocks', 'records'] as const) this.#total[field] += after[field] - before[field];
+  }
+
+  /** @param records of all streams that are to have an index */
+  report({ records, waitingStreams }: { readonly records: number; readonly waitingStreams: number }): void {
+    const gauges = this.#gauges;
+    gauges.bytes.set(this.#total.bytes);
+    gauges.blocks.set(this.#total.blocks);
+    // The streams were counted a moment before the blocks.
+    gauges.unindexedRecords.set(Math.max(0, records - this.#total.records));
+    gauges.waitingStreams.set(waitingStreams);
+  }
+}

@@ -1,0 +1,388 @@
+/** Builds the block index of every replica of this node behind the appends, one task at a time, and deletes what is not needed. */
+import { basename, dirname } from 'node:path';
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { LogFields } from '../../../lib/base/ports/logger.js';
+import { Rounds } from '../../../lib/async/rounds.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { StateReader } from '../../../lib/base/state-machine.js';
+import { resumeMarkBytes } from '../../../server/cluster/common/partition-options.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { Configuration } from '../../../server/config/index.js';
+import type { Workers } from '../../../lib/platform/worker-pool.js';
+import type { StreamView } from '../../../core/streams/index.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
+import type { BlockIndex, Segment } from '../common/blocks.js';
+import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
+import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
+
+export interface IndexerParts {
+  readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger' | 'metrics'>;
+  readonly configuration: {
+    readonly query: Pick<Configuration['query'], 'blockBytes' | 'indexIntervalMs'>;
+    readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
+  };
+  readonly workers: Workers;
+  readonly router: { replicas(): Iterable<StreamsReplica>; replicaOfStream(name: string): StreamsReplica };
+  readonly dataDirectory: string;
+}
+
+/** A stream that is large enough to be looked at, or has a folder. */
+interface Followed {
+  readonly replica: StreamsReplica;
+  readonly id: number;
+  readonly epoch: number;
+  readonly index: StreamIndex;
+  /** As it was when nothing was left to be done. */
+  settled: StreamView | undefined;
+  failures: number;
+  retryAtMs: number;
+  /** What the metrics hold of it. */
+  share: Share;
+}
+
+interface FollowedReplica {
+  readonly replica: StreamsReplica;
+  /** By id. */
+  readonly streams: Map<number, Followed>;
+  /** The state in which all its streams were last looked at. */
+  walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
+}
+
+/** Streams are taken to compress so well, at most. One that has grown by less than a block at this rate is left alone. */
+const compressionMax = 32;
+/** After a round that wrote something. */
+const busyPauseMs = 50;
+/** In multiples of `query.indexIntervalMs`. */
+const intervals = { grace: 5, sweep: 60, retryMax: 600 };
+/** Without a pause, a look at a hundred thousand would hold up consensus. */
+const streamsPerTurn = 4096;
+const logEveryMs = 60_000;
+const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
+
+export class Indexer implements BlockIndex {
+  readonly #parts: IndexerParts;
+  readonly #streamParts: StreamIndexParts;
+  readonly #root: string;
+  readonly #intervalMs: number;
+  readonly #growthBytes: number;
+  readonly #rounds: Rounds;
+  readonly #metrics: IndexMetrics;
+  readonly #logRates = new Map<string, LogRate>();
+  /** By partition. */
+  readonly #replicas = new Map<number, FollowedReplica>();
+  /** They have work to come even if nothing is applied: a retry, a lost file, or replaced files. */
+  readonly #unsettled = new Set<Followed>();
+  /** Taken from the front and put back at the end, so that streams take turns. */
+  readonly #queue = new Set<Followed>();
+  /** They had a block in the last interval, and until then are not left waiting for the next survey. */
+  readonly #busy = new Map<Followed, number>();
+  #surveyAtMs = 0;
+  #sweepAtMs = 0;
+  readonly #underWay = new Semaphore(1);
+  #isStopped = false;
+
+  constructor(parts: IndexerParts) {
+    const { environment, configuration, workers, dataDirectory } = parts;
+    const { blockBytes, indexIntervalMs } = configuration.query;
+    this.#parts = parts;
+    this.#root = `${dataDirectory}/search-index`;
+    this.#intervalMs = indexIntervalMs;
+    this.#growthBytes = blockBytes / compressionMax;
+    this.#metrics = new IndexMetrics(environment.metrics);
+    this.#streamParts = {
+      environment,
+      workers,
+      blockBytes,
+      graceMs: intervals.grace * indexIntervalMs,
+      requireSpace: () => this.#requireSpace(),
+      onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
+      onDiscarded: ({ path }) => {
+        this.#metrics.rebuilds.add(1);
+        this.#warn('search index file missing or corrupt; rebuilding it', { path });
+      },
+    };
+    const pauseMs = (): number => (this.#busy.size > 0 ? Math.min(busyPauseMs, indexIntervalMs) : indexIntervalMs);
+    this.#rounds = new Rounds(environment.clock, pauseMs, () => this.#inTurn(false));
+  }
+
+  run(): void {
+    this.#rounds.run();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#rounds.stop();
+    await this.#underWay.drained();
+  }
+
+  /** Looks at all streams and folders now, and resolves when all is done that can be. */
+  catchUp(): Promise<void> {
+    return this.#inTurn(true);
+  }
+
+  async segmentsOf({ name, id, epoch }: StreamView): Promise<readonly Segment[]> {
+    try {
+      const replica = this.#parts.router.replicaOfStream(name);
+      const stream = indexedStream({ replica, id, epoch });
+      if (stream === undefined) return [];
+      const own = this.#followReplica(replica);
+      if (stream.storedBytes < this.#growthBytes && !own.streams.has(id)) return [];
+      return await this.#follow(own, stream).index.segments(stream);
+    } catch (error) {
+      // The search goes on without the index, and meets by itself what is wrong with the replica.
+      if (!isLogboomError(error)) this.#warn('the search index of a stream cannot be read', { stream: name, error });
+      return [];
+    }
+  }
+
+  discard(segment: Segment): void {
+    const owner = ownerOf(basename(dirname(segment.path)));
+    const followed = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
+    if (followed?.index.discard(segment) === true) this.#unsettled.add(followed);
+  }
+
+  #inTurn(looksAtAll: boolean): Promise<void> {
+    return this.#underWay
+      .run(() => this.#round(looksAtAll))
+      .catch((error: unknown) => this.#warn('search indexer pass failed', { error }));
+  }
+
+  async #round(looksAtAll: boolean): Promise<void> {
+    const { clock } = this.#parts.environment;
+    if (looksAtAll) this.#surveyAtMs = this.#sweepAtMs = 0;
+    const isWhole = this.#busy.size === 0 || this.#surveyAtMs <= clock.monotonicMs();
+    if (isWhole) await this.#survey();
+    else for (const followed of this.#busy.keys()) this.#enqueueIfDue(followed, clock.monotonicMs());
+    for (const followed of this.#queue) {
+      if (this.#isStopped) return;
+      const hasMore = await this.#step(followed);
+      // Before the survey, which may find that the stream has grown during its step.
+      this.#queue.delete(followed);
+      if (hasMore) this.#queue.add(followed);
+      if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
+    }
+    if (!isWhole) return;
+    this.#report();
+    this.#metrics.rounds.add(1);
+  }
+
+  async #survey(): Promise<void> {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    this.#surveyAtMs = nowMs + this.#intervalMs;
+    for (const [followed, untilMs] of this.#busy) if (untilMs <= nowMs) this.#busy.delete(followed);
+    const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#followReplica(replica)));
+    for (const own of this.#replicas.values()) {
+      if (!present.has(own)) this.#unfollowReplica(own);
+      else await this.#walk(own, nowMs).catch((error: unknown) => this.#warnUnlessUnavailable(error));
+    }
+    if (this.#sweepAtMs <= nowMs) {
+      this.#sweepAtMs = nowMs + intervals.sweep * this.#intervalMs;
+      await this.#sweep().catch((error: unknown) => this.#warnUnlessUnavailable(error));
+    }
+    for (const followed of this.#unsettled) this.#enqueueIfDue(followed, nowMs);
+    if (this.#queue.size > 0) this.#report();
+  }
+
+  /** Finds the streams that have grown, changed or gone. */
+  async #walk(own: FollowedReplica, nowMs: number): Promise<void> {
+    const { clock, disk } = this.#parts.environment;
+    const { replica, streams } = own;
+    const { reader, machine } = replica;
+    const lsn = replica.lsns.applied;
+    if (own.walked?.lsn === lsn && own.walked.reader === reader) return;
+    const isSameStore = own.walked?.reader === reader;
+    let [records, looked, found] = [0, 0, 0];
+    for (const stream of machine.streams()) {
+      if (++looked % streamsPerTurn === 0) await sleep(clock, 0);
+      if (isDisabled(stream)) continue;
+      records += stream.nextSeq - stream.firstSeq;
+      const known = streams.get(stream.id);
+      if (known === undefined && stream.storedBytes < this.#growthBytes) continue;
+      found += 1;
+      if (known?.settled !== stream || !isSameStore) this.#enqueueIfDue(this.#follow(own, stream), nowMs);
+    }
+    for (const followed of found === streams.size ? [] : streams.values()) {
+      if (indexedStream(followed) !== undefined) continue;
+      this.#unfollow(own, followed);
+      await disk.removeTree(followed.index.folder);
+    }
+    own.walked = { lsn, reader, records };
+  }
+
+  /** Deletes the folders of what this node does not index, and notices those that somebody else has deleted. */
+  async #sweep(): Promise<void> {
+    const { clock, disk } = this.#parts.environment;
+    const names = await disk.list(this.#root).catch((error: unknown) => {
+      if (isDiskError(error, 'ENOENT')) return [];
+      throw error;
+    });
+    const withFolder = new Set<Followed>();
+    for (const [at, name] of names.entries()) {
+      if (at % streamsPerTurn === streamsPerTurn - 1) await sleep(clock, 0);
+      if (this.#isStopped) return;
+      const owner = ownerOf(name);
+      if (owner === undefined) continue;
+      const own = this.#replicas.get(owner.partition);
+      const isNeeded = unlessUnavailable(() => {
+        const stream = own && indexedStream({ ...owner, replica: own.replica });
+        if (own && stream) withFolder.add(this.#follow(own, stream));
+        return stream !== undefined;
+      });
+      if (isNeeded === false) await disk.removeTree(`${this.#root}/${name}`);
+    }
+    for (const { replica, streams } of this.#replicas.values()) {
+      if (unlessUnavailable(() => replica.machine) === undefined) continue;
+      for (const followed of streams.values()) {
+        const segment = followed.share.blocks > 0 && !withFolder.has(followed) && followed.index.knownSegments[0];
+        if (segment) this.discard(segment);
+      }
+    }
+  }
+
+  #followReplica(replica: StreamsReplica): FollowedReplica {
+    const known = this.#replicas.get(replica.partitionId);
+    if (known?.replica === replica) return known;
+    if (known !== undefined) this.#unfollowReplica(known);
+    const own = { replica, streams: new Map<number, Followed>() };
+    this.#replicas.set(replica.partitionId, own);
+    return own;
+  }
+
+  #unfollowReplica(own: FollowedReplica): void {
+    for (const followed of own.streams.values()) this.#unfollow(own, followed);
+    this.#replicas.delete(own.replica.partitionId);
+    this.#sweepAtMs = 0;
+  }
+
+  #follow(own: FollowedReplica, { id, epoch }: StreamView): Followed {
+    const { replica, streams } = own;
+    const known = streams.get(id);
+    if (known?.epoch === epoch) return known;
+    if (known !== undefined) {
+      this.#unfollow(own, known);
+      this.#sweepAtMs = 0;
+    }
+    const index = new StreamIndex(this.#streamParts, replica, `${this.#root}/${replica.partitionId}-${id}-${epoch}`);
+    const followed = { replica, id, epoch, index, settled: undefined, failures: 0, retryAtMs: 0, share: noShare };
+    streams.set(id, followed);
+    this.#unsettled.add(followed);
+    return followed;
+  }
+
+  #unfollow(own: FollowedReplica, followed: Followed): void {
+    own.streams.delete(followed.id);
+    for (const list of [this.#queue, this.#busy, this.#unsettled]) list.delete(followed);
+    this.#setShare(followed, noShare);
+  }
+
+  #isFollowed(followed: Followed): boolean {
+    return this.#replicas.get(followed.replica.partitionId)?.streams.get(followed.id) === followed;
+  }
+
+  #setShare(followed: Followed, share: Share): void {
+    this.#metrics.replace(followed.share, share);
+    followed.share = share;
+  }
+
+  #enqueueIfDue(followed: Followed, nowMs: number): void {
+    const { settled, index, retryAtMs } = followed;
+    const isDue = unlessUnavailable(() => {
+      const stream = indexedStream(followed);
+      if (stream === undefined || retryAtMs > nowMs) return false;
+      if (stream.firstSeq !== settled?.firstSeq) return true;
+      return stream.storedBytes - settled.storedBytes >= this.#growthBytes || index.needsCare(stream, nowMs);
+    });
+    if (isDue === true) this.#queue.add(followed);
+  }
+
+  /** Whether the stream is to have another turn. */
+  async #step(followed: Followed): Promise<boolean> {
+    const { index } = followed;
+    if (!this.#isFollowed(followed)) return false;
+    followed.settled = undefined;
+    this.#unsettled.add(followed);
+    const stream = unlessUnavailable(() => indexedStream(followed));
+    if (stream === undefined) return false;
+    try {
+      const hasMore = await index.step(stream);
+      followed.failures = 0;
+      if (!this.#isFollowed(followed)) return false;
+      if (hasMore) this.#busy.set(followed, this.#parts.environment.clock.monotonicMs() + this.#intervalMs);
+      else followed.settled = stream;
+      if (!hasMore && !index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
+      return hasMore;
+    } catch (error) {
+      if (this.#isStopped || passes(error)) return false;
+      const waitMs = backoffMs(
+        { minMs: this.#intervalMs, maxMs: intervals.retryMax * this.#intervalMs },
+        ++followed.failures,
+      );
+      followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
+      this.#metrics.failures.add(1);
+      this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
+      return false;
+    } finally {
+      if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(index.knownSegments, stream.firstSeq));
+    }
+  }
+
+  async #requireSpace(): Promise<void> {
+    const { environment, configuration, dataDirectory } = this.#parts;
+    const freeBytes = await environment.disk.freeBytes(dataDirectory);
+    // The mark at which appends are taken again: the index does not use up the space that they wait for.
+    if (freeBytes >= resumeMarkBytes(configuration.disk.lowWaterMarkBytes)) return;
+    throw new Error(`the disk has ${freeBytes} bytes free, which is close to or below disk.lowWaterMarkBytes`);
+  }
+
+  #report(): void {
+    let records = 0;
+    for (const { walked } of this.#replicas.values()) records += walked?.records ?? 0;
+    const failed = [...this.#unsettled].filter((followed) => followed.failures > 0 && !this.#queue.has(followed));
+    this.#metrics.report({ records, waitingStreams: this.#queue.size + failed.length });
+  }
+
+  #warnUnlessUnavailable(error: unknown): void {
+    if (!isLogboomError(error)) this.#warn('files of the search index cannot be listed or deleted', { error });
+  }
+
+  #warn(message: string, fields: LogFields): void {
+    const { clock, logger } = this.#parts.environment;
+    const rate = this.#logRates.get(message) ?? new LogRate(logEveryMs);
+    this.#logRates.set(message, rate);
+    const heldBack = rate.take(clock.monotonicMs());
+    if (heldBack !== undefined) logger.warn(message, { ...fields, heldBack });
+  }
+}
+
+function ownerOf(folder: string): { partition: number; id: number; epoch: number } | undefined {
+  const [, partition, id, epoch] = folderPattern.exec(folder) ?? [];
+  return epoch === undefined ? undefined : { partition: Number(partition), id: Number(id), epoch: Number(epoch) };
+}
+
+const isDisabled = ({ config }: StreamView): boolean => config.indexDisabled === true;
+
+/** As it is now; undefined when it is gone, or is to have no index. @throws LogboomError while the replica cannot be read */
+function indexedStream({ replica, id, epoch }: Pick<Followed, 'replica' | 'id' | 'epoch'>): StreamView | undefined {
+  const stream = replica.machine.streamById(id);
+  return stream?.epoch === epoch && !isDisabled(stream) ? stream : undefined;
+}
+
+/** Undefined while a replica has stopped, or its store is being reopened. */
+function unlessUnavailable<Answer>(look: () => Answer): Answer | undefined {
+  try {
+    return look();
+  } catch (error) {
+    if (isLogboomError(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Retention, a deletion or a reopened store got in the way. */
+function passes(error: unknown): boolean {
+  if (!isLogboomError(error)) return error instanceof Interrupted;
+  return ['RECORD_TRIMMED', 'STREAM_NOT_FOUND', 'SHUTTING_DOWN', 'PARTITION_STOPPED'].includes(error.reason);
+}

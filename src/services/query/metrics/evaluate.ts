@@ -1,0 +1,136 @@
+/** Evaluates a metric query, step by step, from the partial results of its range aggregations. */
+import { assert } from '../../../lib/base/assert.js';
+import type { Steps } from '../common/shard-search.js';
+import type { MetricQuery } from '../common/syntax.js';
+import { compilationOf } from '../pipeline/stage.js';
+import { compileAggregation } from './aggregations.js';
+import { compileLabelReplace } from './label-replace.js';
+import { compareLabelSets, noLabels } from './label-sets.js';
+import type { LabelSet } from './label-sets.js';
+import { compileMatching, compileWithScalar, scalarOperator } from './operators.js';
+import { rangeEvaluator } from './range-vector.js';
+import type { Evaluator } from './range-vector.js';
+import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
+import type { SampleLimits } from './sample-table.js';
+
+export interface Evaluation {
+  readonly steps: Steps;
+  readonly limits: SampleLimits;
+  /** One for each range aggregation, from the left. */
+  readonly partials: readonly Uint8Array[];
+}
+
+export interface ResultSeries {
+  readonly labels: LabelSet;
+  /** Ascending, one for each value. */
+  readonly steps: number[];
+  readonly values: number[];
+}
+
+/** A time and a value. */
+const sampleBytes = 16;
+/** All range aggregations are in memory at once. Together they may have as much as the two of a ratio. */
+const fullLeavesMax = 2;
+
+/** Undefined for a query that gives a vector. */
+export function scalarOf(query: MetricQuery): number | undefined {
+  if (query.type === 'literal') return query.value;
+  if (query.type !== 'binary') return undefined;
+  const right = scalarOf(query.right);
+  const left = right === undefined ? undefined : scalarOf(query.left);
+  return left === undefined || right === undefined ? undefined : scalarOperator(query.operator)(left, right);
+}
+
+/**
+ * Ascending by labels, unless the query sorts and has one step.
+ *
+ * @throws LogboomError QUERY_FAILED, QUERY_INVALID, QUERY_LIMIT_EXCEEDED
+ */
+export function evaluate(text: string, query: MetricQuery, evaluation: Evaluation): ResultSeries[] {
+  const { steps, limits } = evaluation;
+  const vectorAt = compile(text, query, evaluation);
+  const result = new Map<string, ResultSeries>();
+  let bytes = 0;
+  for (let step = 0; step < steps.count; step++) {
+    for (const { labels, value } of vectorAt(step)) {
+      let series = result.get(labels.key);
+      if (series === undefined) {
+        if (result.size >= limits.series) throw tooManySeries(limits);
+        result.set(labels.key, (series = { labels, steps: [], values: [] }));
+        bytes += labels.key.length;
+      }
+      bytes += sampleBytes;
+      if (bytes > limits.resultBytes) throw tooManySamples(limits);
+      series.steps.push(step);
+      series.values.push(value);
+    }
+  }
+  const all = [...result.values()];
+  return steps.count === 1 && isSorted(query) ? all : all.sort((a, b) => compareLabelSets(a.labels, b.labels));
+}
+
+function isSorted(query: MetricQuery): boolean {
+  if (query.type === 'aggregation' && query.operation.startsWith('sort')) return true;
+  if (query.type === 'binary') return isSorted(query.left) || isSorted(query.right);
+  return 'operand' in query && isSorted(query.operand);
+}
+
+/** For the label sets that one operator makes, which are bounded as series are. */
+function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => LabelSet {
+  const known = new Map<string, LabelSet>();
+  let bytes = 0;
+  return (labels) => {
+    const same = known.get(labels.key);
+    if (same !== undefined) return same;
+    bytes += labels.key.length;
+    if (known.size >= operands * limits.series) throw tooManySeries(limits);
+    if (bytes > operands * limits.resultBytes) throw tooManySamples(limits);
+    known.set(labels.key, labels);
+    return labels;
+  };
+}
+
+function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
+  const compilation = compilationOf(text);
+  let leaves = 0;
+  let leafBytes = 0;
+  const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
+    const vectorAt = visit(operand);
+    return (step) => apply(vectorAt(step));
+  };
+  const constant =
+    (value: number): Evaluator =>
+    () => [{ labels: noLabels, value }];
+
+  function visit(query: MetricQuery): Evaluator {
+    switch (query.type) {
+      case 'literal':
+      case 'vector':
+        return constant(query.value);
+      case 'range': {
+        const partial = partials[leaves++];
+        assert(partial !== undefined, () => `${partials.length} partial results are too few`);
+        const table = new SampleTable(query, limits);
+        table.addPartial(partial);
+        leafBytes += table.bytes;
+        if (leafBytes > fullLeavesMax * limits.resultBytes) throw tooManySamples(limits);
+        return rangeEvaluator(query, table, steps, limits);
+      }
+      case 'aggregation':
+        return after(query.operand, compileAggregation(query, interning(limits)));
+      case 'label-replace':
+        return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));
+      case 'binary': {
+        const [left, right] = [scalarOf(query.left), scalarOf(query.right)];
+        if (left !== undefined && right !== undefined) return constant(scalarOperator(query.operator)(left, right));
+        if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left'));
+        if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right'));
+        const [leftAt, rightAt] = [visit(query.left), visit(query.right)];
+        // It makes label sets for the left, the right and the result.
+        const apply = compileMatching(query, interning(limits, 3));
+        return (step) => apply(leftAt(step), rightAt(step));
+      }
+    }
+  }
+  return visit(root);
+}

@@ -1,0 +1,121 @@
+/** Binary operators, and how they match the series of two vectors. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { BinaryOperation, Comparison } from '../common/syntax.js';
+import { formatLabels, grouped, remembered, valueOfLabel, withLabels } from './label-sets.js';
+import type { LabelSet, Pair } from './label-sets.js';
+import type { Sample, Vector } from './range-vector.js';
+
+type Operator = BinaryOperation['operator'];
+
+const arithmetic: Partial<Record<Operator, (a: number, b: number) => number>> = {
+  '+': (a, b) => a + b,
+  '-': (a, b) => a - b,
+  '*': (a, b) => a * b,
+  '/': (a, b) => a / b,
+  '%': (a, b) => a % b,
+  // IEEE 754 has 1 in these two cases, JavaScript NaN.
+  '^': (a, b) => (a === 1 || (a === -1 && Math.abs(b) === Infinity) ? 1 : a ** b),
+};
+
+const comparisons: Record<Comparison, (a: number, b: number) => boolean> = {
+  '==': (a, b) => a === b,
+  '!=': (a, b) => a !== b,
+  '>': (a, b) => a > b,
+  '>=': (a, b) => a >= b,
+  '<': (a, b) => a < b,
+  '<=': (a, b) => a <= b,
+};
+
+/** Not for `and`, `or` and `unless`. A comparison gives 1 or 0. */
+export function scalarOperator(operator: Operator): (a: number, b: number) => number {
+  const compare = comparisons[operator as Comparison];
+  return arithmetic[operator] ?? ((a, b) => Number(compare(a, b)));
+}
+
+/** A comparison without `bool` is a filter: it gives `kept` or nothing. */
+function sampleOperator(query: BinaryOperation): (a: number, b: number, kept: number) => number | undefined {
+  const apply = scalarOperator(query.operator);
+  if (query.returnsBool || query.operator in arithmetic) return apply;
+  return (a, b, kept) => (apply(a, b) === 1 ? kept : undefined);
+}
+
+export function compileWithScalar(
+  query: BinaryOperation,
+  scalar: number,
+  side: 'left' | 'right',
+): (vector: Vector) => Vector {
+  const apply = sampleOperator(query);
+  return (vector) => {
+    const result: Sample[] = [];
+    for (const { labels, value: own } of vector) {
+      const value = side === 'left' ? apply(scalar, own, own) : apply(own, scalar, own);
+      if (value !== undefined) result.push({ labels, value });
+    }
+    return result;
+  };
+}
+
+/**
+ * The function that it returns throws LogboomError QUERY_FAILED when series cannot be matched.
+ *
+ * @param intern gives one object for equal sets
+ */
+export function compileMatching(
+  query: BinaryOperation,
+  intern: (labels: LabelSet) => LabelSet,
+): (left: Vector, right: Vector) => Vector {
+  const { operator, matching } = query;
+  const grouping = { mode: matching?.mode === 'on' ? 'by' : 'without', names: matching?.names ?? [] } as const;
+  const signatureOf = remembered((labels) => intern(grouped(labels, grouping)));
+  const select = (vector: Vector, other: Vector, isMatched: boolean): Vector => {
+    const signatures = new Set(other.map(({ labels }) => signatureOf(labels)));
+    return vector.filter(({ labels }) => signatures.has(signatureOf(labels)) === isMatched);
+  };
+  if (operator === 'and') return (left, right) => select(left, right, true);
+  if (operator === 'unless') return (left, right) => select(left, right, false);
+  if (operator === 'or') return (left, right) => [...left, ...select(right, left, false)];
+
+  const apply = sampleOperator(query);
+  const group = matching?.group;
+  const isSwapped = group?.side === 'right';
+  const copiedOf = remembered((one) => {
+    const copied = group?.names.map((name): Pair => [name, valueOfLabel(one, name)]) ?? [];
+    return remembered((many) => intern(withLabels(many, copied)));
+  });
+  const ambiguous = (side: string, labels: LabelSet): LogboomError => {
+    const advice = group === undefined ? 'use group_left or group_right' : 'aggregate that side';
+    const problem = `Several series on the ${side} of "${operator}" match ${formatLabels(labels)}`;
+    return new LogboomError('QUERY_FAILED', `${problem}. Match on more labels, or ${advice}.`);
+  };
+
+  return (left, right) => {
+    if (left.length === 0 || right.length === 0) return [];
+    const ones = new Map<LabelSet, Sample>();
+    for (const sample of isSwapped ? left : right) {
+      const signature = signatureOf(sample.labels);
+      if (ones.has(signature)) throw ambiguous(isSwapped ? 'left' : 'right', signature);
+      ones.set(signature, sample);
+    }
+    const result: Sample[] = [];
+    const seen = new Set<LabelSet>();
+    for (const many of isSwapped ? right : left) {
+      const signature = signatureOf(many.labels);
+      const one = ones.get(signature);
+      if (one === undefined) continue;
+      const value = isSwapped ? apply(one.value, many.value, one.value) : apply(many.value, one.value, many.value);
+      if (value === undefined) continue;
+      const labels = group === undefined ? signature : copiedOf(one.labels)(many.labels);
+      if (seen.has(labels)) {
+        throw group === undefined ? ambiguous('left', signature) : sameLabels(`group_${group.side}`, labels);
+      }
+      seen.add(labels);
+      result.push({ labels, value });
+    }
+    return result;
+  };
+}
+
+export function sameLabels(cause: string, labels: LabelSet): LogboomError {
+  const problem = `After ${cause}, several series have the labels ${formatLabels(labels)}`;
+  return new LogboomError('QUERY_FAILED', `${problem}. Keep a label that tells them apart, or aggregate them first.`);
+}

@@ -1,0 +1,190 @@
+/** Turns the records that pass the pipeline of a range aggregation into a partial result. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { topicLabel } from '../common/records.js';
+import type { Entry, RecordView, SourceCount, TimeRange } from '../common/records.js';
+import type { Steps } from '../common/shard-search.js';
+import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
+import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { compileLabelFilter } from '../pipeline/pipeline.js';
+import { checkLength } from '../pipeline/plain-entry.js';
+import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
+import { parseBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
+import { excerpt, labelSetOf } from './label-sets.js';
+import { leafAt } from './push-down.js';
+import { SampleTable } from './sample-table.js';
+import type { Row, SampleLimits } from './sample-table.js';
+import { intervalAt, timeOfLeaf } from './windows.js';
+import type { Interval } from './windows.js';
+
+const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
+
+const conversions: Record<Unwrap['conversion'], { parse: (text: string) => number | undefined; noun: string }> = {
+  number: { parse: parseNumber, noun: 'a number' },
+  duration: { parse: parseDurationSeconds, noun: 'a duration' },
+  bytes: { parse: parseBytes, noun: 'a size in bytes' },
+};
+
+/** A trie of a record's label values, which finds its row without sorting them or building a key. */
+interface RowCache {
+  row: Row | undefined;
+  next: Map<string, RowCache> | undefined;
+}
+
+/** Fields in ever new orders would let the trie grow without adding series. */
+const cacheNodesMax = 50_000;
+
+/** `add` and `count` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
+export class SampleCollector {
+  /** Records outside it do not matter. */
+  readonly time: TimeRange;
+  readonly #leaf: RangeAggregation;
+  readonly #grouping: Grouping;
+  readonly #steps: Steps;
+  readonly #shard: number;
+  readonly #table: SampleTable;
+  readonly #countsBytes: boolean;
+  readonly #mayFail: boolean;
+  readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
+  /** Of the last record. The next one is nearly always in it too. */
+  #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
+  #cache: RowCache = { row: undefined, next: undefined };
+  #cacheNodes = 0;
+
+  /**
+   * @param leaf which of the query's range aggregations, from the left, from 0
+   * @param shard of the records; it decides which of two with one time is the first
+   */
+  constructor(text: string, query: MetricQuery, leaf: number, steps: Steps, limits: SampleLimits, shard = 0) {
+    const { range, grouping } = leafAt(query, leaf);
+    this.time = timeOfLeaf(range, steps);
+    this.#leaf = range;
+    this.#grouping = { mode: grouping.mode, names: [...new Set(grouping.names)] };
+    this.#steps = steps;
+    this.#shard = shard;
+    this.#table = new SampleTable(range, limits);
+    this.#countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
+    this.#mayFail = range.log.stages.some((stage) => !stagesWithoutErrors.includes(stage.type));
+    this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
+  }
+
+  add(entry: Entry): void {
+    const { key } = this.#intervalAt(entry.record.timeNanos());
+    if (key === undefined) return;
+    const { unwrap } = this.#leaf;
+    let value: number | undefined = this.#countsBytes ? entry.lineBytes() : 1;
+    if (unwrap !== undefined) value = this.#unwrapped(entry, unwrap);
+    if (value === undefined) return;
+    if (this.#mayFail && entry.label(errorLabel) !== '') {
+      const advice = `Add | ${errorLabel}="" to skip such records, or | drop ${errorLabel} to count them.`;
+      throw this.#failure(entry, entry.label(errorLabel), entry.label(errorDetailsLabel), advice);
+    }
+    this.#table.add(this.#rowOf(entry), key, this.#table.accumulator.of(value, entry.record, this.#shard));
+  }
+
+  /** Whether `count` does what adding each of the records would, given that the pipeline judges them `all`. */
+  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
+    const interval = this.#intervalAt(source.minNanos);
+    if (source.maxNanos >= interval.endNanos) return false;
+    if (interval.key === undefined) return true;
+    if (this.#leaf.unwrap !== undefined || this.#grouping.mode === 'without') return false;
+    const isNoAttribute = (name: string): boolean => name !== detectedLevelLabel && !mayHaveAttribute(name);
+    return this.#grouping.names.every(
+      (name) => source.labels.has(name) || (isNoAttribute(name) && isNoAttribute(name.replace(/_extracted$/, ''))),
+    );
+  }
+
+  /** Only after `canCount`. */
+  count(source: SourceCount): void {
+    const { key } = this.#intervalAt(source.minNanos);
+    if (key === undefined || source.records === 0) return;
+    const row = this.#rowBy({ label: (name) => source.labels.get(name) ?? '' });
+    this.#table.add(row, key, this.#countsBytes ? source.bytes : source.records);
+  }
+
+  /** No bytes when there are no samples. */
+  finish(): Uint8Array {
+    return this.#table.toPartial();
+  }
+
+  #intervalAt(nanos: bigint): Interval {
+    if (nanos < this.#interval.startNanos || nanos >= this.#interval.endNanos) {
+      this.#interval = intervalAt(this.#leaf, this.#steps, nanos);
+    }
+    return this.#interval;
+  }
+
+  /** Undefined for a record that lacks the label, or that a filter after `unwrap` rejects. */
+  #unwrapped(entry: Entry, { name, conversion }: Unwrap): number | undefined {
+    const text = entry.label(name);
+    if (text === '') return undefined;
+    const { parse, noun } = conversions[conversion];
+    const value = parse(text);
+    let failure: { readonly error: string; readonly details: string } | undefined;
+    if (value === undefined) {
+      failure = { error: 'SampleExtractionErr', details: `${name}=${JSON.stringify(excerpt(text))} is not ${noun}` };
+    }
+    for (const passes of this.#unwrapFilters) {
+      const label = (other: string): string =>
+        (other === errorLabel ? failure?.error : other === errorDetailsLabel ? failure?.details : undefined) ??
+        entry.label(other);
+      if (!passes(label, (cause) => void (failure ??= cause))) return undefined;
+    }
+    if (failure !== undefined) {
+      const advice = `Add | ${errorLabel}="" after the unwrap and its filters to skip such records.`;
+      throw this.#failure(entry, failure.error, failure.details, advice);
+    }
+    // Adding 0 turns -0 into 0, which would otherwise tie with it in an order that varies.
+    return (value ?? NaN) + 0;
+  }
+
+  #failure(entry: Entry, error: string, details: string, advice: string): LogboomError {
+    const { labels, seq } = entry.record;
+    const line = JSON.stringify(excerpt(Buffer.from(entry.line().subarray(0, 512)).toString()));
+    const cause = details === '' ? excerpt(error) : `${excerpt(error)} (${excerpt(details)})`;
+    const place = `topic ${labels.get(topicLabel) ?? ''}, shard ${this.#shard}, seq ${seq}`;
+    return new LogboomError('QUERY_FAILED', `A stage failed with ${cause} on the line ${line} (${place}). ${advice}`, {
+      facts: { error: excerpt(error) },
+    });
+  }
+
+  #rowOf(entry: Entry): Row {
+    const { mode, names } = this.#grouping;
+    if (mode === 'by') return this.#rowBy(entry, entry.record);
+    const { labels, attributes, parsed } = entry.fields();
+    let node = this.#cacheRoot();
+    for (const fields of [labels, attributes, parsed]) {
+      for (const [name, value] of fields) if (!names.includes(name)) node = this.#child(this.#child(node, name), value);
+    }
+    return (node.row ??= this.#table.rowOf(
+      labelSetOf([...labels, ...attributes, ...parsed].filter(([name]) => !names.includes(name))),
+    ));
+  }
+
+  #rowBy(fields: Pick<Entry, 'label'>, record?: RecordView): Row {
+    const { names } = this.#grouping;
+    let node = this.#cacheRoot();
+    for (const name of names) node = this.#child(node, fields.label(name));
+    if (node.row !== undefined) return node.row;
+    const pairs = new Map(names.map((name) => [name, fields.label(name)]));
+    if (record !== undefined) checkLength(record, pairs.values());
+    return (node.row = this.#table.rowOf(labelSetOf(pairs)));
+  }
+
+  #cacheRoot(): RowCache {
+    if (this.#cacheNodes > cacheNodesMax) {
+      this.#cache = { row: undefined, next: undefined };
+      this.#cacheNodes = 0;
+    }
+    return this.#cache;
+  }
+
+  #child(node: RowCache, text: string): RowCache {
+    node.next ??= new Map();
+    let child = node.next.get(text);
+    if (child === undefined) {
+      node.next.set(text, (child = { row: undefined, next: undefined }));
+      this.#cacheNodes += 1;
+    }
+    return child;
+  }
+}

@@ -1,0 +1,182 @@
+/** `| json`, `| json name="a.b[0]"` and `| unpack`. A line that is not valid JSON gives no label. */
+import { JsonFields } from '../../../lib/parsers/json-fields.js';
+import { JsonError, JsonScanner } from '../../../lib/parsers/json-scanner.js';
+import { invalidQuery } from '../common/errors.js';
+import { labelName } from '../common/records.js';
+import type { Extraction } from '../common/syntax.js';
+import type { Line } from './needle.js';
+import type { Parser } from './parser.js';
+import { isKeyOf, nameOfKey, textStart } from './parser.js';
+import type { Failure, Place } from './stage.js';
+
+const nestingMax = 200;
+const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
+/** The details become a label of series, so they say nothing that differs from line to line. */
+const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
+
+/** Calls `read` with the scanner at the start of the line. */
+function scan(scanner: JsonScanner, line: Line, allowsArray: boolean, read: () => void): Failure | undefined {
+  const { bytes, end } = line;
+  scanner.reset(bytes, textStart(line), end);
+  // Plain text is told by its first character, because an exception costs more than a line of JSON.
+  const first = scanner.isAtEnd() ? 0 : bytes[scanner.position];
+  if (first !== 0x7b && !(allowsArray && first === 0x5b)) return notAnObject;
+  try {
+    read();
+    scanner.finish();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof JsonError)) throw error;
+    return error.kind === 'limit' ? { error: 'JSONParserErr', details: error.message } : invalidJson;
+  }
+}
+
+/** All strings, numbers and booleans outside arrays, under their keys joined by `_`. */
+export function jsonParser(): Parser {
+  const fields = new JsonFields(nestingMax);
+  const readFields = (): void => fields.read();
+  let count = 0;
+  return {
+    canFail: true,
+    read(line) {
+      const failure = scan(fields.scanner, line, false, readFields);
+      count = failure === undefined ? fields.count : 0;
+      return failure;
+    },
+    count: () => count,
+    name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
+    hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
+    value(index) {
+      const bytes = fields.valueBytes(index);
+      const start = fields.valueStart(index);
+      const isString = bytes !== fields.scanner.input || bytes[start - 1] === 0x22;
+      const isSkipped = !isString && (bytes[start] === 0x5b || bytes[start] === 0x7b || fields.isNull(index));
+      return isSkipped ? '' : fields.valueText(index);
+    },
+  };
+}
+
+/** The expressions of a stage, merged where they begin alike. */
+interface PathNode {
+  /** The extractions that end here. */
+  readonly targets: number[];
+  readonly keys: { readonly key: Buffer; readonly node: PathNode }[];
+  readonly items: Map<number, PathNode>;
+}
+
+/** An array or an object is given as it was written. */
+export function jsonExtractor(extractions: readonly Extraction[], place: Place): Parser {
+  const names = extractions.map(({ name }) => name);
+  const root = pathTree(extractions.map(({ expression }) => parsePath(expression, place)));
+  const scanner = new JsonScanner(nestingMax);
+  const values = names.map(() => '');
+
+  function visit(node: PathNode | undefined): void {
+    if (node === undefined) return void scanner.readValue();
+    const kind = scanner.peek();
+    const start = scanner.position;
+    if (kind === 'object') for (scanner.enterObject(); scanner.nextKey();) visit(childAtKey(node, scanner));
+    else if (kind === 'array') {
+      scanner.enterArray();
+      for (let index = 0; scanner.nextItem(); index += 1) visit(node.items.get(index));
+    } else scanner.readValue();
+    if (kind === 'null') return;
+    let text: string | undefined;
+    for (const target of node.targets)
+      values[target] ||= text ??=
+        kind === 'string' ? scanner.text() : scanner.input.toString('utf8', start, scanner.position);
+  }
+
+  const visitRoot = (): void => visit(root);
+  return {
+    names,
+    canFail: true,
+    read(line) {
+      values.fill('');
+      const failure = scan(scanner, line, root.items.size > 0, visitRoot);
+      if (failure !== undefined) values.fill('');
+      return failure;
+    },
+    count: () => names.length,
+    name: (index) => names[index] as string,
+    hasName: (index, name) => names[index] === name,
+    value: (index) => values[index] as string,
+  };
+}
+
+function childAtKey(node: PathNode, { bytes, start, end }: JsonScanner): PathNode | undefined {
+  for (const child of node.keys) {
+    if (child.key.length !== end - start) continue;
+    let at = start;
+    while (at < end && bytes[at] === child.key[at - start]) at += 1;
+    if (at === end) return child.node;
+  }
+  return undefined;
+}
+
+function pathTree(paths: readonly (readonly (string | number)[])[]): PathNode {
+  const newNode = (): PathNode => ({ targets: [], keys: [], items: new Map() });
+  const root = newNode();
+  for (const [target, path] of paths.entries()) {
+    let node = root;
+    for (const step of path) {
+      const key = Buffer.from(String(step));
+      const old = typeof step === 'number' ? node.items.get(step) : node.keys.find((it) => it.key.equals(key))?.node;
+      const child = old ?? newNode();
+      if (typeof step === 'number') node.items.set(step, child);
+      else if (old === undefined) node.keys.push({ key, node: child });
+      node = child;
+    }
+    node.targets.push(target);
+  }
+  return root;
+}
+
+/** `a.b[0]["c d"]`. */
+function parsePath(expression: string, { text, position }: Place): (string | number)[] {
+  const step = /(?:^|(?!^)\.)([^\s.[\]"]+)|\[ *(?:(\d+)|"((?:[^"\\]|\\.)*)") *\]/y;
+  const path: (string | number)[] = [];
+  do {
+    const [whole, field, index, quoted] = step.exec(expression) ?? [];
+    if (whole === undefined) {
+      const problem = `The JSON expression \`${expression}\` is invalid. Write fields and indexes as in a.b[0]["c d"].`;
+      throw invalidQuery(text, position, problem);
+    }
+    path.push(field ?? quoted?.replaceAll(/\\(["\\])/g, '$1') ?? Number(index));
+  } while (step.lastIndex < expression.length);
+  return path;
+}
+
+/** Undoes Promtail's `pack`: `_entry` becomes the line, and the other strings labels. Without `_entry` nothing changes. */
+export function unpackParser(): Parser {
+  const scanner = new JsonScanner(nestingMax);
+  let fields: (readonly [name: string, value: string])[] = [];
+  let entry: Line | undefined;
+
+  function readObject(): void {
+    for (scanner.enterObject(); scanner.nextKey();) {
+      const key = scanner.text();
+      if (scanner.readValue() !== 'string') continue;
+      if (key !== '_entry') fields.push([labelName(key), scanner.text()]);
+      else if (entry === undefined) {
+        const bytes = Buffer.from(scanner.bytes.subarray(scanner.start, scanner.end));
+        entry = { bytes, start: 0, end: bytes.length };
+      }
+    }
+  }
+
+  return {
+    canFail: true,
+    read(line) {
+      fields = [];
+      entry = undefined;
+      const failure = scan(scanner, line, false, readObject);
+      if (failure !== undefined) entry = undefined;
+      return failure;
+    },
+    count: () => (entry === undefined ? 0 : fields.length),
+    name: (index) => fields[index]?.[0] ?? '',
+    value: (index) => fields[index]?.[1] ?? '',
+    newLine: () => entry,
+  };
+}

@@ -1,0 +1,105 @@
+/** A record as it is stored, and the entry that shows a view to the pipeline's callers. */
+import { assert } from '../../../lib/base/assert.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Entry, RecordView } from '../common/records.js';
+import { detectedLevelLabel, detectLevel } from './detected-level.js';
+import type { Line } from './needle.js';
+import { bytesOf } from './needle.js';
+import type { Fields, View } from './stage.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
+import { Budget } from './templates/values.js';
+
+/** A record with no stage applied. */
+export function plainEntry(record: RecordView): Entry {
+  const view = new StoredView();
+  view.show(record);
+  return new ViewEntry(view);
+}
+
+/** Stored labels named `__error__` or `__error_details__` are hidden: a sender must not be able to fail a query. */
+export class StoredView implements View {
+  #record: RecordView | undefined;
+  #level = '';
+  #budget: Budget | undefined;
+
+  show(record: RecordView): void {
+    this.#record = record;
+    this.#level = '';
+    this.#budget = undefined;
+  }
+
+  record(): RecordView {
+    assert(this.#record !== undefined, () => 'a view is read before it has a record');
+    return this.#record;
+  }
+
+  line(): Line {
+    return this.record();
+  }
+
+  label(name: string): string {
+    if (isErrorLabel(name)) return '';
+    const record = this.record();
+    const value = record.labels.get(name) ?? record.attributes().get(name);
+    return value ?? (name === detectedLevelLabel ? (this.#level ||= detectLevel(record)) : '');
+  }
+
+  fields(): Fields {
+    const record = this.record();
+    const fields = { labels: new Map(record.labels), attributes: new Map(record.attributes()), parsed: new Map() };
+    removeField(fields, errorLabel);
+    removeField(fields, errorDetailsLabel);
+    if (!fields.labels.has(detectedLevelLabel))
+      fields.attributes.set(detectedLevelLabel, this.label(detectedLevelLabel));
+    return fields;
+  }
+
+  budget(): Budget {
+    const { start, end } = this.record();
+    return (this.#budget ??= new Budget(end - start));
+  }
+}
+
+export class ViewEntry implements Entry {
+  readonly #view: View;
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  get record(): RecordView {
+    return this.#view.record();
+  }
+
+  line(): Uint8Array {
+    return bytesOf(this.#view.line());
+  }
+
+  lineBytes(): number {
+    const { start, end } = this.#view.line();
+    return end - start;
+  }
+
+  label(name: string): string {
+    return this.#view.label(name);
+  }
+
+  fields(): Fields {
+    const fields = this.#view.fields();
+    if (fields.parsed.size > 0) checkLength(this.record, fields.parsed.values());
+    return fields;
+  }
+}
+
+/**
+ * Before the labels of a record are written out. A query can make hundreds of labels that each hold the whole line.
+ *
+ * @throws LogboomError QUERY_FAILED
+ */
+export function checkLength({ start, end }: RecordView, values: Iterable<string>): void {
+  let length = 0;
+  for (const value of values) length += value.length;
+  if (length <= 4 * (2 ** 20 + end - start)) return;
+  const problem = 'The query makes labels of more than 4 MiB plus four times the line for one record.';
+  throw new LogboomError('QUERY_FAILED', `${problem} Extract fewer, or drop the long ones.`);
+}

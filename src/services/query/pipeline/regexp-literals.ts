@@ -1,0 +1,169 @@
+/** The literals that a text must contain for a regular expression to match in it. */
+import type { Literal } from '../common/records.js';
+import type { RegexpNode } from '../../../lib/parsers/regexp-tree.js';
+import { ignoresCase, operatorOf } from '../../../lib/parsers/regexp-tree.js';
+
+const alternativesMax = 32;
+const classSizeMax = 4;
+const groupsMax = 4;
+/** Guards the stack. What lies deeper may be any text. */
+const depthMax = 50;
+/** Bounds the worst case of a search that ignores case. */
+const wordLengthMax = 256;
+
+interface Word {
+  readonly text: string;
+  readonly ignoresCase: boolean;
+  /** False when the word stands for more than the expression matches: beside `\b`, or where only a part ignores case. */
+  readonly isExact: boolean;
+}
+
+interface Facts {
+  /** Every match is one of them. */
+  readonly words?: readonly Word[] | undefined;
+  /** Every match contains one of each group. */
+  readonly groups: readonly (readonly Word[])[];
+}
+
+export interface RegexpLiterals {
+  /** A text with a match contains one of each group. The most selective group is first. */
+  readonly required: readonly (readonly Literal[])[];
+  /** If given, a text has a match exactly when it contains one of them. */
+  readonly equivalent: readonly Literal[] | undefined;
+}
+
+const emptyWord: Word = { text: '', ignoresCase: false, isExact: true };
+const unknown: Facts = { groups: [] };
+
+export function literalsOfRegexp(tree: RegexpNode): RegexpLiterals {
+  const { words, groups } = factsOfSequence(withoutOptionalEnds(tree), 0);
+  const required = ranked(groups).map((group) => group.map(literalOfWord));
+  const isEquivalent = words?.every((word) => word.isExact && searchablePart(word) === word.text);
+  return { required, equivalent: isEquivalent ? words?.map(literalOfWord) : undefined };
+}
+
+/** A match may begin and end anywhere, so `.*a.*` is found wherever `a` is. */
+function withoutOptionalEnds(tree: RegexpNode): readonly RegexpNode[] {
+  let node = tree;
+  while (operatorOf(node) === 'capture') node = node.subs[0] as RegexpNode;
+  const parts = operatorOf(node) === 'sequence' ? node.subs : [node];
+  const isNeeded = (part: RegexpNode): boolean => operatorOf(part) !== 'star' && operatorOf(part) !== 'optional';
+  return parts.slice(parts.findIndex(isNeeded), parts.findLastIndex(isNeeded) + 1);
+}
+
+function factsOf(node: RegexpNode, depth: number): Facts {
+  if (depth > depthMax) return unknown;
+  const inner = (): Facts => factsOf(node.subs[0] as RegexpNode, depth + 1);
+  switch (operatorOf(node)) {
+    case 'empty':
+      return oneOf([emptyWord]);
+    case 'literal': {
+      const text = textOf(Array.from(node.runes).slice(0, wordLengthMax));
+      const words = [{ text, ignoresCase: ignoresCase(node), isExact: true }];
+      return node.runes.length > wordLengthMax ? { groups: [words] } : oneOf(words);
+    }
+    case 'class':
+      return oneOf(wordsOfClass(node.runes));
+    case 'line-start':
+    case 'line-end':
+    case 'text-start':
+    case 'text-end':
+    case 'word-boundary':
+    case 'no-word-boundary':
+      return oneOf([{ ...emptyWord, isExact: false }]);
+    case 'capture':
+      return inner();
+    case 'plus':
+      return { groups: inner().groups };
+    case 'optional':
+      return oneOf(inner().words?.concat(emptyWord));
+    case 'sequence':
+      return factsOfSequence(node.subs, depth + 1);
+    case 'alternatives':
+      return factsOfAlternatives(node.subs.map((sub) => factsOf(sub, depth + 1)));
+    default:
+      return unknown;
+  }
+}
+
+function oneOf(words: readonly Word[] | undefined): Facts {
+  return words === undefined || words.length === 0 || words.length > alternativesMax
+    ? unknown
+    : { words, groups: [words] };
+}
+
+/** Surrogates match no text, and two of them must not be taken for a pair. */
+function textOf(runes: readonly number[]): string {
+  return String.fromCodePoint(...runes.map((rune) => (rune >= 0xd800 && rune <= 0xdfff ? 0xfffd : rune)));
+}
+
+function wordsOfClass(ranges: ArrayLike<number>): Word[] | undefined {
+  const words: Word[] = [];
+  for (let at = 0; at < ranges.length; at += 2) {
+    for (let rune = ranges[at] as number; rune <= (ranges[at + 1] as number); rune += 1)
+      if (words.push({ ...emptyWord, text: textOf([rune]) }) > classSizeMax) return undefined;
+  }
+  return words;
+}
+
+function factsOfSequence(parts: readonly RegexpNode[], depth: number): Facts {
+  const groups: (readonly Word[])[] = [];
+  // What the parts since the last gap match together.
+  let run: readonly Word[] = [emptyWord];
+  let hasGap = false;
+  for (const part of parts) {
+    const facts = factsOf(part, depth);
+    const joined = facts.words && join(run, facts.words);
+    if (joined === undefined) {
+      hasGap = true;
+      groups.push(run, ...(facts.words === undefined ? ranked(facts.groups) : []));
+    }
+    run = joined ?? facts.words ?? [emptyWord];
+  }
+  return hasGap ? { groups: [...groups, run] } : oneOf(run);
+}
+
+function join(firsts: readonly Word[], seconds: readonly Word[]): Word[] | undefined {
+  if (firsts.length * seconds.length > alternativesMax) return undefined;
+  const keepsMeaning = (word: Word, other: Word): boolean =>
+    word.isExact && (word.ignoresCase || !other.ignoresCase || !/[a-z]/i.test(word.text));
+  const words = firsts.flatMap((first) =>
+    seconds.map((second) => ({
+      text: first.text + second.text,
+      ignoresCase: first.ignoresCase || second.ignoresCase,
+      isExact: keepsMeaning(first, second) && keepsMeaning(second, first),
+    })),
+  );
+  return words.some((word) => word.text.length > wordLengthMax) ? undefined : words;
+}
+
+function factsOfAlternatives(branches: readonly Facts[]): Facts {
+  if (branches.every(({ words }) => words !== undefined)) return oneOf(branches.flatMap(({ words = [] }) => words));
+  const best = branches.flatMap(({ groups }) => ranked(groups)[0] ?? [emptyWord]);
+  return { groups: oneOf(best).groups };
+}
+
+/** The groups that rule something out, by their shortest word. */
+function ranked(groups: Facts['groups']): (readonly Word[])[] {
+  return groups
+    .map((group) => ({ group, length: Math.min(...group.map((word) => Buffer.byteLength(searchablePart(word)))) }))
+    .filter(({ length }) => length > 0)
+    .sort((a, b) => b.length - a.length || a.group.length - b.group.length)
+    .slice(0, groupsMax)
+    .map(({ group }) => group);
+}
+
+/**
+ * The longest part that can be looked for as bytes. U+FFFD also matches invalid UTF-8, and a `Literal` folds ASCII only. A code
+ * point that this runtime does not know may have a case in re2js.
+ */
+function searchablePart(word: Word): string {
+  const gaps = word.ignoresCase ? /(?![a-zA-Z])[\p{Cased}\p{Cn}\ufffd]/u : /\ufffd/;
+  return word.text.split(gaps).reduce((best, part) => (part.length > best.length ? part : best));
+}
+
+function literalOfWord(word: Word): Literal {
+  const text = searchablePart(word);
+  const hasCase = word.ignoresCase && /[a-z]/i.test(text);
+  return { bytes: Buffer.from(hasCase ? text.toLowerCase() : text), ignoresCase: hasCase };
+}

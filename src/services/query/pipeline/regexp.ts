@@ -1,0 +1,165 @@
+/** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
+import { MatcherInput, RE2JS } from 're2js';
+import type { RegexpNode } from '../../../lib/parsers/regexp-tree.js';
+import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
+import { invalidQuery } from '../common/errors.js';
+import type { Literal } from '../common/records.js';
+import type { Line } from './needle.js';
+import { bytesOf, Needle } from './needle.js';
+import { literalsOfRegexp } from './regexp-literals.js';
+import type { Place } from './stage.js';
+
+/** Of all regular expressions of a query: about 30 MB. One large allocation beyond a thread's heap ends the whole process. */
+const queryStepsMax = 100_000;
+/** The table of a class such as `\pL` takes as much memory as this many instructions, and is built for each use. */
+const unicodeClassSteps = 100;
+const stepsMin = 250;
+/** A search for groups keeps the places of all of them at each instruction. */
+const groupsMax = 200;
+/** The cache of a matcher grows to 8 MB. Behind the first few of a query it stays small. */
+const fullCachesMax = 4;
+const smallCacheBytes = 256 * 1024;
+
+const unanchored = 0;
+
+/** The whole match, then the groups. One that took no part is ''. */
+export type Groups = readonly string[];
+
+export interface Match {
+  readonly start: number;
+  readonly end: number;
+  readonly groups: Groups;
+}
+
+/** `part`: it matches anywhere in a text. `whole`: it must match all of the text, and `.` also matches a newline. */
+type Extent = 'part' | 'whole';
+
+/** @throws LogboomError QUERY_INVALID */
+export function compileRegexp(source: string, { text, position, regexps }: Place, extent: Extent = 'part'): Regexp {
+  const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
+  const invalid = (problem: string): Error =>
+    invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
+  const spend = (steps: number): void => {
+    regexps.steps += steps;
+    if (regexps.steps > queryStepsMax)
+      throw invalid(
+        'makes those of the query too large together. Use fewer, shorter ones, or fewer classes such as \\pL.',
+      );
+  };
+  const { tree, size } = parseRegexp(source, {
+    invalid,
+    insteadOfLookAround: 'Use a second filter instead.',
+    onUnicodeClasses: (count) => spend(count * unicodeClassSteps),
+  });
+  spend(Math.max(size, stepsMin));
+  regexps.count += 1;
+  const regexp = new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);
+  if (regexp.groupCount > groupsMax)
+    throw invalid(`has more than ${groupsMax} groups. Write (?:...) for those that only group.`);
+  return regexp;
+}
+
+export class Regexp {
+  /** The numbers of the named groups. */
+  readonly groupNumbers: ReadonlyMap<string, number>;
+  /** A text with a match contains one of each group. */
+  readonly required: readonly (readonly Literal[])[];
+  readonly matchesEverything: boolean;
+  readonly #engine: RE2JS;
+  readonly #isWhole: boolean;
+  /** Where the expression is no more than a search for one of them. */
+  readonly #needles: readonly Needle[] | undefined;
+  /** A needle has a `k` or an `s` that ignores case, and so also matches U+212A or U+017F. */
+  readonly #hasWideForms: boolean;
+
+  constructor(source: string, tree: RegexpNode, extent: Extent, cacheBytes: number | undefined) {
+    this.#isWhole = extent === 'whole';
+    this.#engine = RE2JS.compile(source, this.#isWhole ? RE2JS.DOTALL : 0);
+    // re2js, whose version is pinned, has no option for it.
+    if (cacheBytes !== undefined)
+      Object.assign(this.#engine.re2().dfa, { stateBudget: cacheBytes, memBudget: cacheBytes });
+    this.groupNumbers = new Map(Object.entries(this.#engine.namedGroups()));
+    const { required, equivalent } = literalsOfRegexp(tree);
+    const literals = this.#isWhole ? undefined : equivalent;
+    this.required = required;
+    this.matchesEverything = source === '.*' || (literals ?? []).some(({ bytes }) => bytes.length === 0);
+    this.#needles = literals?.map((literal) => new Needle(literal));
+    this.#hasWideForms = (literals ?? []).some(
+      ({ bytes, ignoresCase }) => ignoresCase && (bytes.includes(0x6b) || bytes.includes(0x73)),
+    );
+  }
+
+  get groupCount(): number {
+    return this.#engine.groupCount();
+  }
+
+  test(text: string): boolean {
+    return this.#isWhole ? this.#engine.testExact(text) : this.#engine.test(text);
+  }
+
+  /** Each byte that is not UTF-8 counts as U+FFFD. */
+  testLine(line: Line): boolean {
+    if (this.#needles !== undefined) {
+      const { bytes, start, end } = line;
+      for (const needle of this.#needles) if (needle.find(bytes, start, end) >= 0) return true;
+      if (!this.#hasWideForms || !mayHaveWideForm(bytes, start, end)) return false;
+    }
+    return this.#isWhole ? this.#engine.testExact(bytesOf(line)) : this.#engine.test(bytesOf(line));
+  }
+
+  /** The first match. */
+  exec(text: string): Groups | undefined {
+    if (this.#isWhole) {
+      const matcher = this.#engine.matcher(text);
+      if (!matcher.matches()) return undefined;
+      return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? '');
+    }
+    const places = this.#engine.re2().findSubmatchIndex(text) as Places | null;
+    return places === null ? undefined : groupsAt(text, places);
+  }
+
+  /**
+   * All matches that do not overlap, from the left. As in Go, an empty one right behind another does not count. The search for
+   * each may read the rest of the text, so a caller bounds how many it takes.
+   */
+  *matches(text: string): Generator<Match> {
+    const input = MatcherInput.utf16(text);
+    const groupCount = this.groupCount + 1;
+    for (let from = 0, lastEnd = -1; from <= text.length;) {
+      const [, places] = this.#engine.re2().matchWithGroup(input, from, text.length, unanchored, groupCount) as [
+        boolean,
+        Places | null,
+      ];
+      if (places === null) return;
+      const [start, end] = [places[0] as number, places[1] as number];
+      if (end > lastEnd) yield { start, end, groups: groupsAt(text, places) };
+      from = end > from ? end : from + ((text.codePointAt(from) ?? 0) > 0xffff ? 2 : 1);
+      lastEnd = end;
+    }
+  }
+
+  /** Puts groups in place of `$1`, `${1}`, `$name` and `${name}`, and `$` in place of `$$`. An unknown group is ''. */
+  expand(replacement: string, groups: Groups, onPart?: (part: string) => void): string {
+    return replacement.replaceAll(/\$(?:\$|(\w+)|\{(\w+)\})/g, (_, bare?: string, braced?: string) => {
+      const name = bare ?? braced;
+      if (name === undefined) return '$';
+      const part = groups[/^\d+$/.test(name) ? Number(name) : (this.groupNumbers.get(name) ?? -1)] ?? '';
+      onPart?.(part);
+      return part;
+    });
+  }
+}
+
+/** The start and the end of each group; -1 for one that took no part. */
+type Places = ArrayLike<number>;
+
+function groupsAt(text: string, places: Places): Groups {
+  const groups: string[] = [];
+  for (let at = 0; at < places.length; at += 2) groups.push(text.slice(places[at], places[at + 1]));
+  return groups;
+}
+
+function mayHaveWideForm(bytes: Buffer, start: number, end: number): boolean {
+  for (let at = start; at < end; at += 1) if (bytes[at] === 0xe2 || bytes[at] === 0xc5) return true;
+  return false;
+}

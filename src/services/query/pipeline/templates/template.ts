@@ -1,0 +1,389 @@
+/** Compiles a Go template (text/template) into functions. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { invalidQuery } from '../../common/errors.js';
+import type { Regexp } from '../regexp.js';
+import { compileRegexp } from '../regexp.js';
+import type { Failure, Place, View } from '../stage.js';
+import { compilationOf } from '../stage.js';
+import type { Context, TemplateFunction } from './function.js';
+import { numberFunctions } from './number-functions.js';
+import { textFunctions } from './text-functions.js';
+import type { Token } from './tokens.js';
+import { tokensOf } from './tokens.js';
+import { itemOf, valueFunctions } from './value-functions.js';
+import type { Value } from './values.js';
+import { isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
+
+const functions: ReadonlyMap<string, TemplateFunction> = new Map(
+  Object.entries({ ...textFunctions, ...numberFunctions, ...valueFunctions }),
+);
+const constants = new Map<string, Value>(Object.entries({ true: true, false: false, nil: null }));
+const unsupportedActions = new Set(['define', 'template', 'block', 'break', 'continue']);
+/** Guards the stack: actions, parentheses, pipes and fields within one another. */
+const depthMax = 100;
+const computedRegexpsMax = 4;
+/** Those that templates have made of records' text; for the whole thread, so that many templates take no more memory than one. */
+const computedRegexps = new Map<string, Regexp>();
+
+/** Fills the template in for the view's record. */
+export type Template = (view: View) => string | Failure;
+
+/** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
+export function compileTemplate(source: string, place: Place): Template {
+  const compiler = new Compiler(source, place);
+  const write = compiler.template();
+  const regexp = (expression: string): Regexp => compiler.regexp(expression);
+  return (view) => {
+    const run: Run = { view, budget: view.budget(), regexp, slots: [], output: '' };
+    try {
+      write(run);
+      return run.output;
+    } catch (error) {
+      if (error instanceof TemplateError) return { error: 'TemplateFormatErr', details: error.message };
+      throw error;
+    }
+  };
+}
+
+interface Run extends Context {
+  /** The values of variables, and of `.` within `with` and `range`. */
+  readonly slots: Value[];
+  output: string;
+}
+
+type Expression = ((run: Run) => Value) & { readonly constant?: Value };
+type Statement = (run: Run) => void;
+
+const constant = (value: Value): Expression => Object.assign(() => value, { constant: value });
+
+const allLabels: Expression = ({ view, budget }) => {
+  const { labels, attributes, parsed } = view.fields();
+  const all = new Map<string, Value>([...labels, ...attributes, ...parsed]);
+  budget.spend(64 * all.size + sizeOf(all));
+  return all;
+};
+
+function print(run: Run, text: string): void {
+  run.budget.allow(run.output.length + text.length);
+  run.budget.spend(text.length);
+  run.output += text;
+}
+
+function computedRegexp(source: string): Regexp {
+  const known = computedRegexps.get(source);
+  if (known !== undefined) return known;
+  try {
+    const regexp = compileRegexp(source, { ...compilationOf(''), position: 0 });
+    if (computedRegexps.size >= computedRegexpsMax) computedRegexps.clear();
+    computedRegexps.set(source, regexp);
+    return regexp;
+  } catch (error) {
+    throw error instanceof LogboomError ? new TemplateError('a regular expression is invalid or too large') : error;
+  }
+}
+
+/** Recursive descent. Each method reads one construct and answers the function that evaluates it. */
+class Compiler {
+  readonly #source: string;
+  readonly #place: Place;
+  readonly #tokens: readonly Token[];
+  readonly #constantRegexps = new Map<string, Regexp>();
+  #at = 0;
+  #depth = 0;
+  #slotCount = 0;
+  /** The slots of the variables in scope. `.` has one where it is not the labels. */
+  #scope = new Map<string, number>();
+
+  constructor(source: string, place: Place) {
+    this.#source = source;
+    this.#place = place;
+    this.#tokens = tokensOf(source, (offset, problem) => this.#invalid({ offset }, problem));
+  }
+
+  template(): Statement {
+    const body = this.#statements();
+    if (this.#peek().kind !== 'stop') throw this.#unexpected(this.#peek(1));
+    return body;
+  }
+
+  regexp(source: string): Regexp {
+    return this.#constantRegexps.get(source) ?? computedRegexp(source);
+  }
+
+  /** Up to `{{else`, `{{end` or the end of the text. */
+  #statements(): Statement {
+    const statements: Statement[] = [];
+    for (let token = this.#peek(); token.kind !== 'stop'; token = this.#peek()) {
+      if (token.kind === 'open' && (this.#is('else', 1) || this.#is('end', 1))) break;
+      this.#at += 1;
+      const { text } = token;
+      statements.push(token.kind === 'text' ? (run) => print(run, text) : this.#action());
+    }
+    return (run) => {
+      for (const statement of statements) statement(run);
+    };
+  }
+
+  #action(): Statement {
+    const first = this.#peek();
+    if (first.kind === 'name' && unsupportedActions.has(first.text)) throw this.#unsupported(first, 'action');
+    if (this.#is('if') || this.#is('with') || this.#is('range')) return this.#control();
+    const assigned = first.kind === 'variable' && this.#is('=', 1) ? this.#slotOf(first) : undefined;
+    if (assigned !== undefined) this.#at += 2;
+    const names = assigned === undefined ? this.#declaredNames(1) : [];
+    const value = this.#pipeline();
+    this.#expect('}}');
+    const slot = assigned ?? names.map((name) => this.#declare(name))[0];
+    if (slot === undefined) return (run) => print(run, textOf(value(run) ?? ''));
+    return (run) => void (run.slots[slot] = value(run));
+  }
+
+  /** From its keyword to its `{{end}}`. */
+  #control(): Statement {
+    const keyword = this.#next();
+    const outer = this.#scope;
+    this.#scope = new Map(outer);
+    this.#descend(keyword);
+    const names = this.#declaredNames(keyword.text === 'range' ? 2 : 1);
+    const subject = this.#pipeline();
+    this.#expect('}}');
+    const slots = names.map((name) => this.#declare(name));
+    const elseScope = new Map(this.#scope);
+    const keySlot = slots.length === 2 ? slots.shift() : undefined;
+    if (keyword.text !== 'if') slots.push(this.#declare('.'));
+    const body = this.#statements();
+    this.#scope = elseScope;
+    const otherwise = this.#otherwise(keyword);
+    this.#scope = outer;
+    this.#depth -= 1;
+
+    return (run) => {
+      const value = subject(run);
+      run.budget.spend(0);
+      for (const slot of slots) run.slots[slot] = value;
+      if (!isTrue(value)) return otherwise?.(run);
+      if (keyword.text !== 'range') return body(run);
+      for (const [key, item] of entriesOf(value)) {
+        run.budget.spend(0);
+        if (keySlot !== undefined) run.slots[keySlot] = key;
+        for (const slot of slots) run.slots[slot] = item;
+        body(run);
+      }
+    };
+  }
+
+  /** The rest of a control action behind its body. */
+  #otherwise(keyword: Token): Statement | undefined {
+    let otherwise: Statement | undefined;
+    if (this.#is('else', 1)) {
+      this.#at += 2;
+      if (this.#is('if') || this.#is('with')) return this.#control();
+      this.#expect('}}');
+      otherwise = this.#statements();
+    }
+    if (this.#peek().kind === 'stop') throw this.#invalid(keyword, `has no {{end}} for its ${keyword.text}.`);
+    for (const text of ['{{', 'end', '}}']) this.#expect(text);
+    return otherwise;
+  }
+
+  /** `$a :=` or `$a, $b :=`, if that comes next. */
+  #declaredNames(max: 1 | 2): string[] {
+    const count = max === 2 && this.#is(',', 1) ? 2 : 1;
+    const names = Array.from({ length: count }, (_, index) => this.#peek(2 * index));
+    if (names.some(({ kind }) => kind !== 'variable') || !this.#is(':=', 2 * count - 1)) return [];
+    this.#at += 2 * count;
+    return names.map(({ text }) => text);
+  }
+
+  #declare(name: string): number {
+    this.#scope.set(name, this.#slotCount);
+    return this.#slotCount++;
+  }
+
+  #slotOf(variable: Token): number {
+    const slot = this.#scope.get(variable.text);
+    if (slot === undefined) throw this.#invalid(variable, `uses ${variable.text} without defining it.`);
+    return slot;
+  }
+
+  #pipeline(): Expression {
+    const depth = this.#depth;
+    let result: Expression | undefined;
+    do {
+      this.#descend(this.#peek());
+      result = this.#command(result);
+    } while (this.#take('|'));
+    this.#depth = depth;
+    return result;
+  }
+
+  /** @param piped becomes the last argument */
+  #command(piped: Expression | undefined): Expression {
+    const first = this.#peek();
+    const isCall = first.kind === 'name' && !constants.has(first.text);
+    if (isCall) this.#function(this.#next());
+    const operands = isCall ? [] : [this.#operand()];
+    while (!this.#is('}}') && !this.#is('|') && !this.#is(')')) {
+      if (!isCall) throw this.#invalid(this.#peek(), 'gives an argument to something that is not a function.');
+      operands.push(this.#operand());
+    }
+    if (isCall) return this.#call(first, piped === undefined ? operands : [...operands, piped]);
+    if (piped !== undefined) throw this.#invalid(first, 'pipes into something that is not a function.');
+    return operands[0] as Expression;
+  }
+
+  /** Of a name that was just read. Undefined for `and` and `or`. */
+  #function(name: Token): TemplateFunction | undefined {
+    const found = functions.get(name.text);
+    if (found === undefined && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
+    if (this.#isAtField()) throw this.#unsupported(this.#peek(), 'method');
+    return found;
+  }
+
+  #call(name: Token, operands: readonly Expression[]): Expression {
+    const callee = functions.get(name.text);
+    const least = callee?.parameters.length ?? 1;
+    const takesMore = callee?.takesMore ?? true;
+    if (operands.length < least || (operands.length > least && !takesMore)) {
+      const wanted = takesMore ? `at least ${least}` : least;
+      throw this.#invalid(name, `gives ${name.text} ${operands.length} arguments, and it takes ${wanted}.`);
+    }
+    if (callee === undefined) return shortCircuit(operands, name.text === 'or');
+    const source = callee.parameters[0] === 'regexp' ? operands[0]?.constant : undefined;
+    if (typeof source === 'string' && !this.#constantRegexps.has(source))
+      this.#constantRegexps.set(
+        source,
+        compileRegexp(source, { ...this.#place, position: this.#positionOf(name.offset) }),
+      );
+    return (run) => {
+      const values = operands.map((operand) => charged(run, operand(run)));
+      const result = callee.call(run, values);
+      if (typeof result === 'string') run.budget.allow(result.length);
+      // Variables may keep every result.
+      run.budget.spend(typeof result === 'string' ? result.length : 0);
+      return result;
+    };
+  }
+
+  #operand(): Expression {
+    const token = this.#next();
+    const { kind, text } = token;
+    if (kind === 'string') return constant(text);
+    if (kind === 'number') return constant(this.#number(token));
+    if (kind === 'name' && constants.has(text)) return constant(constants.get(text) ?? null);
+    if (kind === 'name') {
+      this.#function(token);
+      return this.#call(token, []);
+    }
+    let base: Expression;
+    if (kind === 'field' || kind === 'variable') {
+      const slot = kind === 'field' || text === '$' ? this.#scope.get(text.charAt(0)) : this.#slotOf(token);
+      base = slot === undefined ? allLabels : (run) => run.slots[slot] ?? null;
+    } else if (kind === 'sign' && text === '(') {
+      base = this.#pipeline();
+      this.#expect(')');
+    } else throw this.#unexpected(token);
+    const fields = kind === 'field' && text !== '.' ? [text.slice(1)] : [];
+    while (this.#isAtField()) fields.push(this.#next().text.slice(1));
+    const label = base === allLabels ? fields.shift() : undefined;
+    const first: Expression = label === undefined ? base : (run) => run.view.label(label);
+    return fields.length === 0 ? first : (run) => fields.reduce(itemOf, first(run));
+  }
+
+  #number(token: Token): Value {
+    const digits = token.text.replace(/^[+-]/, '');
+    if (!/^(?:\d+|0x.*)$/i.test(digits)) return Number(token.text);
+    const integer = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o')) * (token.text.startsWith('-') ? -1n : 1n);
+    if (BigInt.asIntN(64, integer) !== integer) throw this.#invalid(token, 'has an integer of more than 64 bits.');
+    return integer;
+  }
+
+  #peek(ahead = 0): Token {
+    return this.#tokens[Math.min(this.#at + ahead, this.#tokens.length - 1)] as Token;
+  }
+
+  #next(): Token {
+    const token = this.#peek();
+    this.#at += 1;
+    return token;
+  }
+
+  #is(text: string, ahead = 0): boolean {
+    const token = this.#peek(ahead);
+    return token.text === text && token.kind !== 'string' && token.kind !== 'text';
+  }
+
+  #isAtField(): boolean {
+    return this.#peek().kind === 'field' && !this.#peek().followsSpace;
+  }
+
+  #take(text: string): boolean {
+    const isThere = this.#is(text);
+    if (isThere) this.#at += 1;
+    return isThere;
+  }
+
+  #expect(text: string): void {
+    if (!this.#take(text)) throw this.#unexpected(this.#peek());
+  }
+
+  #descend(token: Token): void {
+    this.#depth += 1;
+    if (this.#depth > depthMax) throw this.#invalid(token, `is nested more than ${depthMax} deep.`);
+  }
+
+  #unexpected(token: Token): Error {
+    return this.#invalid(token, `has an unexpected ${token.text}.`);
+  }
+
+  #invalid({ offset }: { readonly offset: number }, problem: string): Error {
+    return invalidQuery(this.#place.text, this.#positionOf(offset), `The template ${problem}`);
+  }
+
+  #unsupported({ text, offset }: Token, what: string): Error {
+    const label = what === 'function' ? ` For a label, write .${text} with the dot.` : '';
+    const problem = `The template ${what} ${text} is not supported. docs/read/logql.md lists what is.${label}`;
+    return invalidQuery(this.#place.text, this.#positionOf(offset), problem, 'QUERY_NOT_SUPPORTED');
+  }
+
+  /** The stage's position, where the template is written with unusual escapes. */
+  #positionOf(offset: number): number {
+    const { text, position } = this.#place;
+    const raw = text.indexOf(`\`${this.#source}\``, position);
+    if (raw >= 0) return raw + 1 + offset;
+    const quoted = text.indexOf(JSON.stringify(this.#source), position);
+    return quoted < 0 ? position : quoted + JSON.stringify(this.#source.slice(0, offset)).length - 1;
+  }
+}
+
+/** By what a function would make of it as text, so that many copies of one large map cannot fill the heap. */
+function charged(run: Run, value: Value): Value {
+  run.budget.spend(sizeOf(value));
+  return value;
+}
+
+function sizeOf(value: Value): number {
+  if (typeof value === 'string') return value.length;
+  let size = 1;
+  if (Array.isArray(value)) for (const item of value) size += 1 + sizeOf(item);
+  else if (value instanceof Map) for (const [key, item] of value) size += 1 + key.length + sizeOf(item);
+  return size;
+}
+
+/** The first operand whose truth is `stopsAt`, or the last. */
+function shortCircuit(operands: readonly Expression[], stopsAt: boolean): Expression {
+  return (run) => {
+    let value: Value = null;
+    for (const operand of operands) {
+      value = operand(run);
+      if (isTrue(value) === stopsAt) break;
+    }
+    return value;
+  };
+}
+
+function entriesOf(value: Value): (readonly [Value, Value])[] {
+  if (value instanceof Map) return sortedEntries(value);
+  if (Array.isArray(value)) return value.map((item, index) => [BigInt(index), item]);
+  throw new TemplateError(`range needs a list or a map, not ${typeOf(value)}`);
+}

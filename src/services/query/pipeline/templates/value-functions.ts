@@ -1,0 +1,85 @@
+/** The functions of templates that compare values, or look into them. `and` and `or` are part of the language. */
+import { JsonError, JsonScanner } from '../../../../lib/parsers/json-scanner.js';
+import type { Functions, TemplateFunction } from './function.js';
+import { fixed, variadic } from './function.js';
+import type { Budget, Value } from './values.js';
+import { compareTexts, isTrue, TemplateError, textOf, typeOf } from './values.js';
+
+const ordering = (holds: (order: number) => boolean): TemplateFunction =>
+  fixed(['value', 'value'], (a, b) => holds(compare(a, b)));
+
+export const valueFunctions: Functions = {
+  not: fixed(['value'], (value) => !isTrue(value)),
+  eq: variadic('value', 2, ([first = null, ...others]) => others.some((other) => isEqual(first, other))),
+  ne: fixed(['value', 'value'], (a, b) => !isEqual(a, b)),
+  lt: ordering((order) => order < 0),
+  le: ordering((order) => order <= 0),
+  gt: ordering((order) => order > 0),
+  ge: ordering((order) => order >= 0),
+  default: fixed(['value', 'value'], (fallback, value) => (isTrue(value) ? value : fallback)),
+  len: fixed(['value'], (value) => {
+    if (typeof value === 'string') return BigInt(Buffer.byteLength(value));
+    if (value instanceof Map) return BigInt(value.size);
+    if (Array.isArray(value)) return BigInt(value.length);
+    throw new TemplateError(`len: ${typeOf(value)} has no length`);
+  }),
+  index: variadic('value', 1, (values) => values.reduce(itemOf)),
+  fromJson: fixed(['text'], (text, { budget }) => fromJson(text, budget)),
+};
+
+/** What is missing is ''. */
+export function itemOf(container: Value, key: Value): Value {
+  if (container instanceof Map) return container.get(textOf(key)) ?? '';
+  if (Array.isArray(container) && typeof key === 'bigint') return container[Number(key)] ?? '';
+  if (container === '' || container === null) return '';
+  throw new TemplateError(`${typeOf(container)} has no such field or item`);
+}
+
+function isEqual(a: Value, b: Value): boolean {
+  if (a === null || b === null || (typeof a === typeof b && typeof a !== 'object')) return a === b;
+  return compare(a, b) === 0;
+}
+
+function compare(a: Value, b: Value): number {
+  if (typeof a === 'string' && typeof b === 'string') return compareTexts(a, b);
+  if (isNumber(a) && isNumber(b)) return a < b ? -1 : a > b ? 1 : a >= b ? 0 : NaN;
+  throw new TemplateError(`${typeOf(a)} and ${typeOf(b)} cannot be compared: convert a label with int or float64`);
+}
+
+function isNumber(value: Value): value is number | bigint {
+  return typeof value === 'number' || typeof value === 'bigint';
+}
+
+/** '' when the text is not JSON. A whole number stays an integer, so that an id keeps its digits. */
+function fromJson(text: string, budget: Budget): Value {
+  const scanner = new JsonScanner(200);
+  scanner.reset(Buffer.from(text));
+  try {
+    const value = readValue(scanner, budget);
+    scanner.finish();
+    return value;
+  } catch (error) {
+    if (error instanceof JsonError) return '';
+    throw error;
+  }
+}
+
+function readValue(scanner: JsonScanner, budget: Budget): Value {
+  const kind = scanner.peek();
+  // An empty map takes far more memory than its text.
+  budget.spend(kind === 'object' ? 96 : 0);
+  if (kind === 'object') {
+    const map = new Map<string, Value>();
+    for (scanner.enterObject(); scanner.nextKey();) map.set(scanner.text(), readValue(scanner, budget));
+    return map;
+  }
+  if (kind === 'array') {
+    const list: Value[] = [];
+    for (scanner.enterArray(); scanner.nextItem();) list.push(readValue(scanner, budget));
+    return list;
+  }
+  scanner.readValue();
+  const text = scanner.text();
+  if (kind === 'number') return /^-?\d{1,20}$/.test(text) ? BigInt(text) : Number(text);
+  return kind === 'string' ? text : kind === 'null' ? null : text === 'true';
+}

@@ -1,0 +1,120 @@
+/** Shows the records of stored batches as queries see them. Runs in a worker thread. */
+import { reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import { RecordReader } from '../../../lib/records/reader.js';
+import { recordSetOf } from '../../../lib/zstd/sync.js';
+import type { Batch, Labels, RecordView } from '../common/records.js';
+import { KnownAttributes, readLabels } from './fields.js';
+
+const noFields: Labels = new Map();
+
+export interface RecordPlace {
+  readonly seq: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** `bytes` is overwritten by the next `open`: copy what is to last longer. */
+export class BatchReader implements RecordView {
+  seq = -1;
+  /** The whole RecordSet. */
+  bytes: Buffer = Buffer.alloc(0);
+  start = 0;
+  end = 0;
+  /** The record as it is stored. */
+  readonly stored: RecordReader;
+  readonly #topic: string;
+  readonly #roomFor: (bytes: number) => Buffer;
+  #firstSeq = 0;
+  #appendTimeMs = 0;
+  /** The label sets that were asked for, by their number. */
+  readonly #sets: (Labels | undefined)[] = [undefined];
+  #time: bigint | undefined;
+  #attributes: Labels | undefined;
+  readonly #knownAttributes = new KnownAttributes();
+
+  /** @param roomFor gives a Buffer of exactly so many bytes to decompress a batch into */
+  constructor(topic: string, roomFor = reusedRoom()) {
+    this.#topic = topic;
+    this.#roomFor = roomFor;
+    this.stored = new RecordReader(this.#corrupt);
+  }
+
+  /**
+   * Stands before the batch's first record.
+   *
+   * @throws LogboomError DATA_CORRUPT
+   */
+  open(batch: Batch): void {
+    this.#firstSeq = batch.firstSeq;
+    this.#appendTimeMs = batch.appendTimeMs;
+    this.bytes = recordSetOf(batch, batch.payload, this.#roomFor, this.#corrupt);
+    this.stored.open(this.bytes, batch.codec === Codec.zstdLabels, batch.recordCount);
+    this.seq = batch.firstSeq - 1;
+    this.#knownAttributes.clear();
+    if (this.#sets.length > 1) this.#sets.length = 1;
+  }
+
+  /**
+   * False when the batch has no further record.
+   *
+   * @throws LogboomError DATA_CORRUPT
+   */
+  next(): boolean {
+    return this.nextFrom(0, 0);
+  }
+
+  /** As `next`, but passes over records that end at or before `offset` in `bytes` or are below `seq`, without looking into them. */
+  nextFrom(offset: number, seq: number): boolean {
+    const { stored } = this;
+    const isFound = stored.next(seq > this.#firstSeq ? seq - this.#firstSeq : 0, offset);
+    this.seq = this.#firstSeq + stored.index;
+    if (isFound) this.#enter(stored.start, stored.end);
+    return isFound;
+  }
+
+  place(): RecordPlace {
+    return { seq: this.seq, start: this.stored.start, end: this.stored.end };
+  }
+
+  /** To a record of the open batch, after the walk through it has ended. */
+  returnTo({ seq, start, end }: RecordPlace): void {
+    this.seq = seq;
+    this.#enter(start, end);
+  }
+
+  get labels(): Labels {
+    const { stored } = this;
+    return (this.#sets[stored.labelSet] ??= readLabels(
+      this.#topic,
+      this.bytes,
+      stored.labelsStart(),
+      stored.labelsEnd(),
+    ));
+  }
+
+  timeNanos(): bigint {
+    return (this.#time ??= this.stored.timestampNanos() ?? BigInt(this.#appendTimeMs) * 1_000_000n);
+  }
+
+  attributes(): Labels {
+    const { attributesStart: start, attributesEnd: end } = this.stored;
+    return start === end
+      ? noFields
+      : (this.#attributes ??= this.#knownAttributes.read(this.labels, this.bytes, start, end));
+  }
+
+  #enter(start: number, end: number): void {
+    const { stored } = this;
+    stored.enter(start, end);
+    this.start = stored.valueStart;
+    this.end = stored.valueEnd;
+    this.#time = this.#attributes = undefined;
+  }
+
+  readonly #corrupt = (problem: string): LogboomError => {
+    const message = `The stored batch at seq ${this.#firstSeq} of topic ${this.#topic} cannot be read: ${problem}.`;
+    return new LogboomError('DATA_CORRUPT', message, { facts: { seq: this.#firstSeq } });
+  };
+}

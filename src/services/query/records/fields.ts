@@ -1,0 +1,80 @@
+/** Labels and attributes of stored records, under their LogQL names. */
+import { readAttributes } from '../../../lib/records/reader.js';
+import { labelName, topicLabel } from '../common/records.js';
+import type { Labels } from '../common/records.js';
+
+const cachedMax = 4096;
+const cachedKeyLengthMax = 2048;
+
+const names = new Map<string, string>();
+const labelSets = new Map<string, Labels>();
+
+/** Of the LabelSet in `bytes[start, end)`. Equal sets mostly get the same object, so that callers can cache by it. */
+export function readLabels(topic: string, bytes: Buffer, start: number, end: number): Labels {
+  const key = `${topic}\n${bytes.toString('latin1', start, end)}`;
+  const known = labelSets.get(key);
+  if (known !== undefined) return known;
+  const own = new Map([[topicLabel, topic]]);
+  return remember(labelSets, key, readFields(new Map(own), own, bytes, start, end));
+}
+
+interface Known {
+  readonly labels: Labels;
+  readonly start: number;
+  readonly end: number;
+  readonly attributes: Labels;
+}
+
+const knownMax = 256;
+
+/** Many records of a batch have the same attributes, such as a level. Comparing bytes is far quicker than decoding them. */
+export class KnownAttributes {
+  /** By a hash of their bytes. */
+  readonly #known = new Map<number, Known>();
+  #last: Known | undefined;
+
+  /** Before another batch is read. */
+  clear(): void {
+    if (this.#last === undefined) return;
+    this.#known.clear();
+    this.#last = undefined;
+  }
+
+  /** Of the fields of a Record in `bytes[start, end)`. */
+  read(labels: Labels, bytes: Buffer, start: number, end: number): Labels {
+    if (isSame(this.#last, labels, bytes, start, end)) return this.#last.attributes;
+    if (this.#known.size === knownMax) return readFields(new Map(), labels, bytes, start, end);
+    let hash = 0;
+    for (let at = start; at < end; at += 1) hash = (Math.imul(hash, 31) + (bytes[at] ?? 0)) & 0x3fff_ffff;
+    let known = this.#known.get(hash);
+    if (!isSame(known, labels, bytes, start, end)) {
+      known = { labels, start, end, attributes: readFields(new Map(), labels, bytes, start, end) };
+      this.#known.set(hash, known);
+    }
+    this.#last = known;
+    return known.attributes;
+  }
+}
+
+function isSame(known: Known | undefined, labels: Labels, bytes: Buffer, start: number, end: number): known is Known {
+  if (known?.labels !== labels || known.end - known.start !== end - start) return false;
+  for (let at = start, other = known.start; at < end; at += 1, other += 1) if (bytes[at] !== bytes[other]) return false;
+  return true;
+}
+
+function readFields(fields: Map<string, string>, taken: Labels, bytes: Buffer, start: number, end: number): Labels {
+  for (const { key, value } of readAttributes(bytes, start, end)) {
+    if (value === '') continue;
+    let name = names.get(key) ?? remember(names, key, labelName(key));
+    while (taken.has(name)) name += '_extracted';
+    if (!fields.has(name)) fields.set(name, value);
+  }
+  return fields;
+}
+
+function remember<Value>(cache: Map<string, Value>, key: string, value: Value): Value {
+  if (key.length > cachedKeyLengthMax) return value;
+  if (cache.size >= cachedMax) cache.clear();
+  cache.set(key, value);
+  return value;
+}

@@ -1,0 +1,123 @@
+/** Counts records by their labels, for ListSources. */
+import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { Entry, Labels, SourceCount, TimeRange } from '../common/records.js';
+import type { SourcesSearch } from '../common/shard-search.js';
+import { isIn } from './spans.js';
+
+/** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
+const textMax = 8 * 1024 * 1024;
+
+interface Tally {
+  readonly labels: Source['labels'];
+  records: number;
+  bytes: number;
+}
+
+/** Sorts as the labels do, name by name and value by value. */
+const keyOf = (labels: Source['labels']): string =>
+  labels.map(({ key, value }) => `${key}\0\0${value.replaceAll('\0', '\0\x01')}\0\0`).join('');
+
+/**
+ * Keeps the first sources and names in their order. What is among the first of all is among the first of each part that has it,
+ * so the counts that remain are exact.
+ */
+class SourceList {
+  readonly names = new Set<string>();
+  readonly #tallies = new Map<string, Tally>();
+  readonly #limit: number;
+  isTruncated = false;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  tally(labels: Source['labels']): Tally {
+    const key = keyOf(labels);
+    const tally = this.#tallies.get(key) ?? { labels, records: 0, bytes: 0 };
+    this.#tallies.set(key, tally);
+    return tally;
+  }
+
+  encode(): Uint8Array {
+    const sources = this.#first(this.#tallies.keys()).map((key) => this.#tallies.get(key) as Tally);
+    const labelNames = this.#first(this.names);
+    return ListSourcesResponse.encode({
+      sources,
+      labelNames,
+      truncated: this.isTruncated,
+      stats: undefined,
+      gaps: [],
+    }).finish();
+  }
+
+  #first(keys: Iterable<string>): string[] {
+    const all = [...keys].sort();
+    let count = 0;
+    for (let text = 0; count < Math.min(all.length, this.#limit) && text < textMax;) text += all[count++]?.length ?? 0;
+    this.isTruncated ||= count < all.length;
+    return all.slice(0, count);
+  }
+}
+
+export class SourceCollector {
+  readonly time: TimeRange;
+  readonly #search: SourcesSearch;
+  readonly #list: SourceList;
+  readonly #tallies = new WeakMap<Labels, Tally>();
+
+  constructor(search: SourcesSearch) {
+    this.time = search.time;
+    this.#search = search;
+    this.#list = new SourceList(search.limit);
+  }
+
+  add({ record }: Entry): void {
+    const tally = this.#tallyOf(record.labels);
+    tally.records += 1;
+    tally.bytes += record.end - record.start;
+  }
+
+  canCount({ minNanos, maxNanos }: SourceCount): boolean {
+    const [isFirstIn, isLastIn] = [isIn(minNanos, this.time), isIn(maxNanos, this.time)];
+    return this.#search.namesOnly ? isFirstIn || isLastIn : isFirstIn && isLastIn;
+  }
+
+  count({ labels, records, bytes }: SourceCount): void {
+    const tally = this.#tallyOf(labels);
+    tally.records += records;
+    tally.bytes += bytes;
+  }
+
+  finish(): Uint8Array {
+    return this.#list.encode();
+  }
+
+  #tallyOf(labels: Labels): Tally {
+    let tally = this.#tallies.get(labels);
+    if (tally !== undefined) return tally;
+    const { by, namesOnly } = this.#search;
+    const names = [...labels.keys()].filter((name) => by.length === 0 || by.includes(name)).sort();
+    if (namesOnly) for (const name of names) this.#list.names.add(name);
+    tally = namesOnly
+      ? { labels: [], records: 0, bytes: 0 }
+      : this.#list.tally(names.map((key) => ({ key, value: labels.get(key) ?? '' })));
+    this.#tallies.set(labels, tally);
+    return tally;
+  }
+}
+
+export function mergeSources(partials: readonly Uint8Array[], limit: number): Uint8Array {
+  const list = new SourceList(limit);
+  for (const partial of partials) {
+    const { sources, labelNames, truncated } = ListSourcesResponse.decode(partial);
+    list.isTruncated ||= truncated;
+    for (const name of labelNames) list.names.add(name);
+    for (const { labels, records, bytes } of sources) {
+      const tally = list.tally(labels);
+      tally.records += records;
+      tally.bytes += bytes;
+    }
+  }
+  return list.encode();
+}

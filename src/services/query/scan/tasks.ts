@@ -1,0 +1,62 @@
+/** What the query pool does for a search. */
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import { topicLabel } from '../common/records.js';
+import type { Query } from '../common/syntax.js';
+import { readSegment } from '../index/segment-cache.js';
+import { filterBatches, scanBatches } from './batch-scan.js';
+import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
+import { selectBlocks } from './block-selection.js';
+import type { Selection, SelectionInput } from './block-selection.js';
+import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
+import { mergeSources } from './source-counts.js';
+
+interface QueryPlan {
+  readonly query: Query;
+  /** The topics that it can match at all: one list for a log query, and one for each range aggregation of a metric query. */
+  readonly topics: readonly (readonly string[])[];
+}
+
+/** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
+export const planTask: Task<{ readonly query: string; readonly topics: readonly string[] }, QueryPlan> = {
+  name: 'plan-query',
+  run({ query: text, topics }) {
+    const query = queryOf(text);
+    const pipelines = query.type === 'log' ? [pipelineOf(text)] : leafPipelinesOf(text);
+    // Other labels are not known here, which is to the pipeline as if they might be attributes.
+    const isOpen = (name: string): boolean => name !== topicLabel;
+    return {
+      query,
+      topics: pipelines.map((pipeline) =>
+        topics.filter((topic) => pipeline.judge(new Map([[topicLabel, topic]]), isOpen) !== 'none'),
+      ),
+    };
+  },
+};
+
+export const selectBlocksTask: Task<SelectionInput, Selection> = {
+  name: 'select-blocks',
+  run: (input) => selectBlocks(input, readSegment),
+};
+
+export const scanTask: Task<ScanInput, ScanOutput> = {
+  name: 'scan-batches',
+  run(input) {
+    const output = scanBatches(input);
+    freeBytes(input.batches.payloads);
+    return output;
+  },
+  moved: ({ hits }) => [hits.bytes.buffer],
+};
+
+/** For tails. */
+export const filterTask: Task<FilterInput, FilterOutput> = { name: 'filter-batches', run: filterBatches };
+
+/** Partials, and the output, are encoded ListSourcesResponses. */
+export const mergeSourcesTask: Task<{ readonly partials: readonly Uint8Array[]; readonly limit: number }, Uint8Array> =
+  {
+    name: 'merge-sources',
+    run: ({ partials, limit }) => mergeSources(partials, limit),
+  };
+
+export const scanTasks = [planTask, selectBlocksTask, scanTask, filterTask, mergeSourcesTask];

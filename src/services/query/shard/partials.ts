@@ -1,0 +1,59 @@
+/** The partial results of tasks or of shards, which a worker merges before they take much memory. */
+import { assert } from '../../../lib/base/assert.js';
+import type { Workers } from '../../../lib/platform/worker-pool.js';
+import type { Subject } from '../scan/goal.js';
+import { mergeSamplesTask, mergeSourcesTask } from './pool-tasks.js';
+
+const heldMax = 64;
+const heldBytesMin = 2 ** 20;
+
+type Merge = (partials: Uint8Array[]) => Promise<Uint8Array>;
+
+export class Partials {
+  readonly #merge: Merge;
+  readonly #held: { readonly rank: number; readonly bytes: Uint8Array }[] = [];
+  /** Twice the last merged result, so that a large one is not merged again for each small one. */
+  #heldBytesMax = heldBytesMin;
+
+  constructor(merge: Merge) {
+    this.#merge = merge;
+  }
+
+  get bytes(): number {
+    return this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
+  }
+
+  /** Whoever adds waits for the merge, so that no more are held than there are callers. */
+  async add(rank: number, bytes: Uint8Array): Promise<void> {
+    if (bytes.length === 0) return;
+    this.#held.push({ rank, bytes });
+    if (this.#held.length >= heldMax || this.bytes >= this.#heldBytesMax) await this.#mergeHeld();
+  }
+
+  /** After the last `add` has resolved. Empty when all were. */
+  async finish(): Promise<Uint8Array> {
+    await this.#mergeHeld();
+    return this.#held[0]?.bytes ?? new Uint8Array(0);
+  }
+
+  async #mergeHeld(): Promise<void> {
+    if (this.#held.length < 2) return;
+    // By rank, not as they came: the rounding of a sum depends on the order.
+    const held = this.#held.splice(0).sort((left, right) => left.rank - right.rank);
+    const bytes = await this.#merge(held.map((each) => each.bytes));
+    this.#heldBytesMax = Math.max(heldBytesMin, 2 * bytes.length);
+    this.#held.push({ rank: held[0]?.rank ?? 0, bytes });
+  }
+}
+
+export function partialsOf(
+  workers: Workers,
+  { search, limits }: Pick<Subject, 'search' | 'limits'>,
+  signal: AbortSignal,
+): Partials {
+  return new Partials((partials) => {
+    if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
+    assert(search.type === 'samples', () => 'hits have no partial results');
+    return workers.run(mergeSamplesTask, { ...search, limits, partials }, [], signal);
+  });
+}

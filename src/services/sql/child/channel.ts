@@ -1,0 +1,39 @@
+/** The child's end of the channel to its node. It blocks, because DuckDB's table functions must answer before they return. */
+import { readSync, writeSync } from 'node:fs';
+import { deserialize } from 'node:v8';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { channelDescriptor, frameOf, lengthBytes } from '../common/messages.js';
+import type { Answer, Job, Outcome, Question, Questions } from '../common/messages.js';
+
+/** An ordinary exit would wait for DuckDB's threads, which may wait for this one. */
+function die(): never {
+  process.kill(process.pid, 'SIGKILL');
+  throw new Error('the node is gone');
+}
+
+function read(size: number): Buffer {
+  const bytes = Buffer.allocUnsafe(size);
+  for (let at = 0; at < size;) at += readSync(channelDescriptor, bytes, at, size - at, null) || die();
+  return bytes;
+}
+
+const receive = (): unknown => deserialize(read(read(lengthBytes).readUInt32LE()));
+
+export function send(message: Question | Outcome): void {
+  for (const bytes of frameOf(message)) {
+    for (let at = 0; at < bytes.length;) at += writeSync(channelDescriptor, bytes, at);
+  }
+}
+
+export const nextJob = (): Job => receive() as Job;
+
+/** @throws LogboomError CANCELLED when the node refuses */
+export function ask<Type extends keyof Questions>(
+  type: Type,
+  value: Parameters<Questions[Type]>[0],
+): ReturnType<Questions[Type]> {
+  send({ type, value } as Question);
+  const answer = receive() as Answer;
+  if ('isRefused' in answer) throw new LogboomError('CANCELLED', 'the node has refused');
+  return answer.value as ReturnType<Questions[Type]>;
+}

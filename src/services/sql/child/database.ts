@@ -1,0 +1,122 @@
+/** A DuckDB in memory for one statement, without access to anything outside. */
+import { DuckDBInstance, type DuckDBConnection, type DuckDBValue } from '@duckdb/node-api';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidStatement, notAllowed, outOfMemory } from '../common/errors.js';
+import type { ChildOptions } from '../common/messages.js';
+import { databaseName } from '../common/sql.js';
+import type { Node } from '../syntax/tree.js';
+
+/** What Node.js, the library and the buffers of a scan take beside DuckDB's own memory. */
+const overheadBytes = 192 * 2 ** 20;
+/** An error may quote a whole record, and travels in a header. */
+const messageLengthMax = 1500;
+
+interface Parsed {
+  readonly statements?: readonly { readonly node: Node }[];
+  readonly error_type?: string;
+  readonly error_message?: string;
+  readonly position?: string;
+}
+
+/** With `errors_as_json`. */
+interface DuckDbError {
+  readonly exception_type: string;
+  readonly exception_message: string;
+  readonly position?: string | undefined;
+}
+
+export class Database {
+  readonly connection: DuckDBConnection;
+  readonly #instance: DuckDBInstance;
+
+  private constructor(instance: DuckDBInstance, connection: DuckDBConnection) {
+    this.#instance = instance;
+    this.connection = connection;
+  }
+
+  static async open({ memoryBytes, threads }: ChildOptions): Promise<Database> {
+    const instance = await DuckDBInstance.create(':memory:', {
+      // Nothing spills to disk. DuckDB refuses this option after the next.
+      temp_directory: '',
+      enable_external_access: 'false',
+      autoinstall_known_extensions: 'false',
+      autoload_known_extensions: 'false',
+      allow_community_extensions: 'false',
+      allow_persistent_secrets: 'false',
+      memory_limit: `${Math.floor(0.9 * (memoryBytes - overheadBytes))}B`,
+      threads: String(threads),
+    });
+    const connection = await instance.connect();
+    await connection.run(`
+      ATTACH ':memory:' AS ${databaseName};
+      CREATE SCHEMA ${databaseName}.public;
+      CREATE SCHEMA ${databaseName}.archive;
+      USE ${databaseName}.public;
+      SET TimeZone = 'UTC';
+      SET errors_as_json = true;
+      SET disabled_filesystems = 'LocalFileSystem';
+      SET lock_configuration = true`);
+    return new Database(instance, connection);
+  }
+
+  async rows(text: string, values?: DuckDBValue[]): Promise<DuckDBValue[][]> {
+    return (await this.connection.runAndReadAll(text, values)).getRows();
+  }
+
+  /** @throws LogboomError SQL_INVALID, SQL_NOT_ALLOWED */
+  async parse(text: string): Promise<Node> {
+    const [row] = await this.rows('SELECT json_serialize_sql($1::VARCHAR)', [text]);
+    const {
+      statements,
+      error_type: type,
+      error_message: message = '',
+      position,
+    } = JSON.parse(String(row?.[0])) as Parsed;
+    // Only a SELECT has a tree.
+    if (type === 'not implemented') throw notAllowed('This kind of statement is not allowed.');
+    if (statements === undefined)
+      throw errorOf({ exception_type: 'Parser', exception_message: message, position }, text);
+    const [first, second] = statements;
+    if (first === undefined) throw invalidStatement('The statement is empty.', 'Parser');
+    if (second !== undefined) throw invalidStatement('There are several statements. Send one at a time.', 'Parser');
+    return first.node;
+  }
+
+  /** Only when no query runs: this blocks the thread that a scan would need. */
+  close(): void {
+    this.connection.closeSync();
+    this.#instance.closeSync();
+  }
+}
+
+/** Undefined for an error that is not DuckDB's. */
+export function explained(error: unknown, text: string, memoryBytes: number): LogboomError | undefined {
+  // DuckDB takes a message that begins with a brace for JSON already, as it does with `error(line)` of a JSON line.
+  const raw = /^Error: Invalid Input Error: (\{.*)/s.exec(String(error))?.[1];
+  if (raw !== undefined) return errorOf({ exception_type: 'Invalid Input', exception_message: raw }, text);
+  const json = /\{"exception_type".*\}/s.exec(String(error))?.[0];
+  if (json === undefined) return undefined;
+  const parsed = JSON.parse(json) as DuckDbError;
+  if (parsed.exception_type === 'Out of Memory') return outOfMemory(memoryBytes);
+  if (parsed.exception_type === 'Permission') return notAllowed('Files and extensions are not allowed.');
+  return errorOf(parsed, text);
+}
+
+function errorOf(
+  { exception_type: type, exception_message: whole, position }: DuckDbError,
+  text: string,
+): LogboomError {
+  const reason = ['Parser', 'Binder', 'Catalog', 'Syntax'].includes(type) ? 'SQL_INVALID' : 'SQL_FAILED';
+  const message = whole.length > messageLengthMax ? `${whole.slice(0, messageLengthMax)}...` : whole;
+  if (position === undefined) return new LogboomError(reason, message, { facts: { class: type } });
+  const lines = Buffer.from(text).toString('utf8', 0, Number(position)).split('\n');
+  const [line, column] = [lines.length, [...(lines.at(-1) ?? '')].length + 1];
+  const isInName =
+    type === 'Parser' &&
+    /near "[-/]"$/.test(message) &&
+    /\b(?:from|join)\s+[\w.]+$/i.test(lines.at(-1)?.slice(-300) ?? '');
+  const advice = isInName ? '. A name with - or / needs double quotes: FROM "app-logs".' : '';
+  return new LogboomError(reason, `Line ${line}, column ${column} of the statement: ${message}${advice}`, {
+    facts: { class: type, line, column },
+  });
+}

@@ -1,0 +1,215 @@
+/** Describes or executes one statement. */
+import { DuckDBTypeId, quotedIdentifier, quotedString } from '@duckdb/node-api';
+import type { DuckDBPreparedStatement, DuckDBType } from '@duckdb/node-api';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { invalidStatement } from '../common/errors.js';
+import type { ChildOptions, Filter, Job, Outcome } from '../common/messages.js';
+import { tableColumns, type Description, type Execution, type Parameter, type TableName } from '../common/sql.js';
+import { encoderOf } from '../encoding/encoders.js';
+import { either, filterOf, unbounded } from '../syntax/bounds.js';
+import { constantsOf, selectionOf, type Constant } from '../syntax/constants.js';
+import { isShowTables, requireReadOnly } from '../syntax/guard.js';
+import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
+import { boundsOfTables } from '../syntax/pushdown.js';
+import { tablesOf, type TableUse } from '../syntax/tables.js';
+import type { Node } from '../syntax/tree.js';
+import { ask } from './channel.js';
+import { explained, type Database } from './database.js';
+import { scanFunction, scanFunctionName } from './scan.js';
+
+/** A client's gRPC takes 4 MiB unless it is told otherwise, and ours takes more. The node holds a piece in memory. */
+const pieceBytesMax = 32 * 2 ** 20;
+
+/** Closes the database, unless the process is not to be used again. */
+export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<Outcome> {
+  const run = new Run(database, job.text, job.parameters);
+  const finish = (): { isReusable: boolean } => {
+    // While rows are outstanding, DuckDB's threads may wait for this one. What the allocators keep counts against the next statement.
+    if (run.isStreaming) return { isReusable: false };
+    database.close();
+    return { isReusable: process.memoryUsage.rss() < 256 * 2 ** 20 + memoryBytes / 8 };
+  };
+  try {
+    await run.plan();
+    if (job.type === 'describe') return { type: 'described', description: await run.describe(), ...finish() };
+    return { type: 'executed', rows: await run.execute(job), ...finish() };
+  } catch (thrown) {
+    const cause = run.scanFailure ?? thrown;
+    const known = isLogboomError(cause) ? cause : explained(cause, run.text, memoryBytes);
+    const { reason, message, facts } =
+      known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
+    const isClean = known !== undefined && run.scanFailure === undefined;
+    return { type: 'failed', reason, message, facts, ...(isClean ? finish() : { isReusable: false }) };
+  }
+}
+
+class Run {
+  text: string;
+  isStreaming = false;
+  scanFailure: unknown;
+  readonly #database: Database;
+  readonly #parameters: readonly Parameter[];
+  #root: Node = {};
+  #uses: readonly TableUse[] = [];
+  /** For each of `#uses`, the node's number of the table. */
+  readonly #tables: number[] = [];
+  #filters: readonly Filter[] = [];
+
+  constructor(database: Database, text: string, parameters: readonly Parameter[]) {
+    this.#database = database;
+    this.text = text;
+    this.#parameters = parameters;
+  }
+
+  /** Checks the statement, and makes a view for each table that it names. */
+  async plan(): Promise<void> {
+    const database = this.#database;
+    const written = await database.parse(this.text);
+    const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
+    const placed = plain === this.text ? written : await database.parse(plain);
+    const text = isShowTables(written)
+      ? tableList()
+      : withParameterTypes({ text: this.text, parameters: this.#parameters }, placed);
+    this.#root = text === this.text ? written : await database.parse(text);
+    this.text = text;
+    requireReadOnly(this.#root);
+    this.#uses = tablesOf(this.#root);
+    const scan = scanFunction(
+      (table) => this.#filters[table] ?? filterOf(unbounded),
+      (error) => (this.scanFailure ??= error),
+    );
+    database.connection.registerTableFunction(scan);
+    const views = this.#uses.map(({ names }) => this.#viewOf(names));
+    await database.connection.run([...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
+  }
+
+  async describe(): Promise<Description> {
+    const prepared = await this.#database.connection.prepare(this.text);
+    const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
+    const parameterTypes = Array.from({ length: prepared.parameterCount }, (_, index) =>
+      isKnown(prepared.parameterTypeId(index + 1)) ? nameOf(prepared.parameterType(index + 1)) : undefined,
+    );
+    const indexes = Array.from({ length: prepared.columnCount }, (_, index) => index);
+    if (indexes.every((index) => isKnown(prepared.columnTypeId(index)))) {
+      const columns = indexes.map((index) => ({
+        name: prepared.columnName(index),
+        type: nameOf(prepared.columnType(index)),
+      }));
+      return { parameterTypes, columns };
+    }
+    // The columns depend on a parameter without a type. Any text settles them as its value will.
+    const rows = await this.#database.rows(
+      `DESCRIBE ${this.text}`,
+      parameterTypes.map(() => '1'),
+    );
+    return { parameterTypes, columns: rows.map(([name, type]) => ({ name: String(name), type: String(type) })) };
+  }
+
+  /** Answers the number of rows. */
+  async execute({ encoding, noPushdown = false }: Execution): Promise<number> {
+    if (!noPushdown && this.#uses.length > 0) await this.#pushDown();
+    const prepared = await this.#database.connection.prepare(this.text);
+    this.#bind(prepared);
+    const result = await prepared.stream();
+    this.isStreaming = true;
+    const columns = result.columnTypes().map((type, index) => ({ name: result.columnName(index), type }));
+    const encoder = encoderOf(encoding, columns);
+    ask(
+      'columns',
+      columns.map(({ name, type }) => ({ name, type: nameOf(type) })),
+    );
+    if (encoder.header !== undefined) ask('rows', encoder.header);
+    let rows = 0;
+    for (
+      let chunk = await result.fetchChunk();
+      chunk !== null && chunk.rowCount > 0;
+      chunk = await result.fetchChunk()
+    ) {
+      for (const piece of encoder.encode(chunk)) {
+        if (piece.length > pieceBytesMax) throw rowTooLarge(piece.length);
+        ask('rows', piece);
+      }
+      rows += chunk.rowCount;
+      // Otherwise its memory stays until the garbage collector, which does not know its size, finds it.
+      chunk.reset();
+    }
+    if (this.scanFailure !== undefined) throw new Error('a scan has failed');
+    this.isStreaming = false;
+    result.closeSync();
+    return rows;
+  }
+
+  #viewOf(names: readonly TableName[]): string {
+    const [table = 0, ...others] = ask('resolve', names);
+    const { schema, name } = names[0] as TableName;
+    if (others.some((other) => other !== table)) {
+      const list = names.map((each) => JSON.stringify(each.name)).join(' and ');
+      throw invalidStatement(`One statement cannot use ${list}, whose names differ only in case.`, 'Catalog');
+    }
+    this.#tables.push(table);
+    const columns = tableColumns.map((column) => quotedIdentifier(column.name)).join(', ');
+    return `CREATE VIEW ${schema}.${quotedIdentifier(name)} AS SELECT ${columns} FROM ${scanFunctionName}(${table})`;
+  }
+
+  /** A table that is named several times gets one filter that lets pass what any of them needs. */
+  async #pushDown(): Promise<void> {
+    const bounds = boundsOfTables(this.#root, await this.#evaluate(constantsOf(this.#root, this.#parameters)));
+    const filters: Filter[] = [];
+    this.#uses.forEach(({ references }, index) => {
+      filters[this.#tables[index] ?? 0] = filterOf(
+        references.map((node) => bounds.get(node) ?? unbounded).reduce(either),
+      );
+    });
+    this.#filters = filters;
+  }
+
+  /** In the statement's transaction, so that `now()` is the same. */
+  async #evaluate(nodes: readonly Node[]): Promise<Map<Node, Constant>> {
+    const constants = new Map<Node, Constant>();
+    if (nodes.length === 0) return constants;
+    const database = this.#database;
+    const names = nodes.map((_, index) => `c${index}`);
+    const facts = names.map(
+      (name) => `typeof(${name}), ${name}::VARCHAR, epoch_us(TRY_CAST(${name}::VARCHAR AS TIMESTAMPTZ))`,
+    );
+    try {
+      const [selection] = await database.rows('SELECT json_deserialize_sql($1::JSON)', [
+        selectionOf(nodes, this.#parameters),
+      ]);
+      const [row = []] = await database.rows(
+        `SELECT ${facts.join(', ')} FROM (${String(selection?.[0])}) t(${names.join(', ')})`,
+      );
+      nodes.forEach((node, index) => {
+        const [type, text, micros] = row.slice(3 * index);
+        const unixMicros = typeof micros === 'bigint' ? micros : undefined;
+        if (typeof text === 'string') constants.set(node, { type: String(type), text, unixMicros });
+      });
+    } catch {
+      // The statement itself reports the error, if it ever computes that expression.
+      await database.connection.run('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+    }
+    return constants;
+  }
+
+  #bind(prepared: DuckDBPreparedStatement): void {
+    const [needed, given] = [prepared.parameterCount, this.#parameters.length];
+    if (needed !== given) throw invalidStatement(`The statement has ${needed} parameters, and ${given} were given.`);
+    this.#parameters.forEach(({ value }, index) => {
+      if (value === null) prepared.bindNull(index + 1);
+      else if (typeof value === 'string') prepared.bindVarchar(index + 1, value);
+      else prepared.bindBlob(index + 1, value);
+    });
+  }
+}
+
+const nameOf = (type: DuckDBType): string => type.alias ?? type.toString();
+
+function tableList(): string {
+  const rows = ask('list', undefined).map(({ schema, name }) => `{s: '${schema}', n: ${quotedString(name)}}`);
+  return `SELECT t.s AS "schema", t.n AS name FROM unnest([${rows.join(',')}]::STRUCT(s VARCHAR, n VARCHAR)[]) u(t)`;
+}
+
+function rowTooLarge(bytes: number): LogboomError {
+  const message = `A row of the result has about ${bytes} bytes, and at most ${pieceBytesMax} are allowed. Select less in one row.`;
+  return new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'row', max: pieceBytesMax } });
+}

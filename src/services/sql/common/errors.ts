@@ -1,0 +1,17 @@
+import { LogboomError } from '../../../lib/base/errors.js';
+import { limitExceeded } from '../../query/common/errors.js';
+
+export const notAllowed = (what: string): LogboomError =>
+  new LogboomError('SQL_NOT_ALLOWED', `${what} SQL only reads topics: use SELECT, DESCRIBE, SUMMARIZE or SHOW TABLES.`);
+
+/** @param errorClass as DuckDB names them */
+export const invalidStatement = (message: string, errorClass = 'Invalid Input'): LogboomError =>
+  new LogboomError('SQL_INVALID', message, { facts: { class: errorClass } });
+
+export const outOfMemory = (memoryBytes: number): LogboomError =>
+  limitExceeded(
+    'sql.memoryBytes',
+    memoryBytes,
+    'The statement needs too much memory',
+    'Sort, group or join fewer rows, or raise the setting.',
+  );

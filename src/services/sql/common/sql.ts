@@ -1,0 +1,78 @@
+/** SQL for code inside a node. sql.proto says what tables and rights there are. */
+import type { RequestContext } from '../../../server/api/api.js';
+import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { SqlColumn, SqlStats } from '../../../lib/proto/generated/logboom/v1/sql.js';
+
+/** Of every table, with DuckDB's names of their types. */
+export const tableColumns = [
+  { name: 'time', type: 'TIMESTAMP WITH TIME ZONE' },
+  { name: 'append_time', type: 'TIMESTAMP WITH TIME ZONE' },
+  { name: 'shard', type: 'INTEGER' },
+  { name: 'seq', type: 'BIGINT' },
+  { name: 'line', type: 'VARCHAR' },
+  { name: 'attributes', type: 'JSON' },
+] as const satisfies readonly SqlColumn[];
+
+export const databaseName = 'logboom';
+
+/** Topics are in `public`, the default schema, and the files of exports in `archive`. */
+export interface TableName {
+  readonly schema: 'public' | 'archive';
+  readonly name: string;
+}
+
+export interface Parameter {
+  /** Bytes are a BLOB. */
+  readonly value: string | Uint8Array | null;
+  /** DuckDB's name of a type that the value is cast to. Text without one becomes whatever the statement needs, as a literal does. */
+  readonly type?: string | undefined;
+}
+
+export interface Statement {
+  /** One statement. */
+  readonly text: string;
+  /** For `$1`, `$2` ... */
+  readonly parameters: readonly Parameter[];
+}
+
+/** How the child process encodes rows: see encoding/encoders.ts. */
+export type Encoding =
+  | { readonly kind: 'rows' | 'json' }
+  | { readonly kind: 'csv'; readonly isSpreadsheetSafe: boolean }
+  /** `binary` has no entry (all are text), one for all columns, or one for each. */
+  | { readonly kind: 'postgres'; readonly binary: readonly boolean[] };
+
+export interface Execution extends Statement {
+  readonly encoding: Encoding;
+  readonly noPushdown?: boolean;
+}
+
+export interface Description {
+  /** Undefined where the statement does not settle the type. */
+  readonly parameterTypes: readonly (string | undefined)[];
+  readonly columns: readonly SqlColumn[];
+}
+
+/** `columns` comes first and `done` last. */
+export type SqlEvent =
+  | { readonly type: 'columns'; readonly columns: readonly SqlColumn[] }
+  /** Whole rows. */
+  | { readonly type: 'rows'; readonly bytes: Buffer }
+  | { readonly type: 'done'; readonly stats: SqlStats; readonly gaps: readonly Gap[] };
+
+/**
+ * Calls are authenticated and limited as those of `Api` are. Besides its errors they fail with SQL_INVALID, SQL_FAILED (both have
+ * DuckDB's class of error, such as `Parser`, `Binder`, `Catalog` or `Conversion`, as the fact `class`), SQL_NOT_ALLOWED,
+ * SQL_UNAVAILABLE, STREAM_NOT_FOUND for an unknown table, QUERY_LIMIT_EXCEEDED (the fact `limit` names the setting) and QUEUE_FULL.
+ */
+export interface Sql {
+  /** Reads no records. Of the parameters, which may be too few, only the types count. */
+  describe(statement: Statement, context: RequestContext): Promise<Description>;
+  /**
+   * Begins with the first `next`, and makes rows as they are taken. Leaving the loop ends the statement. Until then it keeps its turn
+   * (`sql.concurrent`), and `sql.timeoutMs` runs.
+   */
+  execute(execution: Execution, context: RequestContext): AsyncGenerator<SqlEvent, void, void>;
+  /** Those that the caller may read. */
+  tables(context: RequestContext): Promise<TableName[]>;
+}

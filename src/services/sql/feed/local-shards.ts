@@ -1,0 +1,98 @@
+/** SelectShardRanges and LoadShardRange on this node's replicas. */
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type {
+  LoadShardRangeRequest,
+  LoadShardRangeResponse,
+  SelectShardRangesRequest,
+  SelectShardRangesResponse,
+} from '../../../lib/proto/generated/logboom/v1/sql.js';
+import type { BlockIndex } from '../../query/common/blocks.js';
+import type { QueryParts } from '../../query/common/parts.js';
+import type { SeqRange } from '../../query/common/records.js';
+import { openShard } from '../../query/fan-out/open-shard.js';
+import { timeOf } from '../../query/fan-out/requests.js';
+import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
+import { overlap, recordsIn, touches } from '../../query/scan/spans.js';
+import { partsOf, type SegmentPart } from '../../query/shard/frontier.js';
+import { selectBlocksTask } from '../../query/shard/pool-tasks.js';
+import { encodeBatches } from '../common/batches.js';
+
+/** Stored bytes of one load. */
+export const loadBytes = 2 ** 20;
+/** Of one task, behind which searches wait. */
+const selectedBlocksMax = 2048;
+
+export class LocalShards {
+  readonly #parts: QueryParts;
+  readonly #index: BlockIndex;
+
+  constructor(parts: QueryParts, index: BlockIndex) {
+    this.#parts = parts;
+    this.#index = index;
+  }
+
+  async select(request: SelectShardRangesRequest, signal: AbortSignal): Promise<SelectShardRangesResponse> {
+    const pinned = pinnedShardOf(request);
+    const time = timeOf(request);
+    const shard = await openShard(this.#parts, pinned, signal);
+    const ranges: SeqRange[] = [];
+    const asked: SegmentPart[] = [];
+    let nextSeq = request.fromSeq;
+    let blocks = 0;
+    for (const part of partsOf(request, await orAborted(this.#index.segmentsOf(shard.stream()), signal))) {
+      if (blocks >= selectedBlocksMax) break;
+      nextSeq = part.toSeq;
+      if (part.type !== 'segment') ranges.push(part);
+      else if (touches(part, time)) {
+        asked.push(part);
+        blocks += part.blockCount;
+      }
+    }
+    if (asked.length > 0) {
+      const search = { type: 'hits', query: request.query, time, direction: 'forward', limit: 1, bytesMax: 1 } as const;
+      const { series, resultBytes } = this.#parts.configuration.query;
+      const subject = { search, topic: pinned.topic, shard: pinned.index, limits: { series, resultBytes } };
+      const input = {
+        ...subject,
+        segments: asked.map(({ segment }) => segment),
+        range: { fromSeq: request.fromSeq, toSeq: nextSeq },
+      };
+      const selection = await this.#parts.workers.run(selectBlocksTask, input, [], signal);
+      for (const block of selection.blocks) ranges.push(block);
+      for (const part of selection.unreadable.flatMap((at) => asked[at] ?? [])) {
+        this.#index.discard(part.segment);
+        ranges.push(part);
+      }
+    }
+    return { ranges: joined(ranges), nextSeq };
+  }
+
+  async load(request: LoadShardRangeRequest, signal: AbortSignal): Promise<LoadShardRangeResponse> {
+    const shard = await openShard(this.#parts, pinnedShardOf(request), signal);
+    for (;;) {
+      const { toSeq } = request;
+      const fromSeq = Math.min(toSeq, Math.max(request.fromSeq, shard.stream().firstSeq));
+      const range = { fromSeq, toSeq };
+      try {
+        const batches = recordsIn(range) === 0 ? [] : await orAborted(shard.load(range, loadBytes), signal);
+        const last = batches.at(-1);
+        const loaded =
+          last === undefined ? range : overlap(range, { fromSeq, toSeq: last.firstSeq + last.recordCount });
+        const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
+        return { ...loaded, batches: encodeBatches(batches), uncompressedBytes };
+      } catch (error) {
+        if (!isLogboomError(error, 'RECORD_TRIMMED') || shard.stream().firstSeq <= fromSeq) throw error;
+      }
+    }
+  }
+}
+
+function joined(ranges: readonly SeqRange[]): SeqRange[] {
+  const result: SeqRange[] = [];
+  for (const { fromSeq, toSeq } of ranges.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
+    const before = result.at(-1)?.toSeq === fromSeq ? result.pop() : undefined;
+    result.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
+  }
+  return result;
+}

@@ -1,0 +1,219 @@
+/** The tables of one statement, with the caller's rights and with the ends that they had when it began. */
+import type { CallContext } from '../../../server/api/common/context.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
+import { shardName } from '../../../lib/base/shards.js';
+import type { Archive, Archives } from '../../export/archive/types.js';
+import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { LoadShardRangeResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
+import type { QueryParts } from '../../query/common/parts.js';
+import { allTime, type SeqRange } from '../../query/common/records.js';
+import { holdsShard } from '../../query/fan-out/open-shard.js';
+import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
+import { boundsOf } from '../../query/fan-out/shard-messages.js';
+import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
+import { overlap, recordsIn } from '../../query/scan/spans.js';
+import { encodeBatches } from '../common/batches.js';
+import type { Filter, Page } from '../common/messages.js';
+import type { TableName } from '../common/sql.js';
+import type { LocalShards } from './local-shards.js';
+
+export interface TableParts extends QueryParts {
+  readonly archives: () => Archives;
+}
+
+type Table = { readonly shards: readonly PinnedShard[] } | { readonly archive: Archive };
+
+const tablesMax = 256;
+
+export class Tables {
+  readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, bytesScanned: 0 };
+  readonly #parts: TableParts;
+  readonly #local: LocalShards;
+  readonly #context: CallContext;
+  readonly #tables: Table[] = [];
+  readonly #numbers = new Map<string, number>();
+  /** By their content: a table may be scanned several times. */
+  readonly #gaps = new Map<string, Gap>();
+
+  constructor(parts: TableParts, local: LocalShards, context: CallContext) {
+    this.#parts = parts;
+    this.#local = local;
+    this.#context = context;
+  }
+
+  get gaps(): Gap[] {
+    return [...this.#gaps.values()];
+  }
+
+  /**
+   * The number of the table. A name that does not exist as it is written is tried in lower case, as SQL has it.
+   *
+   * @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, EXPORT_NOT_FOUND, and that of an unreachable shard
+   */
+  async resolve({ schema, name }: TableName): Promise<number> {
+    try {
+      return await this.#open({ schema, name });
+    } catch (error) {
+      const lower = name.toLowerCase();
+      const isMissing = ['PERMISSION_DENIED', 'STREAM_NOT_FOUND', 'EXPORT_NOT_FOUND'] as const;
+      if (lower === name || !isMissing.some((reason) => isLogboomError(error, reason))) throw error;
+      return this.#open({ schema, name: lower }).catch(() => Promise.reject(error as Error));
+    }
+  }
+
+  async *scan(number: number, filter: Filter): AsyncGenerator<Page, void, void> {
+    const table = this.#tables[number];
+    if (table === undefined) throw new Error(`there is no table ${number}`);
+    const pages =
+      'archive' in table ? this.#archivePages(table.archive, filter) : this.#topicPages(table.shards, filter);
+    for await (const page of pages) {
+      this.work.recordsScanned += recordsIn(page);
+      this.work.bytesScanned += page.uncompressedBytes;
+      yield page;
+    }
+  }
+
+  async #open({ schema, name }: TableName): Promise<number> {
+    const key = `${schema}.${name}`;
+    const known = this.#numbers.get(key);
+    if (known !== undefined) return known;
+    if (this.#tables.length === tablesMax) {
+      const message = `The statement names more than ${tablesMax} tables. Split it.`;
+      throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'tables', max: tablesMax } });
+    }
+    const table =
+      schema === 'archive'
+        ? { archive: await this.#parts.archives().open(name, this.#context) }
+        : await this.#pin(name);
+    this.work.shards += ('archive' in table ? table.archive : table).shards.length;
+    this.#numbers.set(key, this.#tables.length);
+    return this.#tables.push(table) - 1;
+  }
+
+  async #pin(topic: string): Promise<Table> {
+    const query = { type: 'log', selector: [], stages: [] } as const;
+    const { shards, gaps } = await listShards(this.#parts, { topics: [topic], query }, this.#context);
+    if (gaps[0] !== undefined) throw unreadable(gaps[0]);
+    return { shards };
+  }
+
+  /** The part of a shard's range that the filter leaves. */
+  #narrow(shard: number, range: SeqRange, { shards, seqs }: Filter): SeqRange {
+    const left = overlap(range, shard >= shards.first && shard <= shards.last ? seqs : { fromSeq: 0, toSeq: 0 });
+    this.work.recordsSkipped += recordsIn(range) - recordsIn(left);
+    return left;
+  }
+
+  async *#archivePages(archive: Archive, filter: Filter): AsyncGenerator<Page, void, void> {
+    for (const shard of archive.shards) {
+      const range = this.#narrow(shard.shard, shard, filter);
+      if (recordsIn(range) === 0) continue;
+      const name = shardOf(shardName(archive.topic, shard.shard));
+      const onGap = (gap: SeqRange, cause: LogboomError): void => this.#lose(name, gap, cause);
+      for await (const batches of shard.batches(filter.time, { seqs: range, onGap })) {
+        const [first, last] = [batches[0], batches.at(-1)];
+        if (first === undefined || last === undefined) continue;
+        const held = overlap(range, { fromSeq: first.firstSeq, toSeq: last.firstSeq + last.recordCount });
+        const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
+        if (recordsIn(held) > 0)
+          yield { ...held, shard: shard.shard, batches: encodeBatches(batches), uncompressedBytes };
+      }
+    }
+  }
+
+  async *#topicPages(shards: readonly PinnedShard[], filter: Filter): AsyncGenerator<Page, void, void> {
+    for (const shard of shards) {
+      const whole = this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, filter);
+      for await (const { fromSeq, toSeq } of this.#select(shard, whole, filter)) {
+        for (let seq = fromSeq; seq < toSeq;) {
+          const page = await this.#load(shard, { fromSeq: seq, toSeq });
+          if (page.fromSeq > seq) {
+            const message = `Retention deleted the records from seq ${seq} to ${page.fromSeq - 1} after the statement began.`;
+            this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq }, { reason: 'RECORD_TRIMMED', message });
+          }
+          seq = page.toSeq;
+          yield { ...page, shard: shard.index };
+        }
+      }
+    }
+  }
+
+  async *#select(shard: PinnedShard, whole: SeqRange, { query, time }: Filter): AsyncGenerator<SeqRange, void, void> {
+    if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos)
+      return yield whole;
+    for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {
+      const request = {
+        stream: shard.stream,
+        epoch: shard.epoch,
+        fromSeq,
+        toSeq: whole.toSeq,
+        query,
+        ...boundsOf(time),
+      };
+      const { ranges, nextSeq } = await this.#onReplica(
+        shard,
+        () => this.#local.select(request, this.#context.signal),
+        () => this.#parts.api.call('SelectShardRanges', request, this.#context),
+      );
+      this.work.recordsSkipped += ranges.reduce((left, range) => left - recordsIn(range), nextSeq - fromSeq);
+      yield* ranges;
+      fromSeq = nextSeq;
+    }
+  }
+
+  #load(shard: PinnedShard, range: SeqRange): Promise<LoadShardRangeResponse> {
+    const request = { stream: shard.stream, epoch: shard.epoch, ...range };
+    return this.#onReplica(
+      shard,
+      () => this.#local.load(request, this.#context.signal),
+      () => this.#parts.api.call('LoadShardRange', request, this.#context),
+    );
+  }
+
+  /** Stored records never change, so a replica here need not lead. */
+  async #onReplica<Result>(
+    shard: PinnedShard,
+    here: () => Promise<Result>,
+    atLeader: () => Promise<Result>,
+  ): Promise<Result> {
+    this.#context.caller.require(readRight, shard.topic);
+    try {
+      if (holdsShard(this.#parts, shard)) return await here();
+    } catch (error) {
+      if (!isUnreachable(error)) throw error;
+    }
+    return atLeader().catch((error: unknown) => {
+      throw isUnreachable(error) ? unreadable(gapOf(shard, error)) : error;
+    });
+  }
+
+  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): void {
+    const gap = { ...gapOf(shard, cause), fromSeq, toSeq };
+    this.#gaps.set(JSON.stringify(gap), gap);
+  }
+}
+
+/** It has no hint of a leader, which a client would follow: no other node is better to ask. */
+function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
+  const problem = `Shard ${shard} of topic ${JSON.stringify(topic)} cannot be read: ${message.replace(/\.$/, '')}.`;
+  return new LogboomError(reason as Reason, `${problem} Try again later.`, { facts: { topic, shard } });
+}
+
+/** Those that the caller may read. */
+export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
+  const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readRight.anyOf);
+  const tables: TableName[] = [];
+  let pageToken = '';
+  do {
+    const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
+    for (const { name, deleting } of page.topics)
+      if (!deleting && mayRead(name)) tables.push({ schema: 'public', name });
+    pageToken = page.nextPageToken;
+  } while (pageToken !== '');
+  const { exports } = await api.call('ListExports', {}, context);
+  for (const { definition } of exports) {
+    if (definition !== undefined && mayRead(definition.topic))
+      tables.push({ schema: 'archive', name: definition.name });
+  }
+  return tables;
+}

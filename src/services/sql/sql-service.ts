@@ -1,0 +1,103 @@
+/** Puts SQL together, for SqlService of the API and for listeners in this process. */
+import type { RequestContext } from '../../server/api/api.js';
+import type { CallContext } from '../../server/api/common/context.js';
+import type { SqlMethods } from '../../server/api/common/sql-methods.js';
+import { LocalCall, pulled } from '../../server/api/local-call.js';
+import { assert } from '../../lib/base/assert.js';
+import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
+import type { BlockIndex } from '../query/common/blocks.js';
+import { invalidField } from '../query/fan-out/requests.js';
+import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement, TableName } from './common/sql.js';
+import { loadBytes, LocalShards } from './feed/local-shards.js';
+import { listTables, type TableParts } from './feed/tables.js';
+import { Statements } from './statements.js';
+
+const encodings: Readonly<Partial<Record<number, Encoding>>> = {
+  [SqlFormat.SQL_FORMAT_ROWS]: { kind: 'rows' },
+  [SqlFormat.SQL_FORMAT_JSON]: { kind: 'json' },
+  [SqlFormat.SQL_FORMAT_CSV]: { kind: 'csv', isSpreadsheetSafe: true },
+  [SqlFormat.SQL_FORMAT_RAW_CSV]: { kind: 'csv', isSpreadsheetSafe: false },
+};
+
+export class SqlService implements Sql {
+  readonly methods: SqlMethods;
+  readonly #parts: TableParts;
+  readonly #statements: Statements;
+
+  constructor(parts: TableParts, index: BlockIndex) {
+    const local = new LocalShards(parts, index);
+    this.#parts = parts;
+    this.#statements = new Statements(parts, local);
+    this.methods = {
+      execute: async (request, sink, context) => {
+        const execution = executionOf(request);
+        await this.#statements.run({ type: 'execute', ...execution }, context, (event) => {
+          if (event.type === 'columns') return sink.write({ columns: event.columns, done: false });
+          if (event.type === 'done') return sink.write({ done: true, stats: event.stats, gaps: event.gaps });
+          return sink.write(execution.encoding.kind === 'rows' ? event.bytes : { data: event.bytes, done: false });
+        });
+      },
+      selectRanges: (request, { signal }) => local.select(request, signal),
+      loadRange: async (request, { signal, onFinished }) => {
+        const release = await parts.services.readBudget.acquire(loadBytes, signal);
+        return local.load(request, signal).finally(() => onFinished(release));
+      },
+    };
+  }
+
+  describe({ text, parameters }: Statement, request: RequestContext): Promise<Description> {
+    return this.#call(request, async (context) => {
+      const outcome = await this.#statements.run({ type: 'describe', text, parameters }, context, () =>
+        Promise.resolve(),
+      );
+      assert(outcome.type === 'described', () => `a statement was ${outcome.type}, not described`);
+      return outcome.description;
+    });
+  }
+
+  async *execute(execution: Execution, request: RequestContext): AsyncGenerator<SqlEvent, void, void> {
+    const call = new LocalCall(this.#parts.environment.clock, request);
+    try {
+      yield* pulled<SqlEvent>((write) =>
+        this.#parts.services.calls.run('ExecuteSql', call, (context) =>
+          this.#statements.run(
+            { ...execution, type: 'execute' },
+            context,
+            (event) => new Promise((resolve) => write(event, resolve)),
+          ),
+        ),
+      );
+    } finally {
+      call.end();
+    }
+  }
+
+  tables(request: RequestContext): Promise<TableName[]> {
+    return this.#call(request, (context) => listTables(this.#parts, context));
+  }
+
+  stop(): Promise<void> {
+    return this.#statements.stop();
+  }
+
+  #call<Result>(request: RequestContext, work: (context: CallContext) => Promise<Result>): Promise<Result> {
+    const call = new LocalCall(this.#parts.environment.clock, request);
+    return this.#parts.services.calls.run('ExecuteSql', call, work).finally(call.end);
+  }
+}
+
+function executionOf({ statement, parameters, format, noPushdown }: ExecuteSqlRequest): Execution {
+  const encoding = encodings[format];
+  if (encoding === undefined) throw invalidField('format', 'is not a format that this node knows');
+  return { text: statement, parameters: parameters.map(parameterOf), encoding, noPushdown };
+}
+
+function parameterOf({ boolean, integer, real, text, blob, json }: SqlValue): Parameter {
+  if (boolean !== undefined) return { value: String(boolean), type: 'BOOLEAN' };
+  // Functions that take an INTEGER refuse a BIGINT, and a literal of this size would be one too.
+  if (integer !== undefined)
+    return { value: integer, type: Math.abs(Number(integer)) < 2 ** 31 ? 'INTEGER' : 'BIGINT' };
+  if (real !== undefined) return { value: String(real), type: 'DOUBLE' };
+  if (json !== undefined) return { value: json, type: 'JSON' };
+  return { value: text ?? blob ?? null };
+}

@@ -1,0 +1,135 @@
+/** Losses that only the agent's memory knows of, and sources that share what they have. */
+import { gzipSync } from 'node:zlib';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { RecordOutput } from '../../../../src/collect/agent/common/source.js';
+import { FileSource } from '../../../../src/collect/agent/files/file-source.js';
+import { FileResources } from '../../../../src/collect/agent/files/resources.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { GenerationReader } from '../../../../src/collect/tailer/reader.js';
+import { numbered, scene, textOf } from './scene.js';
+
+test('lines that were read, then truncated, and then not acknowledged were in no entry', async () => {
+  const { write, append, start, stored, registry } = await scene();
+  write('app.log', 'one\n');
+  await start();
+  await stored('one');
+  registry.stopAcknowledging();
+  append('app.log', 'second\n');
+  await stored('one', 'second');
+  write('app.log', 'third\n');
+  await stored('one', 'second', 'third');
+  write('app.log', '4\n');
+  await stored('one', 'second', 'third', '4');
+  await registry.rewind();
+  await stored('one', '4');
+  expect(registry.losses.filter(({ bytes }) => bytes > 0)).toMatchObject([
+    { cause: 'truncated', offset: 4, bytes: 'second\n'.length },
+    { cause: 'truncated', offset: 0, bytes: 'third\n'.length },
+  ]);
+});
+
+test('deleted files that were still open at a stop during an outage were in no entry', async () => {
+  const { at, write, append, remove, start, stop, stored, drained, registry, until, unread } = await scene({
+    timings: { pollMs: 10 },
+  });
+  write('old.log', 'one\n');
+  await start();
+  await stored('one');
+  await registry.pause();
+  append('old.log', 'two\n');
+  write('job.log', 'a short life\n');
+  await until(unread).toBe(17);
+  remove('old.log');
+  remove('job.log');
+  write('old.log', '3\n');
+  write('job.log', '4\n');
+  await until(unread).toBe(21);
+  await stop();
+  registry.resume();
+  await start();
+  expect((await drained()).toSorted()).toEqual(['3', '4', 'one']);
+  expect(registry.losses.filter(({ bytes }) => bytes > 0).toSorted((a, b) => a.bytes - b.bytes)).toMatchObject([
+    { file: at('old.log'), cause: 'deleted', offset: 4, bytes: 4 },
+    { file: at('job.log'), cause: 'deleted', offset: 0, bytes: 13 },
+  ]);
+});
+
+test('a deleted file is measured from the checkpoint that came just before the stop', async () => {
+  const { at, write, append, remove, start, stop, stored, registry, until, unread } = await scene({
+    timings: { pollMs: 10 },
+  });
+  write('app.log', 'one\n');
+  await start();
+  await stored('one');
+  await stop();
+  const { checkpoints } = registry;
+  registry.checkpoints = new Map();
+  await registry.pause();
+  append('app.log', 'second\n');
+  await start();
+  await until(unread).toBe(11);
+  remove('app.log');
+  write('app.log', '3\n');
+  await until(unread).toBe(13);
+  const source = registry.sources.find(({ id }) => id.startsWith('file:'))!;
+  await source.restore(checkpoints.get(source.id)!.checkpoint, registry.limits);
+  await source.close();
+  expect(registry.losses).toMatchObject([{ file: at('app.log'), cause: 'deleted', offset: 4, bytes: 7 }]);
+});
+
+test('an unfinished record was forgotten with its checkpoint', async () => {
+  const { at, write, remove, start, stop, stored, registry, known, until } = await scene();
+  write('app.log', 'first\nsecond\n  at a\n');
+  await start({ multiline: { start: '^\\S', timeoutMs: 3_600_000 } });
+  await stored('first');
+  await stop();
+  remove('app.log');
+  await start({ paths: ['*.txt'] });
+  await until(known).toEqual([]);
+  expect(registry.losses).toMatchObject([{ file: at('app.log'), cause: 'deleted', bytes: 'second\n  at a'.length }]);
+});
+
+test('a source ended although a reload during its turn had handed its files on', async () => {
+  const { at, write, pipeline, registry } = await scene();
+  const resources = new FileResources();
+  onTestFinished(() => resources.close());
+  write('app.log', 'one\n');
+  const parts = { labels: {}, resources, logger: noLogger, pipeline: await pipeline() };
+  const options = { id: 'app', path: at('app.log'), format: 'plain', ...parts } as const;
+  const source = new FileSource(options);
+  let successor: FileSource | undefined;
+  const handOn = (): void => void (successor = source.successor(options));
+  const out: RecordOutput = { isFull: false, write: handOn, attribute() {}, loss() {} };
+  await source.restore(new Map(), registry.limits);
+  source.finish();
+  const outcome = await source.read(out);
+  await Promise.all([source.close(), successor?.close()]);
+  expect([outcome, successor?.id]).toEqual(['idle', 'app']);
+});
+
+test('archives were decompressed from their start at every turn when many logs had a backlog', async () => {
+  const { write, start, registry, until } = await scene({ turnRecords: 10, timings: { pollMs: 10 } });
+  const opened = vi.spyOn(GenerationReader, 'open');
+  onTestFinished(() => opened.mockRestore());
+  const logs = numbered('log', 20);
+  for (const log of logs) write(`${log}.log.1.gz`, gzipSync(textOf(numbered(log, 200))));
+  await start({ paths: ['*.log*'] });
+  await until(() => registry.records.length).toBe(20 * 200);
+  for (const log of logs)
+    expect(registry.texts().filter((text) => text.startsWith(`${log} `))).toEqual(numbered(log, 200));
+  expect(opened.mock.calls.length).toBeLessThanOrEqual(2 * logs.length);
+});
+
+test('a log with many rotated files had more entries in its checkpoint than a batch can change', async () => {
+  const { at, write, append, start, stop, stored, drained, registry } = await scene();
+  const old = numbered('hour', 130);
+  for (const [hour, line] of old.entries()) write(`app.log.2026-${1000 + hour}`, `${line}\n`);
+  write('app.log', 'one\n');
+  await start({ paths: ['app.log*'] });
+  await stored(...old, 'one');
+  expect(registry.checkpoints.get(`file:${at('app.log')}`)?.checkpoint.size).toBeLessThan(10);
+  await stop();
+  append('app.log', 'two\n');
+  await start({ paths: ['app.log*'] });
+  expect(await drained()).toEqual([...old, 'one', 'two']);
+});

@@ -1,0 +1,273 @@
+import { beforeEach, expect, test } from 'vitest';
+import { InvariantViolation } from '../../../src/lib/base/assert.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { asLsn, asPartitionId } from '../../../src/lib/base/ids.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
+import type { LogFields } from '../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
+import type { Environment } from '../../../src/lib/base/ports/environment.js';
+import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
+import { RetentionTask } from '../../../src/core/retention/retention-task.js';
+import type { RetainedReplica } from '../../../src/core/retention/retention-task.js';
+import { getProducer } from '../../../src/core/streams/index.js';
+import { keyStreamId } from '../../../src/core/streams/format/keys.js';
+import { TestPartition } from '../streams/support/partition.js';
+import { ManualClock } from '../../support/manual-clock.js';
+
+let partition: TestPartition;
+let clock: ManualClock;
+let isLeader: boolean;
+let persistedLsn: number | undefined;
+let failNext: Error | undefined;
+let damagedStream: number | undefined;
+let warnings: LogFields[];
+let faults: Error[];
+
+beforeEach(() => {
+  partition = new TestPartition();
+  clock = new ManualClock();
+  partition.timeMs = clock.nowMs;
+  isLeader = true;
+  persistedLsn = undefined;
+  failNext = undefined;
+  damagedStream = undefined;
+  warnings = [];
+  faults = [];
+});
+
+function makeTask(producerIdleMs = 1000): RetentionTask {
+  const { store } = partition;
+  const replica: RetainedReplica = {
+    partitionId: asPartitionId(1),
+    get machine() {
+      return partition.machine;
+    },
+    get isLeader() {
+      return isLeader;
+    },
+    store: {
+      get appliedLsn() {
+        return store.appliedLsn;
+      },
+      get persistedLsn() {
+        return asLsn(persistedLsn ?? store.appliedLsn);
+      },
+      getIndex: (key) => store.getIndex(key),
+      scanIndex: async (range) => {
+        if (damagedStream !== undefined && range.from.length > 8 && keyStreamId(range.from) === damagedStream)
+          throw new LogboomError('DATA_CORRUPT', 'a value fails its checksum');
+        return store.scanIndex(range);
+      },
+      getRecords: (lsns) => store.getRecords(lsns),
+      deletePhysically: async (deletion) => store.deletePhysically(deletion),
+    },
+    propose: async (command) => {
+      if (failNext) throw failNext;
+      const [result] = partition.applyEntries([command]);
+      return { lsn: asLsn(partition.log.length), result: result! };
+    },
+    fail: (error) => void faults.push(error),
+  };
+  const logger = { ...noLogger, warn: (_message: string, fields?: LogFields) => void warnings.push(fields ?? {}) };
+  const environment = { clock, metrics: noMetrics, logger } as unknown as Environment;
+  return new RetentionTask(environment, replica, {
+    limits: { producerIdleMs },
+    stepPauseMs: 0,
+    stepBatchesMax: 2,
+  });
+}
+
+function running(task: RetentionTask): { stop: () => Promise<void> } {
+  const rounds = new RetentionSchedule(clock, 100);
+  rounds.run();
+  const end = rounds.add(task);
+  return {
+    stop: async () => {
+      await end();
+      await rounds.stop();
+    },
+  };
+}
+
+/** One round, with the pauses in it. */
+async function round(task: RetentionTask): Promise<void> {
+  let isDone = false;
+  const outcome = task
+    .runOnce()
+    .then(
+      () => undefined,
+      (error: unknown) => error as Error,
+    )
+    .finally(() => (isDone = true));
+  while (!isDone) {
+    await clock.advance(1);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  const error = await outcome;
+  if (error !== undefined) throw error;
+}
+
+function deleteStream(name: string): void {
+  partition.run({ type: 'delete-stream', streamId: partition.view(name).id, expectedEpoch: undefined });
+}
+
+async function fill(stream: string, batches: number): Promise<void> {
+  for (let index = 0; index < batches; index++) {
+    partition.timeMs = clock.nowMs;
+    await partition.mustAppend(stream, ['x']);
+    clock.nowMs += 1;
+  }
+}
+
+test('the leader moves first seqs; what is gone is given back in steps', async () => {
+  partition.create('s', { retentionBytes: 25 });
+  partition.create('kept');
+  await fill('s', 10);
+  await fill('kept', 3);
+  await round(makeTask());
+  expect(partition.view('s')).toMatchObject({ firstSeq: 5, nextSeq: 10 });
+  expect(partition.view('kept')).toMatchObject({ firstSeq: 0, nextSeq: 3 });
+  expect(partition.store.records.size).toBe(5 + 3);
+});
+
+test('a follower proposes nothing, and gives back what the log says', async () => {
+  partition.create('s', { retentionBytes: 5 });
+  await fill('s', 4);
+  isLeader = false;
+  const task = makeTask();
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(0);
+  isLeader = true;
+  persistedLsn = 0;
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(3);
+  // Not before the decision itself survives power loss.
+  expect(partition.store.records.size).toBe(4);
+  isLeader = false;
+  persistedLsn = undefined;
+  await round(task);
+  expect(partition.store.records.size).toBe(1);
+});
+
+test('producers without records are forgotten when they were idle for long', async () => {
+  partition.create('s', { retentionBytes: 5 });
+  await partition.mustAppend('s', ['x'], { producer: { id: 'idle', epoch: 1, firstRecordNumber: 0 } });
+  clock.nowMs += 5000;
+  await fill('s', 2);
+  const known = (): boolean => getProducer(partition.store, partition.view('s'), 'idle') !== undefined;
+  const task = makeTask(6000);
+  await round(task);
+  expect(known()).toBe(true);
+  clock.nowMs += 7000;
+  await round(task);
+  expect(known()).toBe(false);
+});
+
+test('where nothing can be appended, as on a full disk, the space of what is gone is given back all the same', async () => {
+  partition.create('gone');
+  await fill('gone', 4);
+  partition.create('s', { retentionBytes: 5 });
+  await fill('s', 3);
+  deleteStream('gone');
+  failNext = new LogboomError('DISK_FULL', 'no room');
+  await expect(round(makeTask())).rejects.toMatchObject({ reason: 'DISK_FULL' });
+  expect(partition.store.records.size).toBe(3);
+});
+
+test('a damaged stream keeps neither the others from being trimmed nor their space', async () => {
+  const task = makeTask();
+  for (const name of ['damaged', 'sound', 'deleted']) {
+    partition.create(name, { retentionBytes: 5 });
+    await fill(name, 3);
+  }
+  partition.run({ type: 'set-first-seq', streamId: partition.view('damaged').id, firstSeq: 1 });
+  damagedStream = partition.view('damaged').id;
+  deleteStream('deleted');
+  for (let rounds = 0; rounds < 2; rounds++)
+    await expect(round(task)).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
+  expect(partition.view('sound').firstSeq).toBe(2);
+  expect(partition.store.records.size).toBe(3 + 1);
+  damagedStream = undefined;
+  await round(task);
+  expect(partition.store.records.size).toBe(1 + 1);
+});
+
+test('by a clock that leaps nothing is too old: it may be the one that is wrong', async () => {
+  partition.create('s', { retentionAgeMs: 100_000 });
+  await fill('s', 3);
+  partition.create('large', { retentionBytes: 5 });
+  await fill('large', 3);
+  const task = makeTask();
+  isLeader = false;
+  await round(task);
+  clock.leapMs = 30 * 24 * 3_600_000;
+  await round(task);
+  isLeader = true;
+  for (let rounds = 0; rounds < 3; rounds++) await round(task);
+  expect(partition.view('s').firstSeq).toBe(0);
+  expect(partition.view('large').firstSeq).toBe(2);
+  expect(warnings).toMatchObject([{ leapMs: clock.leapMs }]);
+  clock.nowMs += 3_600_000;
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(3);
+});
+
+test.each([
+  ['and has had no append since', false],
+  ['and has had an append since', true],
+])('a node that starts long after the last append, %s, waits ten minutes with deleting by age', async (_, appends) => {
+  partition.create('s', { retentionAgeMs: 3_600_000 });
+  await fill('s', 3);
+  clock.leapMs = 30 * 24 * 3_600_000;
+  await partition.restart();
+  const task = makeTask();
+  partition.timeMs = clock.wallMs();
+  if (appends) await partition.mustAppend('s', ['x']);
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(0);
+  expect(task.pausedMs).toBeGreaterThan(9 * 60_000);
+  clock.nowMs += 600_000;
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(3);
+  expect(task.pausedMs).toBe(0);
+});
+
+test('a broken invariant ends the replica, and is not tried again', async () => {
+  partition.create('s', { retentionBytes: 5 });
+  await fill('s', 3);
+  const { stop } = running(makeTask());
+  failNext = new InvariantViolation('two and two make five');
+  for (let ms = 0; ms < 500; ms++) {
+    await clock.advance(1);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(faults).toEqual([failNext]);
+  expect(warnings).toEqual([]);
+  await stop();
+});
+
+test('it goes on by itself, over errors that pass and over those that are told', async () => {
+  partition.create('s', { retentionBytes: 5 });
+  await fill('s', 3);
+  const rounds = async (count: number): Promise<void> => {
+    for (let index = 0; index < count * 100; index++) {
+      await clock.advance(1);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+  const { stop } = running(makeTask());
+  failNext = new LogboomError('QUEUE_FULL', 'later');
+  await rounds(2);
+  expect(warnings).toEqual([]);
+  failNext = new LogboomError('INTERNAL', 'odd');
+  await rounds(2);
+  expect(warnings.length).toBeGreaterThan(0);
+  expect(warnings[0]).toMatchObject({ partition: 1, error: failNext });
+  failNext = undefined;
+  await rounds(2);
+  expect(partition.view('s').firstSeq).toBe(2);
+  await stop();
+  await fill('s', 1);
+  await rounds(2);
+  expect(partition.view('s').firstSeq).toBe(2);
+});

@@ -1,0 +1,60 @@
+/** The command. test/integration/own-logs/plan.long.test.ts holds its results against a real cluster. */
+import { expect, test } from 'vitest';
+import { runHere } from '../../cli/command-runner.js';
+
+type Plan = Record<'data' | 'logs' | 'shared_logs' | 'snapshots', Volume>;
+interface Volume {
+  readonly parts: Readonly<Record<string, number>>;
+  readonly needed_bytes: number;
+  readonly volume_bytes: number;
+}
+
+const gib = 2 ** 30;
+const run = (flags: string): ReturnType<typeof runHere> => runHere(['plan', ...flags.split(' ')]);
+const plan = async (flags = ''): Promise<Plan> =>
+  JSON.parse((await run(`--rate 5MB/s --retention 14d -o json ${flags}`.trim())).text) as Plan;
+/** 1 MB/s as stored, for 14 days and one check of retention. */
+const kept = 1e6 * (14 * 86_400 + 10);
+
+test('every node of three holds all records, and the repository one copy', async () => {
+  const { data, snapshots, logs, shared_logs: shared } = await plan();
+  expect(data.parts).toMatchObject({ records: kept, outage: 86_400e6, install: kept / 8 });
+  expect(snapshots.parts['records']).toBe(kept);
+  expect([logs.needed_bytes, shared.needed_bytes]).toEqual([gib / 2, 1.5 * gib]);
+  expect(data.volume_bytes * 0.9).toBeGreaterThanOrEqual(data.needed_bytes);
+  const { text } = await run('--rate 432GB/day --retention 2w');
+  expect(text).toMatch(new RegExp(`^data +${data.volume_bytes / gib}Gi +for each node$`, 'm'));
+});
+
+test('the search index of a short retention has room for segments that are partly deleted', async () => {
+  // The workload of the long test, in which the index has taken 10.6 MB.
+  const { parts } = (await plan('--rate 2MB/s --retention 1min --compression 6.7 --partitions 2')).data;
+  expect(parts['search_index']).toBeGreaterThan(10.6e6);
+  expect(parts['search_index']).toBeLessThan(2 * 10.6e6);
+});
+
+test.each([
+  ['--nodes 6', { records: kept / 2 }],
+  ['--nodes 5', { records: (kept * 5) / 8 }],
+  ['--nodes 6 --shards 1', { records: kept, install: kept }],
+  ['--nodes 4 --replication-factor 1 --partitions 16', { records: kept / 4, install: kept / 16 }],
+  ['--compression 10', { records: kept / 2 }],
+  ['--trim-mode persisted', { records: kept, outage: 0, install: 0 }],
+])('%s', async (flags, parts) => expect((await plan(flags)).data.parts).toMatchObject(parts));
+
+test.each([
+  ['--retention 1d', '--rate'],
+  ['--rate 5MB --retention 1d', 'such as 5MB/s'],
+  ['--rate 40Mb/s --retention 1d', 'bits'],
+  ['--rate 0MB/s --retention 1d', 'above 0'],
+  ['--rate 5MB/s --retention 0', 'above 0'],
+  ['--rate 5MB/s --retention 14', 'has no unit'],
+  ['--rate 5MB/s --retention 1d --nodes 2 --replication-factor 3', 'needs as many nodes'],
+  ['--rate 5MB/s --retention 1d --trim-mode none', 'grows for ever'],
+  ['--rate 5MB/s --retention 1d --log-total-bytes 20MiB', 'three files'],
+  ['--rate 5MB/s --retention 1d --log-file-age-ms 5h', 'must divide'],
+  ['--rate 5MB/s --retention 1d --log-file data/logs/a.log', 'inside dataDir'],
+  ['--rate 5MB/s --retention 1d --log-topic --security-tokens-file t', 'log.tokenFile'],
+])('%s is refused', async (flags, message) => {
+  expect(await run(flags)).toMatchObject({ code: 2, text: '', errors: expect.stringContaining(message) as string });
+});

@@ -1,0 +1,65 @@
+import { describe, expect, test } from 'vitest';
+import { InvariantViolation } from '../../../../src/lib/base/assert.js';
+import { isLogboomError } from '../../../../src/lib/base/errors.js';
+import type { Reason } from '../../../../src/lib/base/errors.js';
+import { AppendAdmission } from '../../../../src/server/api/common/admission.js';
+
+function reasonOf(call: () => unknown): Reason | undefined {
+  try {
+    call();
+  } catch (error) {
+    if (isLogboomError(error)) return error.reason;
+    throw error;
+  }
+  return undefined;
+}
+
+describe('appends', () => {
+  const make = (): AppendAdmission =>
+    new AppendAdmission({ inFlightBytesMax: 100, inFlightItemsMax: 3, retryAfterMs: 7 });
+
+  test('are refused with a hint when bytes or items are full, and taken again afterwards', () => {
+    const admission = make();
+    const release = admission.admit(60);
+    try {
+      admission.admit(41);
+      expect.unreachable();
+    } catch (error) {
+      expect(error).toMatchObject({
+        reason: 'QUEUE_FULL',
+        retryAfterMs: 7,
+        facts: { limit: 'append.inFlightBytes', used: 60, max: 100 },
+      });
+    }
+    const others = [admission.admit(40), admission.admit(0)];
+    expect(reasonOf(() => admission.admit(0))).toBe('QUEUE_FULL');
+    for (const done of [release, ...others]) done();
+    expect(admission.inFlight).toEqual({ bytes: 0, items: 0 });
+    admission.admit(100)();
+  });
+
+  test('give back once', () => {
+    const release = make().admit(1);
+    release();
+    expect(release).toThrow(InvariantViolation);
+  });
+
+  test('are refused while the disk is full, and when the node stops', async () => {
+    const admission = make();
+    admission.setDiskFull({ freeBytes: 5, lowWaterMarkBytes: 10 });
+    expect(reasonOf(() => admission.admit(1))).toBe('DISK_FULL');
+    expect(reasonOf(() => admission.assertDiskHasRoom())).toBe('DISK_FULL');
+    admission.setDiskFull({ freeBytes: 11, lowWaterMarkBytes: 10 });
+    expect(() => admission.admit(1)).toThrow(/fell below .*\(10\) and is now 11 bytes.*a quarter above/);
+    admission.setDiskFull(undefined);
+    const release = admission.admit(1);
+    let drained = false;
+    const closed = admission.close().then(() => (drained = true));
+    expect(reasonOf(() => admission.admit(1))).toBe('SHUTTING_DOWN');
+    await Promise.resolve();
+    expect(drained).toBe(false);
+    release();
+    await closed;
+    await admission.close();
+  });
+});

@@ -1,0 +1,169 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { isLogboomError, LogboomClient, type TopicInfo } from '../../../../src/client/index.js';
+import { startSecuredNode } from '../../../support/secured-node.js';
+import { startTestNode, type TestNode } from '../../../support/test-node.js';
+
+function clientOf({ node }: TestNode, token?: string): LogboomClient {
+  const client = new LogboomClient({ address: node.addresses.grpc, token, retry: { attemptsMax: 1 } });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+const reasonOf = (call: Promise<unknown>): Promise<unknown> =>
+  call.then(
+    () => 'OK',
+    (error: unknown) => (isLogboomError(error) ? error.reason : error),
+  );
+
+async function namesOf(listed: AsyncIterable<{ readonly name: string }>): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { name } of listed) names.push(name);
+  return names;
+}
+
+const recordCounts = ({ shards }: TopicInfo): number[] => shards.map(({ nextSeq }) => nextSeq);
+
+test('a topic is created, grows, changes its retention, survives a restart, and is deleted whole', async () => {
+  const flags = ['--partitions=4'];
+  const before = await startTestNode({ flags });
+  const first = clientOf(before);
+  const created = await first.topics.create('web', { shards: 3, retentionAgeMs: 3_600_000 });
+  expect(created).toMatchObject({ created: true, shardCount: 3, retentionAgeMs: 3_600_000 });
+  expect(created.shards.map(({ name, shardCount }) => [name, shardCount])).toEqual([
+    ['web', 3],
+    ['web#1', 0],
+    ['web#2', 0],
+  ]);
+  await first.append('web#2', ['a', 'b']);
+  const grown = await first.topics.update('web', { shards: 4, retentionBytes: 1 << 20 });
+  expect(new Set(grown.shards.map(({ partition }) => partition)).size).toBe(4);
+  expect(recordCounts(grown)).toEqual([0, 0, 2, 0]);
+  for (const shard of grown.shards) expect(shard).toMatchObject({ retentionAgeMs: 3_600_000, retentionBytes: 1 << 20 });
+  await before.stop();
+
+  const { topics, streams } = clientOf(await startTestNode({ flags, directory: before.directory }));
+  expect(await topics.get('web')).toEqual(grown);
+  expect(await reasonOf(topics.update('web', { shards: 3 }))).toBe('INVALID_ARGUMENT');
+  expect(await reasonOf(topics.delete('web', { expectedEpoch: 1 }))).toBe('STREAM_EPOCH_MISMATCH');
+  await topics.delete('web');
+  expect(await namesOf(streams.list())).toEqual([]);
+  expect(await reasonOf(topics.delete('web'))).toBe('STREAM_NOT_FOUND');
+  expect(recordCounts(await topics.create('web', { shards: 3 }))).toEqual([0, 0, 0]);
+});
+
+test('streams are topics, shards are changed only through their topic, and lists go page by page', async () => {
+  const node = await startTestNode();
+  const { topics, streams } = clientOf(node);
+  await streams.create('plain');
+  await topics.create('web', { shards: 12 });
+  await topics.create('web-2');
+  expect(await topics.get('plain')).toMatchObject({ shardCount: 1, shards: [{ name: 'plain', shardCount: 1 }] });
+  expect(await topics.create('web', { shards: 12 })).toMatchObject({ created: false });
+  expect(await topics.create('web', { ifNotExists: true })).toMatchObject({ created: false, shardCount: 12 });
+  expect(await topics.create('plain', { shards: 2, ifNotExists: true })).toMatchObject({ shardCount: 1 });
+
+  const cases: [Promise<unknown>, string][] = [
+    [topics.create('web', { shards: 2 }), 'STREAM_ALREADY_EXISTS'],
+    [topics.create('plain', { shards: 2 }), 'STREAM_ALREADY_EXISTS'],
+    [topics.create('many', { shards: 257 }), 'INVALID_ARGUMENT'],
+    [topics.create('n'.repeat(253), { shards: 11 }), 'STREAM_NAME_INVALID'],
+    [topics.create('web#12'), 'STREAM_NAME_INVALID'],
+    [topics.get('web#1'), 'STREAM_NAME_INVALID'],
+    [topics.delete('web#1'), 'STREAM_NAME_INVALID'],
+    [topics.update('none', { shards: 2 }), 'STREAM_NOT_FOUND'],
+    [streams.create('plain#7'), 'STREAM_NAME_INVALID'],
+    [streams.delete('web'), 'STREAM_IS_SHARD'],
+    [streams.delete('web#1'), 'STREAM_IS_SHARD'],
+    [streams.update('web', { retentionAgeMs: 1 }), 'STREAM_IS_SHARD'],
+    [streams.update('web#1', { retentionBytes: 1 }), 'STREAM_IS_SHARD'],
+    [streams.update('web#1', { fencingToken: 'one writer' }), 'OK'],
+    [node.node.api.call('SyncShard', { name: 'plain#7' }, {}), 'OK'],
+    [node.node.api.call('SyncShard', { name: 'plain' }, {}), 'INVALID_ARGUMENT'],
+  ];
+  expect(await Promise.all(cases.map(([call]) => reasonOf(call)))).toEqual(cases.map(([, reason]) => reason));
+  expect(await namesOf(streams.list({ prefix: 'plain' }))).toEqual(['plain']);
+
+  const pages: string[][] = [];
+  for (let pageToken = ''; pages.length === 0 || pageToken !== '';) {
+    const page = await node.node.api.call('ListTopics', { limit: 1, pageToken }, {});
+    pages.push(page.topics.flatMap(({ shards }) => shards.map(({ name }) => name)));
+    pageToken = page.nextPageToken;
+  }
+  expect(pages).toEqual([['plain'], ['web', ...Array.from({ length: 11 }, (_, at) => `web#${at + 1}`)], ['web-2']]);
+});
+
+test('the switch of the index holds for all shards, through other changes and a restart', async () => {
+  const isOff = (topic: TopicInfo): boolean[] => [topic, ...topic.shards].map(({ indexDisabled }) => indexDisabled);
+  const before = await startTestNode();
+  const first = clientOf(before).topics;
+  expect(isOff(await first.create('one'))).toEqual([false, false]);
+  expect(isOff(await first.update('one', { indexDisabled: true }))).toEqual([true, true]);
+  expect(isOff(await first.update('one', { retentionAgeMs: 60_000 }))).toEqual([true, true]);
+  expect(isOff(await first.create('web', { shards: 2, indexDisabled: true }))).toEqual([true, true, true]);
+  expect(await reasonOf(first.create('web', { shards: 2 }))).toBe('STREAM_ALREADY_EXISTS');
+  await first.update('web', { shards: 3, retentionBytes: 1 << 20 });
+  await before.stop();
+
+  const after = await startTestNode({ directory: before.directory });
+  const { topics } = clientOf(after);
+  const switchOn = (name: string): Promise<unknown> =>
+    after.node.api.call('UpdateStream', { name, indexDisabled: false }, {});
+  expect(isOff(await topics.get('web'))).toEqual([true, true, true, true]);
+  expect(await reasonOf(switchOn('web#1'))).toBe('STREAM_IS_SHARD');
+  expect(isOff(await topics.update('web', { indexDisabled: false }))).toEqual([false, false, false, false]);
+  expect(isOff(await topics.get('one'))).toEqual([true, true]);
+  await switchOn('one');
+  expect(await topics.get('one')).toMatchObject({ indexDisabled: false, retentionAgeMs: 60_000 });
+});
+
+test('racing changes leave a whole topic or nothing', async () => {
+  const { topics, streams } = clientOf(await startTestNode());
+  for (let round = 0; round < 8; round++) {
+    const name = `race${round}/`;
+    await topics.create(name, { shards: 2 });
+    const changes = [
+      () => topics.update(name, { shards: 6, retentionAgeMs: 60_000 }),
+      () => topics.update(name, { retentionAgeMs: 70_000 }),
+      () => topics.update(name, { shards: 4 }),
+      ...(round % 2 === 0 ? [] : [() => topics.delete(name), () => topics.create(name, { shards: 3 })]),
+    ];
+    const inTurn = changes.map((_, at) => changes[(at + round) % changes.length] as () => Promise<unknown>);
+    for (const reason of await Promise.all(inTurn.map((change) => reasonOf(change())))) {
+      expect(['OK', 'STREAM_NOT_FOUND', 'STREAM_ALREADY_EXISTS', 'INVALID_ARGUMENT']).toContain(reason);
+    }
+    const topic = (await reasonOf(topics.get(name))) === 'STREAM_NOT_FOUND' ? undefined : await topics.get(name);
+    if (round % 2 === 0) expect(topic?.shardCount).toBe(6);
+    expect(await namesOf(streams.list({ prefix: name }))).toEqual(topic?.shards.map((shard) => shard.name) ?? []);
+    for (const shard of topic?.shards ?? []) expect(shard.retentionAgeMs).toBe(topic?.retentionAgeMs);
+  }
+});
+
+test('a creation that meets the limit of streams counts no missing shard, and is finished by repeating it', async () => {
+  const { topics, streams } = clientOf(await startTestNode({ flags: ['--limits-streams=3', '--partitions=1'] }));
+  await streams.create('other');
+  await expect(topics.create('web', { shards: 3 })).rejects.toMatchObject({
+    reason: 'STREAM_LIMIT_REACHED',
+    facts: { outcome: 'unknown' },
+  });
+  expect(await topics.get('web')).toMatchObject({ shardCount: 1 });
+  await streams.delete('other');
+  expect(await topics.create('web', { shards: 3 })).toMatchObject({ shardCount: 3 });
+});
+
+test('a right on a topic is that right on its shards, and a pattern does not see the number of a shard', async () => {
+  const node = await startSecuredNode({
+    root: { token: 'root-token', grants: [{ streams: '*', rights: ['admin'] }] },
+    web: { token: 'web-token', grants: [{ streams: ['web', '*1'], rights: ['append', 'read', 'admin'] }] },
+  });
+  await clientOf(node, 'root-token').topics.create('audit', { shards: 2 });
+  const client = clientOf(node, 'web-token');
+  await client.topics.create('web', { shards: 2 });
+  const appender = await client.appender('web#1');
+  await appender.append('over a session');
+  await appender.close();
+  expect(await client.readPage('web#1')).toMatchObject({ nextSeq: 1 });
+  expect(await namesOf(client.streams.list())).toEqual(['web', 'web#1']);
+  expect(await namesOf(client.topics.list())).toEqual(['web']);
+  expect(await reasonOf(client.append('audit#1', ['no']))).toBe('PERMISSION_DENIED');
+  expect(await reasonOf(client.topics.get('audit'))).toBe('PERMISSION_DENIED');
+});

@@ -1,0 +1,103 @@
+/** Who is told what this node leads, and when. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { LeaderGossip } from '../../../../src/server/cluster/leadership/leader-gossip.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import type { NodeId } from '../../../../src/lib/base/ids.js';
+import type { CallContext } from '../../../../src/core/transport/index.js';
+import type { Led } from '../../../../src/server/cluster/leadership/leader-gossip.js';
+
+const [n2, n3] = [2, 3].map(asNodeId) as [NodeId, NodeId];
+const led = (partition: number, term: number): Led => ({ partitionId: asPartitionId(partition), term, waitsFor: '' });
+
+let clock: ManualClock;
+let leads: Led[];
+let peers: Map<NodeId, unknown>;
+let calls: NodeId[];
+let failing: Set<NodeId>;
+let newest: Uint8Array;
+let mayLead: boolean;
+let gossip: LeaderGossip;
+
+beforeEach(async () => {
+  clock = new ManualClock();
+  leads = [led(1, 4), led(2, 7)];
+  peers = new Map([n2, n3].map((id) => [id, {}]));
+  calls = [];
+  failing = new Set();
+  mayLead = true;
+  gossip = new LeaderGossip({
+    environment: { clock, logger: noLogger },
+    led: () => leads,
+    mayLead: () => mayLead,
+    peers: () => peers,
+    call: async (nodeId, request) => {
+      calls.push(nodeId);
+      newest = request;
+      if (failing.has(nodeId)) throw new LogboomError('NODE_UNREACHABLE', 'gone');
+    },
+  });
+  gossip.run();
+  await clock.advance(0);
+});
+
+afterEach(() => gossip.stop());
+
+async function told(ms: number): Promise<readonly NodeId[]> {
+  calls = [];
+  for (let passed = 0; passed < ms; passed += 500) await clock.advance(500);
+  return calls;
+}
+
+test('all are told at the start; then only what is new, and the same again now and then', async () => {
+  expect(calls).toEqual([n2, n3]);
+  expect(await told(8000)).toEqual([]);
+  expect(await told(4000)).toEqual([n2, n3]);
+});
+
+test('a change is told at once', async () => {
+  calls = [];
+  leads = [led(1, 5)];
+  gossip.changed();
+  await clock.advance(1);
+  expect(calls).toEqual([n2, n3]);
+});
+
+test('who has connected anew, or did not answer, is told at the next look', async () => {
+  peers.set(n3, {});
+  expect(await told(2500)).toEqual([n3]);
+  failing.add(n2);
+  leads = [led(1, 5)];
+  gossip.changed();
+  await clock.advance(1);
+  failing.clear();
+  expect(await told(2500)).toEqual([n2]);
+});
+
+test('what another node says of itself is known, and who watches hears of news only', async () => {
+  mayLead = false;
+  await told(2500);
+  const other = new LeaderGossip({
+    environment: { clock, logger: noLogger },
+    led: () => [],
+    mayLead: () => true,
+    peers: () => new Map(),
+    call: async () => {},
+  });
+  let changes = 0;
+  other.watch(() => (changes += 1));
+  const { handler } = other;
+  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
+  const context = { hello: { nodeId: n2 } } as unknown as CallContext;
+  await handler.handle(newest, context);
+  await handler.handle(newest, context);
+  expect([other.leaderOf(asPartitionId(2)), other.termOf(asPartitionId(2)), other.leaderOf(asPartitionId(3))]).toEqual([
+    n2,
+    7,
+    undefined,
+  ]);
+  expect([other.mayLead(n2), other.mayLead(n3)]).toEqual([false, true]);
+  expect(changes).toBe(1);
+});

@@ -1,0 +1,34 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { loadConfiguration } from '../../../src/server/config/index.js';
+import type { Configuration } from '../../../src/server/config/index.js';
+
+const mib = 2 ** 20;
+const gib = 2 ** 30;
+
+const load = (...flags: string[]): Configuration => loadConfiguration({ flags }).configuration;
+
+test('with any limit the configuration is valid, and its budgets leave a quarter of the memory free', () => {
+  fc.assert(
+    fc.property(fc.integer({ min: gib, max: 32 * gib }), (memoryBytes) => {
+      const { append, ingest, read, stateStore, workers, query, sql } = load(`--memory-bytes=${memoryBytes}`);
+      const queues = append.inFlightBytes + ingest.inFlightBytes + 4 * read.inFlightBytes + stateStore.dirtyBudgetBytes;
+      const heaps = workers.threads * workers.heapBytes + query.threads * query.heapBytes;
+      expect(queues + heaps + sql.concurrent * sql.memoryBytes).toBeLessThanOrEqual(0.75 * memoryBytes);
+    }),
+    { examples: [[gib]] },
+  );
+});
+
+test('a large limit changes no default', () => {
+  expect(load('--memory-bytes=16GiB')).toEqual({ ...load(), memoryBytes: 16 * gib });
+});
+
+test('a budget that is given stays as it is', () => {
+  const { query, workers } = load('--memory-bytes=1GiB', '--query-heap-bytes=512MiB');
+  expect([query.heapBytes, workers.heapBytes]).toEqual([512 * mib, 64 * mib]);
+});
+
+test('too little memory is refused, with the least that works', () => {
+  expect(() => load('--memory-bytes=512MiB')).toThrow(/memoryBytes.*1 ?GiB/);
+});

@@ -1,0 +1,29 @@
+/** The creation of an export in a cluster whose store fails. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { exportsLocation } from '../../../cluster-sim/exports/export-world.js';
+import { makePlan } from '../../../cluster-sim/faults/make-plan.js';
+import { Places, unusable } from '../../../src/services/export/places/places.js';
+import { append, simulate } from '../groups/support.js';
+
+const definition = { name: 'e', topic: 't', location: `${exportsLocation}/e` };
+const plan = { export: { ...makePlan(1, 'exports', 0).export!, faultChance: 0, outageChance: 0, networkMsMax: 1 } };
+
+test.each([true, false])('a refused creation whose deletions arrive late does not harm the next (adopt: %s)', (adopt) =>
+  simulate(async ({ call, cluster, world }) => {
+    let late = 0;
+    cluster.exports!.store.intercept = ({ kind }) => {
+      if (kind !== 'delete') return undefined;
+      late += 1;
+      return { kind: 'happen-later', delayMs: 5000 };
+    };
+    const open = vi.spyOn(Places.prototype, 'open').mockRejectedValueOnce(unusable('not mounted'));
+    onTestFinished(() => open.mockRestore());
+    await expect(call('CreateExport', { definition })).rejects.toThrow('cannot use the location: not mounted');
+    expect(late).toBe(1);
+
+    await call('CreateExport', { definition, adopt });
+    await world.sleep(10_000);
+    await append(call, 't', 3);
+    expect((await call('FlushExport', { name: 'e' })).export).toMatchObject({ state: 'running', lagRecords: 0 });
+  }, plan),
+);

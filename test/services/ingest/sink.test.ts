@@ -1,0 +1,166 @@
+// The sink against a real node, with faults put between the two and the workers' part run in this thread.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { Api } from '../../../src/server/api/api.js';
+import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import type { Reason } from '../../../src/lib/base/errors.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
+import { shardName } from '../../../src/lib/base/shards.js';
+import { LogboomClient } from '../../../src/client/index.js';
+import { decodeTask } from '../../../src/services/ingest/decode-task.js';
+import type { DecodeJob } from '../../../src/services/ingest/decode-task.js';
+import { isTransient } from '../../../src/services/ingest/errors.js';
+import type { Format } from '../../../src/services/ingest/format.js';
+import { Sink } from '../../../src/services/ingest/sink.js';
+import type { IngestProducer, SinkParts } from '../../../src/services/ingest/sink.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { testLimits } from '../../support/ingest.js';
+import { startTestNode } from '../../support/test-node.js';
+
+const words: Format = {
+  name: 'words',
+  decode(body, out) {
+    for (const word of body.toString().split(' ')) {
+      out.begin();
+      out.text(word);
+      out.end(out.labels([['initial', word.charAt(0)]]));
+    }
+  },
+};
+
+type Fault = { reason: Reason; isStored?: boolean } | undefined;
+
+function sinkOn(api: Api, faults: Fault[] = [], more: Partial<SinkParts> = {}) {
+  const call: Api['call'] = async (name, request, context) => {
+    const fault = name === 'Append' ? faults.shift() : undefined;
+    if (fault === undefined) return api.call(name, request, context);
+    if (fault.isStored) await api.call(name, request, context);
+    throw new LogboomError(fault.reason, 'a fault of the test');
+  };
+  const task = decodeTask([words]);
+  const sink = new Sink({
+    environment: { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics },
+    api: { call } as Api,
+    authenticator: openAuthenticator,
+    // Buffers move as they do between threads.
+    workers: {
+      run: async (_task, input, transfer = []) =>
+        (await task.run(structuredClone(input, { transfer }) as never)) as never,
+    },
+    workerThreads: 1,
+    featureLevel: () => 2,
+    limits: { ...testLimits, records: { ...testLimits.records, batchRecordsMax: 2 } },
+    inFlightBytes: 1000,
+    waitMs: 10_000,
+    ...more,
+  });
+  const write = (topic: string, text: string, producer?: IngestProducer) =>
+    sink.write({ protocol: 'test', topic, format: words, options: undefined, body: Buffer.from(text), producer }, {});
+  return { sink, write };
+}
+
+const failureOf = (work: Promise<unknown>) =>
+  work.then(
+    () => expect.unreachable(),
+    (error: LogboomError) => error,
+  );
+
+test('writes reach a real node through faults', async () => {
+  const { node } = await startTestNode();
+  const { api } = node;
+  const client = new LogboomClient({ addresses: [node.addresses.grpc] });
+  const stored = async (topic: string): Promise<string[]> => {
+    const shards: string[] = [];
+    for (let shard = 0; shard < (await api.call('GetTopic', { name: topic }, {})).topic!.shardCount; shard += 1) {
+      const texts: string[] = [];
+      for await (const record of client.read(shardName(topic, shard))) texts.push(record.text);
+      shards.push(texts.join(' '));
+    }
+    return shards;
+  };
+
+  // An election is latency, and does not change the order.
+  const elections = [undefined, { reason: 'NOT_LEADER' }, { reason: 'QUEUE_FULL' }] satisfies Fault[];
+  expect(await sinkOn(api, elections).write('ordered', 'a b c d e')).toMatchObject({ accepted: 5, rejected: 0 });
+  expect(await stored('ordered')).toEqual(['a b c d e']);
+
+  // A full disk is told at once, as something to retry.
+  const full = await failureOf(sinkOn(api, [{ reason: 'DISK_FULL' }]).write('ordered', 'f'));
+  expect([full.reason, isTransient(full)]).toEqual(['DISK_FULL', true]);
+
+  // A producer's records are stored once: when an answer is lost, and when it sends again after the topic has grown.
+  const producer = { id: 'p', epoch: 0, firstRecordNumber: 0 };
+  const { write } = sinkOn(api, [undefined, { reason: 'LEADERSHIP_LOST', isStored: true }]);
+  await write('once', 'a b c d e', producer);
+  await api.call('UpdateTopic', { name: 'once', shards: 5 }, {});
+  expect(await write('once', 'a b c d e', producer)).toMatchObject({ accepted: 5, repeated: 5 });
+  await write('once', 'f', { ...producer, firstRecordNumber: 5 });
+  expect(await stored('once')).toEqual(['a b c d e f', '', '', '', '']);
+
+  // A topic that was deleted comes into being again, also with fewer shards than the sink remembers.
+  await api.call('DeleteTopic', { name: 'once' }, {});
+  await write('once', 'g h i j');
+  expect(await stored('once')).toEqual(['g h i j']);
+
+  // A source stays in one shard, in order.
+  await api.call('CreateTopic', { name: 'spread', shards: 3 }, {});
+  const spread = sinkOn(api);
+  const letters = [...'abcdefghij'];
+  for (const round of [1, 2]) await spread.write('spread', letters.map((letter) => letter + round).join(' '));
+  const shards = await stored('spread');
+  expect(shards.filter((shard) => shard !== '').length).toBeGreaterThan(1);
+  for (const letter of letters) expect(shards.join('\n')).toMatch(new RegExp(`${letter}1.*${letter}2`));
+
+  // Without a leader for good, the sender is told to retry.
+  const leaderless = Array.from({ length: 100 }, (): Fault => ({ reason: 'NOT_LEADER' }));
+  expect(isTransient(await failureOf(sinkOn(api, leaderless, { waitMs: 100 }).write('ordered', 'g')))).toBe(true);
+  const late = await failureOf(sinkOn(api, [{ reason: 'DEADLINE_EXCEEDED' }], { waitMs: 0 }).write('ordered', 'g'));
+  expect([late.message, isTransient(late)]).toEqual([expect.stringContaining('ingest.waitMs'), true]);
+
+  const invalid = await failureOf(write('../up', 'a'));
+  expect([invalid.reason, isTransient(invalid)]).toEqual(['STREAM_NAME_INVALID', false]);
+  await client.close();
+});
+
+test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {
+  const appends: (() => void)[] = [];
+  const call = (name: string) =>
+    name === 'Append' ? new Promise((resolve) => appends.push(() => resolve({}))) : Promise.resolve({});
+  const decoded: string[] = [];
+  const run = (_task: unknown, job: DecodeJob) => {
+    decoded.push(Buffer.from(job.body).toString());
+    return Promise.resolve(decodeTask([words]).run(job));
+  };
+  const { sink, write } = sinkOn({ call } as unknown as Api, [], {
+    inFlightBytes: 10,
+    workers: { run } as SinkParts['workers'],
+  });
+  const sender = new AbortController();
+  const request = { protocol: 'test', topic: 't', format: words, options: undefined, body: Buffer.from('gone') };
+  const writes = [write('t', 'a'), write('t', 'b')];
+  const abandoned = failureOf(sink.write(request, { signal: sender.signal }));
+  writes.push(write('t', 'c'));
+  await nextTurn();
+  expect(decoded).toEqual(['a', 'b']);
+  sender.abort(new LogboomError('CANCELLED', 'the sender has left'));
+  expect((await abandoned).reason).toBe('CANCELLED');
+  for (const written of writes) {
+    await nextTurn();
+    appends.shift()?.();
+    expect(await written).toMatchObject({ accepted: 1 });
+  }
+  expect(decoded).toEqual(['a', 'b', 'c']);
+});
+
+test('a body waits for memory, and is refused by name when none comes', async () => {
+  const { sink } = sinkOn({} as Api, [], { waitMs: 20 });
+  const release = await sink.reserve(900);
+  expect((await failureOf(sink.reserve(200))).message).toContain('ingest.inFlightBytes');
+  const waiting = sink.reserve(200);
+  release();
+  (await waiting)();
+  await sink.drain();
+  expect((await failureOf(sink.reserve(1))).reason).toBe('SHUTTING_DOWN');
+});

@@ -1,0 +1,69 @@
+/** Produce, Fetch and ListOffsets for one topic. */
+import { fetchApi, listOffsetsApi, produceApi } from '../../../../../src/services/protocols/kafka/records/messages.js';
+import { decodeBatches, encodeBatch, recordOf } from './batches.js';
+import type { RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+import type { BatchOptions, ReadRecord } from './batches.js';
+import type { KafkaClient } from './kafka-client.js';
+
+type Produced = ResponseOf<typeof produceApi>['responses'][number]['partitionResponses'][number];
+type Listed = ResponseOf<typeof listOffsetsApi>['topics'][number]['partitions'][number];
+export type Fetched = ResponseOf<typeof fetchApi>['responses'][number]['partitions'][number] & {
+  readonly read: ReadRecord[];
+  readonly values: string[];
+};
+
+export const textBatch = (values: readonly string[], options?: BatchOptions): Buffer =>
+  encodeBatch(
+    values.map((value) => recordOf(value)),
+    options,
+  );
+
+export function produceRequest(name: string, records: Buffer | null, index = 0): RequestInit<typeof produceApi> {
+  return { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ index, records }] }] };
+}
+
+export async function produce(client: KafkaClient, topic: string, batch: Buffer | null, index = 0): Promise<Produced> {
+  const { responses } = await client.call(produceApi, produceRequest(topic, batch, index));
+  return responses[0]?.partitionResponses[0] as Produced;
+}
+
+export interface FetchOptions extends Omit<RequestInit<typeof fetchApi>, 'topics'> {
+  readonly partitionMaxBytes?: number;
+  readonly version?: number;
+}
+
+/** @param offsets by partition */
+export async function fetchAll(
+  client: KafkaClient,
+  topic: string,
+  offsets: readonly number[],
+  { partitionMaxBytes = 2 ** 20, version, ...more }: FetchOptions = {},
+): Promise<Fetched[]> {
+  const partitions = offsets.map((fetchOffset, partition) => ({ partition, fetchOffset, partitionMaxBytes }));
+  const { responses } = await client.call(fetchApi, { minBytes: 1, ...more, topics: [{ topic, partitions }] }, version);
+  return (responses[0]?.partitions ?? []).map((answer) => {
+    const read = decodeBatches(answer.records);
+    return { ...answer, read, values: read.map(({ value }) => String(value)) };
+  });
+}
+
+export async function fetchOne(
+  client: KafkaClient,
+  topic: string,
+  offset: number,
+  options?: FetchOptions,
+): Promise<Fetched> {
+  return (await fetchAll(client, topic, [offset], options))[0] as Fetched;
+}
+
+export async function listOffset(
+  client: KafkaClient,
+  name: string,
+  timestamp: number,
+  partitionIndex = 0,
+): Promise<Listed> {
+  const { topics } = await client.call(listOffsetsApi, {
+    topics: [{ name, partitions: [{ partitionIndex, timestamp }] }],
+  });
+  return topics[0]?.partitions[0] as Listed;
+}

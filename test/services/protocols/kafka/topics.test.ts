@@ -1,0 +1,137 @@
+import { expect, test } from 'vitest';
+import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
+import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
+import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { startKafkaNode } from './support/kafka-node.js';
+import type { KafkaClient } from './support/kafka-client.js';
+
+const { createPartitions, createTopics, deleteTopics, describeConfigs, metadata } = messages;
+
+/** By topic: its number of partitions, or its error code as text. */
+async function topicsOf(client: KafkaClient, names: string[] | null, create = false, version = 9): Promise<object> {
+  const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: create };
+  const { topics } = await client.call(metadata, request, version);
+  return Object.fromEntries(
+    topics.map(({ name, errorCode, partitions }) => [name, errorCode === 0 ? partitions.length : `error ${errorCode}`]),
+  );
+}
+
+test('Metadata names the node, its topics and their new shards, and creates topics when asked to', async () => {
+  const { node, connect } = await startKafkaNode(['--node-id=7', '--new-topics-shards=2']);
+  const client = await connect();
+  await node.api.call('CreateTopic', { name: 'web', shards: 3 }, {});
+  await node.api.call('CreateStream', { name: 'app/db' }, {});
+
+  const answer = await client.call(metadata, { topics: [{ name: 'web' }, { name: 'web' }] });
+  const port = Number(node.addresses.kafka?.split(':')[1]);
+  expect(answer).toMatchObject({ brokers: [{ nodeId: 7, host: '127.0.0.1', port }], controllerId: 7 });
+  expect(answer.clusterId).toBe(node.clusterId);
+  const led = { leaderId: 7, leaderEpoch: -1, replicaNodes: [7], isrNodes: [7] };
+  expect(answer.topics).toMatchObject([
+    { partitions: [0, 1, 2].map((partitionIndex) => ({ partitionIndex, ...led })) },
+  ]);
+
+  expect(await topicsOf(client, null)).toEqual({ web: 3 });
+  expect(await topicsOf(client, [], false, 0)).toEqual({ web: 3 });
+  expect(await topicsOf(client, [], false, 1)).toEqual({});
+  expect(await topicsOf(client, ['app/db', 'new', 'web#1', '@groups', ''])).toEqual({
+    'app/db': 1,
+    new: 'error 3',
+    'web#1': 'error 17',
+    '@groups': 'error 3',
+    '': 'error 17',
+  });
+  expect(await topicsOf(client, ['new', 'a/b', '__x'], true)).toEqual({ new: 2, 'a/b': 'error 17', __x: 'error 17' });
+  await node.api.call('UpdateTopic', { name: 'web', shards: 5 }, {});
+  expect(await topicsOf(client, null)).toEqual({ new: 2, web: 5 });
+});
+
+test.each([
+  ['--kafka-advertised-address=[2001:db8::1]:9092', '2001:db8::1', 9092],
+  ['--advertised-addresses=localhost:7400', 'localhost', undefined],
+])('with %s the broker is at %s', async (flag, host, givenPort) => {
+  const { node, connect } = await startKafkaNode([flag]);
+  const port = givenPort ?? Number(node.addresses.kafka?.split(':')[1]);
+  expect((await (await connect()).call(metadata, { topics: [] })).brokers).toMatchObject([{ host, port }]);
+});
+
+test('a partition whose leader is unknown or no live broker is given to a live broker', () => {
+  const leaders: Record<string, number | undefined> = { web: 2, 'web#1': 3, 'web#2': undefined };
+  const cluster = {
+    placementOf: (stream: string) => ({ leader: leaders[stream], replicas: [1, 2, 3] }),
+    silentNodes: () => [3],
+  };
+  const live = [1, 2].map((id) => ({ id, host: 'localhost', port: id }));
+  expect(describeTopic({ name: 'web', shardCount: 3 }, cluster, live).partitions).toMatchObject(
+    [2, 2, 1].map((leaderId) => ({ leaderId, replicaNodes: [1, 2, 3], isrNodes: [1, 2], offlineReplicas: [3] })),
+  );
+});
+
+test('a topic is created, described, grown and deleted', async () => {
+  const { node, connect } = await startKafkaNode();
+  const client = await connect();
+  const configs = Object.entries({
+    'retention.ms': '60000',
+    'retention.bytes': '-1',
+    'cleanup.policy': 'delete',
+    'min.insync.replicas': '2',
+  }).map(([name, value]) => ({ name, value }));
+  const topics = [{ name: 'web', numPartitions: 2, replicationFactor: 3, configs }];
+  const create = async (validateOnly: boolean) => (await client.call(createTopics, { topics, validateOnly })).topics;
+  expect(await create(true)).toMatchObject([{ errorCode: 0 }]);
+  expect(await topicsOf(client, null)).toEqual({});
+  expect(await create(false)).toMatchObject([{ name: 'web', errorCode: 0, numPartitions: 2, replicationFactor: 1 }]);
+  expect((await node.api.call('GetTopic', { name: 'web' }, {})).topic?.config).toMatchObject({
+    retentionAgeMs: 60_000,
+    retentionBytes: 0,
+  });
+  for (const only of [true, false])
+    expect(await create(only)).toMatchObject([{ errorCode: ErrorCode.topicAlreadyExists }]);
+
+  const resources = [
+    { resourceType: 2, resourceName: 'web', configurationKeys: ['retention.ms', 'retention.bytes'] },
+    { resourceType: 2, resourceName: 'missing' },
+    { resourceType: 4, resourceName: '1' },
+    { resourceType: 8, resourceName: '1' },
+  ];
+  expect((await client.call(describeConfigs, { resources })).results).toMatchObject([
+    {
+      resourceName: 'web',
+      configs: [
+        { name: 'retention.bytes', value: '-1', configSource: 5 },
+        { name: 'retention.ms', value: '60000', configSource: 1 },
+      ],
+    },
+    { errorCode: ErrorCode.unknownTopicOrPartition },
+    { errorCode: 0, configs: [] },
+    { errorCode: ErrorCode.invalidRequest },
+  ]);
+
+  const grow = async (count: number, validateOnly = false) =>
+    (await client.call(createPartitions, { topics: [{ name: 'web', count }], validateOnly })).results[0]?.errorCode;
+  expect([await grow(2), await grow(257), await grow(9, true), await grow(4)]).toEqual([37, 37, 0, 0]);
+  expect(await topicsOf(client, null)).toEqual({ web: 4 });
+
+  const { responses } = await client.call(deleteTopics, { topicNames: ['web#1', 'web', 'missing'] });
+  expect(responses.map(({ errorCode }) => errorCode)).toEqual([17, 0, 3]);
+  expect(await topicsOf(client, null)).toEqual({});
+});
+
+test('CreateTopics refuses what it cannot do, and says why', async () => {
+  const client = await (await startKafkaNode()).connect();
+  const cases = [
+    [{ configs: [{ name: 'cleanup.policy', value: 'compact' }] }, ErrorCode.invalidConfig, 'can only be delete'],
+    [{ configs: [{ name: 'retention.ms', value: 'soon' }] }, ErrorCode.invalidConfig, 'whole number'],
+    [{ configs: [{ name: 'retension.ms', value: '1' }] }, ErrorCode.invalidConfig, '"retension.ms" is not supported'],
+    [{ numPartitions: 0 }, ErrorCode.invalidPartitions, 'at least 1'],
+    [{ numPartitions: 257 }, ErrorCode.invalidPartitions, 'limited to 256'],
+    [{ replicationFactor: 0 }, ErrorCode.invalidReplicationFactor, 'at least 1'],
+    [{ assignments: [{ brokerIds: [1] }] }, ErrorCode.invalidReplicaAssignment, 'places replicas itself'],
+    [{ name: 'a:b' }, ErrorCode.invalidTopic, 'ASCII letters'],
+  ] as const;
+  const topics = cases.map(([topic], index) => ({ name: `topic-${index}`, ...topic }));
+  expect((await client.call(createTopics, { topics })).topics).toMatchObject(
+    cases.map(([, errorCode, text]) => ({ errorCode, errorMessage: expect.stringContaining(text) as string })),
+  );
+  expect(await topicsOf(client, null)).toEqual({});
+});

@@ -1,0 +1,29 @@
+import { readdirSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { expect, it } from 'vitest';
+import { startTestNode, type TestNode } from '../../../support/test-node.js';
+
+const flags = ['--query-block-bytes=1KiB', '--query-index-interval-ms=10'];
+const patiently = { timeout: 20_000, interval: 20 };
+
+const metric = async (node: TestNode, name: string): Promise<number> =>
+  Number(new RegExp(`^logboom_index_${name}(?:{.*})? (\\S+)$`, 'm').exec(await node.metrics())?.[1] ?? 0);
+
+it('indexes behind the appends, again when the folder is lost, and not after the stream is deleted', async () => {
+  const node = await startTestNode({ flags });
+  const root = path.join(node.directory, 'search-index');
+  await node.call('createStream', { name: 'web' });
+  for (let batch = 0; batch < 5; batch += 1) await node.append('web', [`${batch}`.repeat(1000), 'second']);
+  await node.append('web', ['too little for a block']);
+  await expect.poll(() => metric(node, 'blocks'), patiently).toBe(5);
+  await expect.poll(() => metric(node, 'unindexed_records'), patiently).toBe(1);
+  expect(await metric(node, 'bytes')).toBeGreaterThan(1000);
+
+  rmSync(root, { recursive: true });
+  await expect.poll(() => readdirSync(root, { recursive: true }).length, patiently).toBe(2);
+  expect(await metric(node, 'rebuilds_total')).toBe(1);
+
+  await node.call('deleteStream', { name: 'web' });
+  await expect.poll(() => readdirSync(root), patiently).toEqual([]);
+  await expect.poll(() => metric(node, 'blocks'), patiently).toBe(0);
+});

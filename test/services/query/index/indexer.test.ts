@@ -1,0 +1,451 @@
+import { cpSync, existsSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { asLsn } from '../../../../src/lib/base/ids.js';
+import { Codec } from '../../../../src/lib/base/ports/compressor.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
+import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
+import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
+import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
+import type { Segment } from '../../../../src/services/query/common/blocks.js';
+import { localShard } from '../../../../src/services/query/common/local-shard.js';
+import { Indexer } from '../../../../src/services/query/index/indexer.js';
+import { readSegment } from '../../../../src/services/query/index/segment-cache.js';
+import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
+import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
+import { BatchReader } from '../../../../src/services/query/records/batch-reader.js';
+import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
+import { MemoryTransaction } from '../../../core/streams/support/memory-store.js';
+import { TestPartition } from '../../../core/streams/support/partition.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { inlineWorkers } from '../../../support/query.js';
+import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { containing, randomHex } from './support.js';
+
+const hourMs = 3_600_000;
+
+/** A node with one replica in memory, and its index in real files. */
+class Bench {
+  partition = new TestPartition();
+  indexer: Indexer;
+  hasReplica = true;
+  freeBytes = 1e9;
+  /** Runs while a task is under way. */
+  duringTask: (() => unknown) | undefined;
+  readonly clock = new ManualClock();
+  readonly root: string;
+  readonly warnings: string[] = [];
+  /** The topic of each task. */
+  readonly tasks: string[] = [];
+  readonly gauges = new Map<string, number>();
+  readonly #directory: string;
+  readonly #replica: StreamsReplica;
+  readonly #hex = randomHex(7);
+
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.root = `${directory}/search-index`;
+    this.partition.timeMs = 1_800_000_000_000;
+    const partition = (): TestPartition => this.partition;
+    this.#replica = {
+      partitionId: 1,
+      get machine() {
+        return partition().machine;
+      },
+      get reader() {
+        return partition().store;
+      },
+      get lsns() {
+        return { applied: partition().log.length };
+      },
+    } as unknown as StreamsReplica;
+    this.indexer = this.restart();
+  }
+
+  restart(): Indexer {
+    const inline = inlineWorkers([writeSegmentTask]);
+    const workers: Workers = {
+      run: async (task, input) => {
+        this.tasks.push((input as SegmentOrder).topic);
+        await this.duringTask?.();
+        return inline.run(task, input);
+      },
+    };
+    this.indexer = new Indexer({
+      environment: {
+        clock: this.clock,
+        disk: { ...nodeEnvironmentParts.disk, freeBytes: () => Promise.resolve(this.freeBytes) },
+        logger: { ...noLogger, warn: (message) => this.warnings.push(message) },
+        metrics: { ...noMetrics, gauge: (name) => ({ set: (value) => this.gauges.set(name, value) }) },
+      },
+      configuration: { query: { blockBytes: 1024, indexIntervalMs: 1000 }, disk: { lowWaterMarkBytes: 1000 } },
+      workers,
+      router: { replicas: () => (this.hasReplica ? [this.#replica] : []), replicaOfStream: () => this.#replica },
+      dataDirectory: this.#directory,
+    });
+    return this.indexer;
+  }
+
+  /** Two records a batch; with the usual length each batch is a block. */
+  async append(name: string, batches: number, digits = 400): Promise<void> {
+    if (this.partition.machine.streamByName(name) === undefined) this.partition.create(name);
+    for (let batch = 0; batch < batches; batch += 1) {
+      this.partition.timeMs += 1;
+      await this.partition.append(name, [this.#hex(digits), this.#hex(digits)], {}, Codec.none);
+    }
+  }
+
+  trim(name: string, firstSeq: number): void {
+    this.partition.run({ type: 'set-first-seq', streamId: this.partition.view(name).id, firstSeq });
+  }
+
+  resetTime(name: string, backMs: number): void {
+    this.partition.timeMs -= backMs;
+    this.partition.run(resetTimeCommand(this.partition.view(name).id, this.partition.timeMs));
+  }
+
+  /** The replica has only its first `entries`, in another store. */
+  loseAllBut(entries: number): void {
+    const { log, timeMs } = this.partition;
+    this.partition = new TestPartition();
+    this.partition.applyEntries(log.slice(0, entries));
+    this.partition.timeMs = timeMs;
+  }
+
+  /** Twice, an hour apart, so that replaced files are gone and no failure is waited out. */
+  async settle(): Promise<void> {
+    for (let round = 0; round < 2; round += 1) {
+      this.clock.nowMs += hourMs;
+      await this.indexer.catchUp();
+    }
+  }
+
+  segments(name: string): Promise<readonly Segment[]> {
+    return this.indexer.segmentsOf(this.partition.view(name));
+  }
+
+  files(): string[] {
+    const names = existsSync(this.root) ? readdirSync(this.root, { recursive: true, encoding: 'utf8' }) : [];
+    return names.filter((name) => name.includes('/')).map((name) => `${this.root}/${name}`);
+  }
+
+  /** Holds all that the index says against the records, as a search would use it. Answers how many retained records it has. */
+  async indexed(name: string): Promise<number> {
+    const { id, firstSeq, nextSeq } = this.partition.view(name);
+    const reader = new BatchReader(name);
+    let [count, endSeq] = [0, 0];
+    for (const segment of await this.segments(name)) {
+      expect(segment.fromSeq).toBeGreaterThanOrEqual(endSeq);
+      expect((endSeq = segment.toSeq)).toBeLessThanOrEqual(nextSeq);
+      const blocks = readSegment(segment);
+      if (blocks === undefined) this.indexer.discard(segment);
+      for (const block of blocks?.filter(({ toSeq }) => toSeq > firstSeq) ?? []) {
+        const range = { fromSeq: Math.max(firstSeq, block.fromSeq), toSeq: block.toSeq };
+        for (const batch of await localShard(this.#replica, id).load(range, 1e9)) {
+          for (reader.open(batch); reader.next(); count += 1) {
+            const time = reader.timeNanos();
+            const isInTime = [segment, block].every(({ minNanos, maxNanos }) => minNanos <= time && time <= maxNanos);
+            const isHeld = block.mayMeet(containing(reader.bytes.subarray(reader.start, reader.start + 40)));
+            if (!isInTime || !isHeld) expect.fail(`the index rules out seq ${reader.seq}`);
+          }
+        }
+      }
+    }
+    return count;
+  }
+}
+
+async function indexedBench(batches: number): Promise<Bench> {
+  const bench = new Bench(await temporaryDirectory());
+  await bench.append('web', batches);
+  await bench.settle();
+  expect(await bench.indexed('web')).toBe(2 * batches);
+  return bench;
+}
+
+describe('the indexer', () => {
+  it('indexes what was stored before, and takes its files again after a restart', async () => {
+    const bench = await indexedBench(70);
+    const segments = await bench.segments('web');
+    expect(segments.map((segment) => segment.blockCount)).toEqual([32, 32, 6]);
+    bench.tasks.length = 0;
+    bench.restart();
+    expect(await bench.segments('web')).toEqual(segments);
+    await bench.settle();
+    expect([bench.tasks, bench.warnings]).toEqual([[], []]);
+    expect(Object.fromEntries(bench.gauges)).toEqual({
+      logboom_index_bytes: bench.files().reduce((total, path) => total + statSync(path).size, 0),
+      logboom_index_blocks: 70,
+      logboom_index_unindexed_records: 0,
+      logboom_index_waiting_streams: 0,
+    });
+  });
+
+  it('keeps a slow stream in few files, with less than a block left over', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    for (let batch = 1; batch <= 121; batch += 1) {
+      await bench.append('web', 1, 60);
+      await bench.indexer.catchUp();
+      expect((await bench.segments('web')).at(-1)?.toSeq ?? 0).toBe(6 * Math.floor(batch / 3));
+    }
+    await bench.settle();
+    expect((await bench.segments('web')).map((segment) => segment.blockCount)).toEqual([32, 8]);
+    expect(bench.files()).toHaveLength(2);
+    expect(await bench.indexed('web')).toBe(240);
+    expect(bench.gauges.get('logboom_index_unindexed_records')).toBe(2);
+  });
+
+  it('leaves a merged file to the searches that were told of it', async () => {
+    const bench = await indexedBench(1);
+    const [told] = await bench.segments('web');
+    await bench.append('web', 1);
+    await bench.indexer.catchUp();
+    expect(await bench.segments('web')).toMatchObject([{ blockCount: 2 }]);
+    expect(told && readSegment(told)).toHaveLength(1);
+    bench.restart();
+    expect(await bench.segments('web')).toMatchObject([{ blockCount: 2 }]);
+  });
+
+  it('misses no growth during a step that found nothing to do', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 1, 100);
+    const more = await bench.partition.appendCommand('web', ['x'.repeat(2000)]);
+    bench.partition.store.beforeRead = () => {
+      bench.partition.store.beforeRead = undefined;
+      bench.partition.run(more);
+      bench.clock.nowMs += hourMs;
+    };
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(3);
+  });
+
+  it('lets streams take turns', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('large', 97);
+    await bench.append('small', 33);
+    await bench.indexer.catchUp();
+    expect(bench.tasks).toEqual(['large', 'small', 'large', 'small', 'large', 'large']);
+  });
+
+  it('runs no task and makes no folder for little, and reads nothing while streams are idle', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    for (let stream = 0; stream < 200; stream += 1) await bench.append(`tiny-${stream}`, 1, 5);
+    await bench.settle();
+    expect(bench.partition.store.scans).toBe(0);
+    await bench.append('short', 1, 100);
+    await bench.settle();
+    expect([bench.tasks, existsSync(bench.root)]).toEqual([[], false]);
+    await bench.append('web', 3);
+    await bench.settle();
+    bench.partition.store.beforeRead = () => expect.fail('the store is read');
+    await bench.settle();
+    expect(bench.warnings).toEqual([]);
+  });
+
+  it('deletes files behind retention, also when that was while the node was down', async () => {
+    const bench = await indexedBench(70);
+    bench.trim('web', 66);
+    await bench.partition.clear();
+    await bench.settle();
+    expect([bench.files().length, await bench.indexed('web')]).toEqual([2, 74]);
+    bench.trim('web', 140);
+    bench.restart();
+    await bench.settle();
+    expect([bench.files(), bench.warnings]).toEqual([[], []]);
+  });
+
+  it('deletes the index of a stream that is switched off, gone from the node, or deleted', async () => {
+    const bench = await indexedBench(3);
+    const { partition } = bench;
+    const setDisabled = (indexDisabled: boolean): unknown =>
+      partition.run(updateStreamCommand(partition.view('web'), { indexDisabled }, partition.limits));
+    const afterwards = async (): Promise<number> => {
+      await bench.settle();
+      return readdirSync(bench.root).length;
+    };
+    setDisabled(true);
+    expect(await bench.segments('web')).toEqual([]);
+    expect(await afterwards()).toBe(0);
+    setDisabled(false);
+    expect(await afterwards()).toBe(1);
+    bench.hasReplica = false;
+    expect(await afterwards()).toBe(0);
+    bench.hasReplica = true;
+    expect(await afterwards()).toBe(1);
+    partition.run(deleteStreamCommand(partition.view('web')));
+    bench.restart();
+    expect(await afterwards()).toBe(0);
+  });
+
+  it('builds a damaged or missing file again, and no other', async () => {
+    const bench = await indexedBench(70);
+    const segments = await bench.segments('web');
+    truncateSync(segments[1]?.path ?? '', 100);
+    bench.tasks.length = 0;
+    expect(await bench.indexed('web')).toBe(76);
+    await bench.settle();
+    expect([await bench.segments('web'), bench.tasks]).toEqual([segments, ['web']]);
+    expect(await bench.indexed('web')).toBe(140);
+    rmSync(bench.root, { recursive: true });
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(140);
+  });
+});
+
+describe('an index is not taken for that of other records:', () => {
+  it('of a stream that was made again, or forked, even when the files are copied to it', async () => {
+    const bench = await indexedBench(3);
+    const { partition } = bench;
+    const folder = async (): Promise<string> => dirname((await bench.segments('web'))[0]?.path ?? '');
+    const saved = await temporaryDirectory();
+    const changes = [
+      () => partition.run(deleteStreamCommand(partition.view('web'))),
+      () => {
+        const transaction = new MemoryTransaction(partition.store);
+        transaction.lsn = asLsn(partition.log.push(new Uint8Array(0)));
+        partition.machine.fork(transaction.lsn, [partition.view('web').id], 1, transaction);
+        transaction.commit();
+        partition.machine.publish();
+      },
+    ];
+    for (const change of changes) {
+      cpSync(await folder(), saved, { recursive: true });
+      change();
+      await bench.append('web', 3);
+      expect(await bench.segments('web')).toEqual([]);
+      await bench.settle();
+      const own = await folder();
+      expect(readdirSync(bench.root)).toHaveLength(1);
+      rmSync(own, { recursive: true });
+      cpSync(saved, own, { recursive: true });
+      bench.restart();
+      expect(await bench.segments('web')).toEqual([]);
+      await bench.settle();
+    }
+    expect([bench.files().length, await bench.indexed('web')]).toEqual([1, 12]);
+  });
+
+  it.each(['a restart', 'a new store'])('of records that were lost and whose seqs were used again: %s', async (how) => {
+    const bench = await indexedBench(40);
+    bench.loseAllBut(1 + 36);
+    await bench.append('web', 5);
+    if (how === 'a restart') bench.restart();
+    expect(await bench.indexed('web')).toBe(64);
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(82);
+  });
+
+  it('of records whose append time was set back, while older ones keep their files', async () => {
+    const bench = await indexedBench(32);
+    bench.partition.timeMs += 10 * hourMs;
+    await bench.append('web', 4);
+    await bench.settle();
+    bench.resetTime('web', 9 * hourMs);
+    expect(await bench.indexed('web')).toBe(64);
+    bench.duringTask = () => {
+      bench.duringTask = undefined;
+      bench.resetTime('web', hourMs / 2);
+    };
+    await bench.indexer.catchUp();
+    await bench.indexed('web');
+    await bench.settle();
+    expect([bench.files().length, await bench.indexed('web')]).toEqual([2, 72]);
+  });
+
+  it('whatever happens, and whenever', async () => {
+    const seq = (bench: Bench, draw: number): number => {
+      const { firstSeq, nextSeq } = bench.partition.view('web');
+      return firstSeq + 2 * (draw % ((nextSeq - firstSeq) / 2 + 1));
+    };
+    const file = (bench: Bench, draw: number): string | undefined => bench.files()[draw % bench.files().length];
+    const events: Record<string, (bench: Bench, draw: number) => unknown> = {
+      append: (bench, draw) => bench.append('web', 1 + (draw % 40)),
+      appendLittle: (bench, draw) => bench.append('web', 1 + (draw % 5), 50),
+      trim: (bench, draw) => bench.trim('web', seq(bench, draw)),
+      reset: (bench, draw) => bench.resetTime('web', draw % 30),
+      lose: (bench, draw) => bench.loseAllBut(Math.max(1, bench.partition.log.length - (draw % 10))),
+      cut: (bench, draw) => file(bench, draw) && truncateSync(file(bench, draw) ?? '', draw % 300),
+      wipe: (bench) => rmSync(bench.root, { recursive: true, force: true }),
+      wait: (bench) => (bench.clock.nowMs += 3000),
+      search: (bench) => bench.indexed('web'),
+    };
+    const event = fc.tuple(fc.constantFrom('append', ...Object.keys(events)), fc.nat(1000));
+    const when = fc.constantFrom('before a round', 'during a task', 'before a restart', 'alone');
+    const directory = await temporaryDirectory();
+    const property = fc.asyncProperty(
+      fc.array(fc.tuple(event, when), { minLength: 8, maxLength: 14 }),
+      async (plan) => {
+        const bench = new Bench(directory);
+        rmSync(bench.root, { recursive: true, force: true });
+        await bench.append('web', 3);
+        for (const [[name, draw], moment] of plan) {
+          const happen = (): unknown => ((bench.duringTask = undefined), events[name]?.(bench, draw));
+          if (moment === 'during a task') {
+            bench.duringTask = happen;
+            await bench.append('web', 2);
+          } else await happen();
+          if (moment === 'before a restart') bench.restart();
+          if (moment !== 'alone') await bench.indexer.catchUp();
+          bench.duringTask = undefined;
+          await bench.indexed('web');
+        }
+        // Damage is found by searches, one file at a time.
+        for (let round = 0; round < 3; round += 1) await bench.indexed('web').then(() => bench.settle());
+        const { firstSeq, nextSeq } = bench.partition.view('web');
+        expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBeLessThanOrEqual(4);
+        expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
+        expect(bench.warnings.filter((warning) => !warning.includes('missing or corrupt'))).toEqual([]);
+      },
+    );
+    await fc.assert(property, { numRuns: rounds(5, 200) });
+  });
+});
+
+describe('trouble costs only speed:', () => {
+  it('nothing is written near the low-water mark, and it is said once', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.freeBytes = 1100;
+    for (const name of ['one', 'two', 'three']) await bench.append(name, 2);
+    await bench.indexer.catchUp();
+    expect([bench.tasks, bench.warnings.length]).toEqual([[], 1]);
+    expect(bench.gauges.get('logboom_index_waiting_streams')).toBe(3);
+    bench.freeBytes = 1e9;
+    await bench.settle();
+    expect(await bench.indexed('three')).toBe(4);
+  });
+
+  it('a folder that cannot be written is tried less and less often', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 2);
+    bench.duringTask = () => writeFileSync(bench.root, 'in the way');
+    for (let second = 0; second < 50; second += 1) {
+      rmSync(bench.root, { force: true });
+      await bench.indexer.catchUp();
+      bench.clock.nowMs += 1000;
+    }
+    expect([bench.tasks.length, bench.warnings.length, await bench.segments('web')]).toEqual([6, 1, []]);
+    bench.duringTask = undefined;
+    rmSync(bench.root, { force: true });
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(4);
+  });
+
+  it('the blocks around a batch that the store has lost are indexed, and its own rules nothing out', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 5);
+    bench.partition.store.records.delete(1 + 2);
+    await bench.settle();
+    const blocks = (await bench.segments('web')).flatMap((segment) => readSegment(segment) ?? []);
+    const anything = containing('not in any of these records');
+    expect(blocks.map((block) => [block.fromSeq, block.mayMeet(anything)])).toEqual([
+      [0, false],
+      [2, true],
+      [6, false],
+      [8, false],
+    ]);
+    expect(bench.warnings).toEqual(['search indexer skipped a corrupt batch']);
+  });
+});

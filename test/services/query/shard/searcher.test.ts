@@ -1,0 +1,334 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
+import { Hit, ListSourcesResponse, QueryResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
+import { allTime } from '../../../../src/services/query/common/records.js';
+import type { SeqRange, TimeRange } from '../../../../src/services/query/common/records.js';
+import type {
+  HitKey,
+  HitsSearch,
+  ShardResult,
+  ShardSearch,
+  Work,
+} from '../../../../src/services/query/common/shard-search.js';
+import { evaluateTask } from '../../../../src/services/query/metrics/tasks.js';
+import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.js';
+import { unpackBatches } from '../../../../src/services/query/scan/packing.js';
+import { scanTask } from '../../../../src/services/query/scan/tasks.js';
+import { rounds } from '../../../support/rounds.js';
+import { bytesOf, FakeShard, limits } from './fake-shard.js';
+import type { Layout, Line, SegmentState } from './fake-shard.js';
+
+const second = 1_000_000_000n;
+const options = { signal: new AbortController().signal, onProgress: () => undefined };
+const everything = (shard: FakeShard): SeqRange => ({ fromSeq: 0, toSeq: shard.stream().nextSeq });
+const run = (shard: FakeShard, search: ShardSearch, range = everything(shard)): Promise<ShardResult> =>
+  shard.searcher().search(shard, range, search, options);
+const hitsOf = (search: Partial<HitsSearch> = {}): HitsSearch => ({
+  type: 'hits',
+  query: '{}',
+  time: allTime,
+  direction: 'backward',
+  limit: 100,
+  bytesMax: 2 ** 20,
+  ...search,
+});
+const linesOf = (count: number, line: (seq: number) => Partial<Line> = () => ({})): Line[] =>
+  Array.from({ length: count }, (_, seq) => ({
+    line: `error ${seq}.`,
+    timeNanos: BigInt(seq) * second,
+    labels: { app: 'web' },
+    ...line(seq),
+  }));
+
+const filters: Record<string, (line: Line) => boolean> = {
+  '{}': () => true,
+  '{app="web"}': ({ labels }) => labels.app === 'web',
+  '{user="error"}': ({ attributes }) => attributes?.['user'] === 'error',
+  '{} |= "error"': ({ line }) => line.includes('error'),
+  '{app!="web"} |= "disk" |= "error"': ({ line, labels }) =>
+    labels.app !== 'web' && line.includes('disk') && line.includes('error'),
+  '{} |= "错误" or "ok"': ({ line }) => /错误|ok/.test(line),
+  '{} |~ "(?i)disk"': ({ line }) => /disk/iu.test(line),
+  '{} != "error"': ({ line }) => !line.includes('error'),
+};
+
+const seconds = fc.integer({ min: -2, max: 12 }).map((count) => BigInt(count) * second);
+const small = fc.integer({ min: 1, max: 4 });
+const words = fc.constantFrom('error', 'disk', 'DI\u017f\u212a', 'Disk', 'ok', '错误', 'err');
+const cases = fc.record({
+  lines: fc.array(
+    fc.record({
+      line: fc.array(words, { maxLength: 3 }).map((each) => each.join(' ')),
+      timeNanos: seconds,
+      labels: fc.record({ app: fc.constantFrom('web', 'db', 'error') }),
+      attributes: fc.constantFrom<Record<string, string>>({}, {}, {}, { user: 'error' }),
+    }),
+    { maxLength: 80, size: 'max' },
+  ),
+  isInOrder: fc.boolean(),
+  layout: fc.record({
+    batchRecords: small,
+    blockBatches: small,
+    segmentBlocks: small,
+    batchesMax: fc.integer({ min: 1, max: 9 }),
+    states: fc.array(fc.constantFrom<SegmentState>('whole', 'whole', 'absent', 'damaged', 'without sources'), {
+      minLength: 1,
+    }),
+  }),
+  cuts: fc.tuple(fc.nat(9), fc.nat(9)),
+  time: fc.option(fc.record({ startNanos: seconds, endNanos: seconds.map((end) => end + 5n * second) }), {
+    nil: allTime,
+    freq: 2,
+  }),
+  query: fc.constantFrom(...Object.keys(filters)),
+});
+
+interface Case {
+  readonly lines: readonly Line[];
+  readonly isInOrder: boolean;
+  readonly layout: Layout;
+  readonly cuts: readonly [number, number];
+  readonly time: TimeRange;
+  readonly query: string;
+}
+
+function setUp({ lines: given, isInOrder, layout, cuts, query }: Case, time: TimeRange) {
+  const lines = isInOrder ? given.toSorted((a, b) => Number(a.timeNanos - b.timeNanos)) : given;
+  const shard = new FakeShard(lines, layout);
+  const fromSeq = Math.min(cuts[0], lines.length);
+  const range = { fromSeq, toSeq: Math.max(fromSeq, lines.length - cuts[1]) };
+  const matches = lines
+    .map((line, seq) => ({ ...line, seq }))
+    .slice(range.fromSeq, range.toSeq)
+    .filter((line) => filters[query]?.(line) && line.timeNanos >= time.startNanos && line.timeNanos < time.endNanos);
+  return { shard, range, matches };
+}
+
+function expectTruthful(work: Work, shard: FakeShard, { fromSeq, toSeq }: SeqRange): void {
+  const blocks = shard.segments
+    .filter((each) => Math.max(fromSeq, each.fromSeq) < Math.min(toSeq, each.toSeq) && !shard.discarded.includes(each))
+    .reduce((sum, { blockCount }) => sum + blockCount, 0);
+  expect(work.blocksSkipped + work.blocksCounted + work.blocksScanned).toBe(blocks);
+  expect([work.recordsDone, work.recordsTotal]).toEqual([toSeq - fromSeq, toSeq - fromSeq]);
+  expect(shard.discarded.splice(0).filter(({ path }) => shard.blocks.has(path))).toEqual([]);
+}
+
+describe('with any layout of batches and any state of the index', () => {
+  test('pages hold what filtering and sorting gives', async () => {
+    const pages = fc.record({
+      direction: fc.constantFrom('forward' as const, 'backward' as const),
+      limit: fc.integer({ min: 1, max: 30 }),
+      bytesMax: fc.constantFrom(1, 400, 2 ** 20, 2 ** 20),
+    });
+    const property = fc.asyncProperty(cases, pages, async (given, page) => {
+      const { shard, range, matches } = setUp(given, given.time);
+      const left = matches.toSorted((a, b) => Number(a.timeNanos - b.timeNanos));
+      if (page.direction === 'backward') left.reverse();
+      for (let after: HitKey | undefined, hasMore = true; hasMore;) {
+        const result = await run(shard, hitsOf({ ...page, query: given.query, time: given.time, after }), range);
+        const { hits } = result;
+        const decoded = hits.map(({ bytes }) => Hit.decode(bytes));
+        expect(decoded.map(({ topic, shard, seq, line }) => [topic, shard, seq, Buffer.from(line).toString()])).toEqual(
+          left.splice(0, hits.length).map(({ seq, line }) => ['app', 3, seq, line]),
+        );
+        const isFull = (count: number): boolean =>
+          count >= page.limit || hits.slice(0, count).reduce((sum, hit) => sum + hit.bytes.length, 0) >= page.bytesMax;
+        expect(isFull(Math.max(0, hits.length - 1))).toBe(false);
+        ({ hasMore } = result);
+        if (hasMore) expect(isFull(hits.length)).toBe(true);
+        expectTruthful(result.work, shard, range);
+        after = hits.at(-1);
+      }
+      expect(left).toEqual([]);
+    });
+    await fc.assert(property, { numRuns: rounds(60, 3000) });
+  });
+
+  test('hits beyond a time are left out, and none of them lies below the seq that is told', async () => {
+    const directions = fc.constantFrom('forward' as const, 'backward' as const);
+    const property = fc.asyncProperty(cases, directions, seconds, small, async (given, direction, untilNanos, few) => {
+      const { shard, range, matches } = setUp(given, given.time);
+      const all = matches.toSorted((a, b) => Number(a.timeNanos - b.timeNanos));
+      if (direction === 'backward') all.reverse();
+      const limit = few ** 3;
+      const search = hitsOf({ query: given.query, time: given.time, direction, untilNanos, limit });
+      const { hits, hasMore, restFromSeq } = await run(shard, search, range);
+      const wanted = all.filter(({ timeNanos }) =>
+        direction === 'forward' ? timeNanos <= untilNanos : timeNanos >= untilNanos,
+      );
+      expect(hits.map(({ seq }) => seq)).toEqual(wanted.slice(0, limit).map(({ seq }) => seq));
+      if (wanted.length !== limit) expect(hasMore).toBe(wanted.length > limit);
+      expect(restFromSeq).toBeLessThanOrEqual(Math.min(range.toSeq, ...all.slice(hits.length).map(({ seq }) => seq)));
+    });
+    await fc.assert(property, { numRuns: rounds(40, 3000) });
+  });
+
+  test('sources are counted as the records are', async () => {
+    const property = fc.asyncProperty(cases, small, async (given, limit) => {
+      const { query: selector, time } = given;
+      const { shard, range, matches } = setUp(given, time);
+      const search = { type: 'sources', selector, time, by: ['app'], namesOnly: false, limit } as const;
+      const { partial, work } = await run(shard, search, range);
+      const expected = [...new Set(matches.map(({ labels }) => labels.app))].sort().map((value) => {
+        const own = matches.filter(({ labels }) => labels.app === value);
+        return { labels: [{ key: 'app', value }], records: own.length, bytes: bytesOf(own) };
+      });
+      expect(ListSourcesResponse.decode(partial)).toMatchObject({
+        sources: expected.slice(0, limit),
+        truncated: expected.length > limit,
+      });
+      expectTruthful(work, shard, range);
+      const names = await run(shard, { ...search, by: [], namesOnly: true }, range);
+      expect(ListSourcesResponse.decode(names.partial)).toMatchObject({
+        sources: [],
+        labelNames: matches.length === 0 ? [] : ['app', 'topic'].slice(0, limit),
+      });
+    });
+    await fc.assert(property, { numRuns: rounds(50, 3000) });
+  });
+
+  test('samples are counted as the records are', async () => {
+    const property = fc.asyncProperty(cases, seconds, async (given, firstNanos) => {
+      const time = { startNanos: firstNanos - 8n * second + 1n, endNanos: firstNanos + 1n };
+      const { shard, range, matches } = setUp(given, time);
+      const query = `sum(count_over_time(${given.query} [8s]))`;
+      const steps = { firstNanos, stepNanos: second, count: 1 };
+      const { partial, work } = await run(shard, { type: 'samples', query, leaf: 0, steps }, range);
+      const { messages } = await evaluateTask.run({ query, steps, isInstant: true, limits, partials: [partial] });
+      const values = QueryResponse.decode(Buffer.concat(messages)).series.flatMap((series) => series.values);
+      expect(values).toEqual(matches.length === 0 ? [] : [matches.length]);
+      expectTruthful(work, shard, range);
+    });
+    await fc.assert(property, { numRuns: rounds(50, 3000) });
+  });
+});
+
+describe('the work of a search', () => {
+  const layout = { batchRecords: 25, blockBatches: 2, segmentBlocks: 16 };
+
+  test('for the newest matches does not grow with the shard', async () => {
+    for (const records of [1600, 8000]) {
+      const shard = new FakeShard(linesOf(records), layout);
+      const { hits, hasMore, work } = await run(shard, hitsOf({ query: '{} |= "error"', limit: 40 }));
+      expect([hits[0]?.seq, hits.length, hasMore]).toEqual([records - 1, 40, true]);
+      expect([work.blocksScanned, work.recordsScanned, shard.segmentsRead]).toEqual([1, 50, 1]);
+    }
+  });
+
+  test.each(['forward', 'backward'] as const)(
+    'is linear when paging %s through equal timestamps',
+    async (direction) => {
+      const shard = new FakeShard(
+        linesOf(2000, () => ({ timeNanos: 5n })),
+        layout,
+      );
+      let [found, scanned] = [0, 0];
+      for (let after: HitKey | undefined, hasMore = true; hasMore;) {
+        const result = await run(shard, hitsOf({ direction, after, limit: 70 }));
+        [after, hasMore] = [result.hits.at(-1), result.hasMore];
+        found += result.hits.length;
+        scanned += result.work.recordsScanned;
+      }
+      expect(found).toBe(2000);
+      expect(scanned).toBeLessThan(4 * 2000);
+    },
+  );
+
+  test('is one block for a rare text, and none for a count by label', async () => {
+    const shard = new FakeShard(linesOf(2000), layout);
+    const rare = await run(shard, hitsOf({ query: '{} |= "error 777."' }));
+    expect(rare).toMatchObject({ hits: [{ seq: 777 }], hasMore: false, work: { blocksScanned: 1, blocksSkipped: 39 } });
+    const query = 'sum by (app) (count_over_time({}[1d]))';
+    const steps = { firstNanos: 3000n * second, stepNanos: second, count: 1 };
+    const counted = await run(shard, { type: 'samples', query, leaf: 0, steps });
+    expect([counted.work.blocksCounted, shard.loads]).toEqual([40, 1]);
+  });
+
+  test('is cut into tasks by uncompressed bytes', async () => {
+    const line = 'x'.repeat(2 ** 20);
+    const shard = new FakeShard(
+      linesOf(40, () => ({ line })),
+      { batchRecords: 1, blockBatches: 1, segmentBlocks: 1, states: ['absent'] },
+    );
+    const batchCounts: number[] = [];
+    const workers: Workers = {
+      run(task, input, ...rest) {
+        if (task.name === scanTask.name) batchCounts.push(unpackBatches((input as ScanInput).batches).length);
+        return shard.workers.run(task, input, ...rest);
+      },
+    };
+    const { work } = await shard
+      .searcher(workers)
+      .search(shard, everything(shard), hitsOf({ query: '{} |= "absent"' }), options);
+    expect([shard.loads, work.recordsUnindexed]).toEqual([1, 40]);
+    expect(Math.max(...batchCounts)).toBeLessThanOrEqual(16);
+  });
+
+  test('merges the results of more tasks than it holds', async () => {
+    const one = { batchRecords: 1, blockBatches: 1, segmentBlocks: 1, batchesMax: 1, states: ['absent'] } as const;
+    const shard = new FakeShard(linesOf(600), one);
+    const search = { type: 'sources', selector: '', time: allTime, by: [], namesOnly: false, limit: 9 } as const;
+    expect(ListSourcesResponse.decode((await run(shard, search)).partial).sources).toMatchObject([{ records: 600 }]);
+  });
+});
+
+describe('a search that is disturbed', () => {
+  const layout = { batchRecords: 5, blockBatches: 2, segmentBlocks: 2, batchesMax: 1 };
+  const all = hitsOf({ direction: 'forward', limit: 1000 });
+
+  test.each(['whole', 'absent', 'damaged'] as const)('names what retention took, with %s segments', async (state) => {
+    const shard = new FakeShard(linesOf(200), { ...layout, states: [state] });
+    shard.firstSeq = 7;
+    shard.beforeLoad = () => void (shard.firstSeq = shard.loads < 4 ? 7 : 153);
+    const { hits, trimmed, work } = await run(shard, all);
+    const lost = trimmed.flatMap(({ fromSeq, toSeq }) =>
+      Array.from({ length: toSeq - fromSeq }, (_, at) => fromSeq + at),
+    );
+    expect([...hits.map(({ seq }) => seq), ...lost].sort((a, b) => a - b)).toEqual([...Array(200).keys()]);
+    expect([trimmed[0], trimmed.at(-1)?.toSeq, work.recordsDone]).toEqual([{ fromSeq: 0, toSeq: 7 }, 153, 200]);
+  });
+
+  test('fails with the first error, and starts nothing after it', async () => {
+    const shard = new FakeShard(linesOf(200), layout);
+    shard.beforeLoad = () => {
+      if (shard.loads >= 9) throw new LogboomError('DATA_CORRUPT', `load ${shard.loads}`);
+    };
+    await expect(run(shard, all)).rejects.toThrow('load 9');
+    expect(shard.loads).toBeLessThan(12);
+  });
+
+  test('reports progress, and stops on abort while a load hangs', async () => {
+    const shard = new FakeShard(linesOf(200), layout);
+    const leaving = new AbortController();
+    const progress: Work[] = [];
+    let fail: (error: Error) => void = () => undefined;
+    shard.beforeLoad = () => {
+      if (shard.loads < 9) return undefined;
+      leaving.abort(new Error('the caller left'));
+      return new Promise((_, reject) => (fail = reject));
+    };
+    const search = shard
+      .searcher()
+      .search(shard, everything(shard), all, { signal: leaving.signal, onProgress: (work) => progress.push(work) });
+    await expect(search).rejects.toThrow('the caller left');
+    fail(new Error('late, and heard by nobody'));
+    await new Promise((resolve) => setImmediate(resolve));
+    expect([shard.loads, progress]).toMatchObject([9, [{ recordsTotal: 200 }]]);
+  });
+});
+
+test('all searches together load a few runs of batches at a time', async () => {
+  const shard = new FakeShard(linesOf(20), { batchRecords: 1, blockBatches: 2, segmentBlocks: 2, states: ['absent'] });
+  let [loading, most] = [0, 0];
+  shard.beforeLoad = async () => {
+    most = Math.max(most, ++loading);
+    await new Promise((resolve) => setImmediate(resolve));
+    loading -= 1;
+  };
+  const searcher = shard.searcher();
+  const searches = Array.from({ length: 10 }, () => searcher.search(shard, everything(shard), hitsOf(), options));
+  expect((await Promise.all(searches)).map(({ hits }) => hits.length)).toEqual(Array(10).fill(20));
+  expect(most).toBe(3);
+});
