@@ -63,8 +63,11 @@ class TopicWriter extends GroupActor {
 
   async run(shardCount: () => number): Promise<void> {
     const { client } = this.startProcess();
+    let known = shardCount();
     while (this.isRunning()) {
-      const shard = this.random.integer(0, shardCount() - 1);
+      // A group from the newest record could miss only what a new shard gets before its first lease.
+      const isNew = this.plan.startsAtNewest && known < shardCount();
+      const shard = isNew ? known++ : this.random.integer(0, shardCount() - 1);
       const values = Array.from({ length: this.random.integer(1, 4) }, () =>
         `${topicName}-${(this.#issued += 1)}`.padEnd(recordBytes, '.'),
       );
