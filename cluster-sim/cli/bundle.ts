@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { isSourceMutant, sourceMutants, type Patch, type SourceMutant } from '../mutants/source-mutants.js';
 
@@ -45,6 +46,18 @@ export function applyPatches(mutant: string, patches: readonly Patch[]): Map<str
   return texts;
 }
 
+/** The server's modules find files, such as those of proto/, from their own place and not from that of the bundle. */
+const sourceUrls: Plugin = {
+  name: 'source-urls',
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.ts$/ }, ({ path: file }) => {
+      if (!file.startsWith(path.join(root, 'src'))) return undefined;
+      const url = JSON.stringify(pathToFileURL(file).href);
+      return { contents: readFileSync(file, 'utf8').replaceAll('import.meta.url', url), loader: 'ts' };
+    });
+  },
+};
+
 function patchPlugin(mutant: SourceMutant): Plugin {
   const marker = { file: 'cluster-sim/mutants/patched-mutant.ts', find: '= undefined;', replace: `= '${mutant}';` };
   const texts = applyPatches(mutant, [...sourceMutants[mutant].patches, marker]);
@@ -79,7 +92,7 @@ export async function bundle(entry: string, mutant?: SourceMutant): Promise<stri
     sourcesContent: false,
     // The global `Buffer` is a getter, which optimized code does not look through.
     inject: ['scripts/buffer-shim.mjs'],
-    plugins: mutant === undefined ? [] : [patchPlugin(mutant)],
+    plugins: mutant === undefined ? [sourceUrls] : [patchPlugin(mutant), sourceUrls],
     outfile: path.join(cache, `${name}.mjs`),
     write: false,
     logLevel: 'silent',
