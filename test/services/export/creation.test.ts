@@ -4,6 +4,7 @@ import { exportsLocation } from '../../../cluster-sim/exports/export-world.js';
 import { makePlan } from '../../../cluster-sim/faults/make-plan.js';
 import { Places, unusable } from '../../../src/services/export/places/places.js';
 import { append, simulate } from '../groups/support.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
 
 const definition = { name: 'e', topic: 't', location: `${exportsLocation}/e` };
 const plan = { export: { ...makePlan(1, 'exports', 0).export!, faultChance: 0, outageChance: 0, networkMsMax: 1 } };
@@ -27,3 +28,16 @@ test.each([true, false])('a refused creation whose deletions arrive late does no
     expect((await call('FlushExport', { name: 'e' })).export).toMatchObject({ state: 'running', lagRecords: 0 });
   }, plan),
 );
+
+test('a node of release 0.2.0, which knows no trial marker, can still refuse a location', () =>
+  simulate(async ({ call }) => {
+    const open = vi
+      .spyOn(Places.prototype, 'open')
+      .mockImplementation((_place, _access, _signal, kind) =>
+        Promise.reject(
+          kind === 'trial' ? new LogboomError('UNIMPLEMENTED', 'no such method') : unusable('not mounted'),
+        ),
+      );
+    onTestFinished(() => open.mockRestore());
+    await expect(call('CreateExport', { definition })).rejects.toThrow('cannot use the location: not mounted');
+  }, plan));

@@ -65,11 +65,15 @@ export class Creation {
     requireRoom(await table.read(signal), wanted);
     const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);
-    const confirm = (markerId: number, kind: MarkerKind): Promise<void> =>
-      this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal);
+    let hasOlderNodes = false;
+    const confirm = async (markerId: number, kind: MarkerKind): Promise<void> => {
+      ({ hasOlderNodes } = await this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal));
+    };
     const markerId = await places.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
       throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
     });
+    // Nodes of release 0.2.0 can check only the marker itself.
+    if (hasOlderNodes) await confirm(markerId, 'final');
     const createdUnixMs = Math.floor(environment.clock.wallMs());
     await table.change(signal, (state) => {
       requireRoom(state, wanted);
@@ -90,14 +94,23 @@ export class Creation {
   }
 
   /** A node that does not answer is no obstacle: it reads the marker too before it writes. */
-  async #checkOtherNodes(call: string, check: z.infer<typeof checkSchema>, signal: AbortSignal): Promise<void> {
+  async #checkOtherNodes(
+    call: string,
+    check: z.infer<typeof checkSchema>,
+    signal: AbortSignal,
+  ): Promise<{ hasOlderNodes: boolean }> {
     const { peers, nodes } = this.#parts;
+    let hasOlderNodes = false;
     const problems = nodes.known.map(async ({ id }) => {
-      const answer = await peers.call(id, call, Buffer.from(JSON.stringify(check))).catch(() => new Uint8Array());
+      const answer = await peers.call(id, call, Buffer.from(JSON.stringify(check))).catch((error: unknown) => {
+        hasOlderNodes ||= isLogboomError(error, 'UNIMPLEMENTED');
+        return new Uint8Array();
+      });
       return answer.length === 0 ? [] : [`node ${id} cannot use the location: ${new TextDecoder().decode(answer)}`];
     });
     const [problem] = (await orAborted(Promise.all(problems), signal)).flat();
     if (problem !== undefined) throw unusable(problem);
+    return { hasOlderNodes };
   }
 }
 

@@ -128,7 +128,8 @@ export class Places {
         await confirm(id, 'trial');
       } finally {
         // A copy that stays behind does no harm.
-        await store.delete([trialName(id)], { signal: this.#stopping }).catch(() => {});
+        const deleted = store.delete([trialName(id)], { signal: this.#stopping }).catch(() => {});
+        await orAborted(deleted, signal);
       }
       await store.putIfAbsent(markerName, parts, { signal });
       marker = await readMarker(store, signal);
