@@ -1,5 +1,5 @@
 /** Reads a RecordSet in place. The readers allocate nothing per record, and answer with ranges of its bytes. */
-import { LogboomError } from '../base/errors.js';
+import { LogboomError, type ErrorFacts } from '../base/errors.js';
 import { isUtf8, ProtobufError, skipVarint } from '../base/protobuf.js';
 import { FieldCursor } from './cursor.js';
 import * as tags from './tags.js';
@@ -9,10 +9,10 @@ const { recordTag, labelSetTag, valueTag, timestampTag, attributeTag, labelSetNu
 const { attributeKeyTag, attributeValueTag, tagsOf } = tags;
 
 /** Makes the error for a batch that cannot be read. */
-export type ErrorOf = (problem: string) => Error;
+export type ErrorOf = (problem: string, facts?: ErrorFacts) => Error;
 
-export const corruptBatch: ErrorOf = (problem) =>
-  new LogboomError('DATA_CORRUPT', `A stored batch cannot be read: ${problem}.`);
+export const corruptBatch: ErrorOf = (problem, facts = {}) =>
+  new LogboomError('DATA_CORRUPT', `A stored batch cannot be read: ${problem}.`, { facts });
 
 const translated = (error: unknown, errorOf: ErrorOf): unknown =>
   error instanceof ProtobufError ? errorOf(error.message) : error;
@@ -96,7 +96,8 @@ export class RecordReader {
     this.index = index;
     this.end = length;
     if (declared === undefined || declared === index + 1) return false;
-    throw this.#errorOf(`it has ${index + 1} records, its header says ${declared}`);
+    const facts = { records: index + 1, records_declared: declared };
+    throw this.#errorOf(`it has ${index + 1} records, its header says ${declared}`, facts);
   }
 
   /** Finds the fields of the current record, or of one that `next` has passed. */

@@ -200,6 +200,9 @@ describe('recordOffsets and sliceRecords', () => {
   test('a stored batch that does not hold what its header says is corrupt', () => {
     const bytes = encodeRecordSet([textRecord('a'), textRecord('b')]);
     for (const count of [0, 1, 3]) expect(() => recordOffsets(bytes, count)).toThrow(LogboomError);
+    expect(() => recordOffsets(bytes, 3)).toThrow(
+      expect.objectContaining({ facts: { records: 2, records_declared: 3 } }),
+    );
     expect(() => recordOffsets(bytes.subarray(1), 2)).toThrow(LogboomError);
   });
 });
