@@ -55,7 +55,7 @@ export function openUncached(descriptor: number): Promise<number | undefined> {
  * @throws NodeJS.ErrnoException
  */
 export async function writeBlocks(descriptor: number, bytes: readonly Uint8Array[], position: number): Promise<number> {
-  const source = new Source(bytes);
+  const source = new PieceCursor(bytes);
   const staging = stagingsInUse < stagingsMax ? (freeStagings.pop() ?? makeStaging()) : undefined;
   if (staging === undefined) return 0;
   stagingsInUse += 1;
@@ -88,7 +88,7 @@ function writeOnce(descriptor: number, staging: Buffer, length: number, position
 }
 
 /** Bytes in several pieces, taken from the front. */
-class Source {
+class PieceCursor {
   readonly #pieces: readonly Uint8Array[];
   #piece = 0;
   #at = 0;

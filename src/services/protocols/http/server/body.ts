@@ -21,10 +21,10 @@ export interface BodyReaderParts {
 }
 
 /** A request of HTTP/1, or a bare stream, whose length is not announced. */
-type Source = Readable & Partial<Pick<IncomingMessage, 'headers' | 'complete'>>;
+type BodyStream = Readable & Partial<Pick<IncomingMessage, 'headers' | 'complete'>>;
 
 export interface BodyRequest {
-  readonly request: Source;
+  readonly request: BodyStream;
   /** A limit below that of the listener. */
   readonly bytesMax: number | undefined;
   readonly signal: AbortSignal;
@@ -119,7 +119,7 @@ export class BodyReader {
 
 /** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
 class Chunks {
-  readonly #request: Source;
+  readonly #request: BodyStream;
   readonly #signal: AbortSignal;
   readonly #parts: BodyReaderParts;
   readonly #stallWatch: StallWatch;
@@ -130,7 +130,7 @@ class Chunks {
   #waiting: (() => void) | undefined;
   readonly #wake = (): void => this.#waiting?.();
 
-  constructor(request: Source, signal: AbortSignal, parts: BodyReaderParts) {
+  constructor(request: BodyStream, signal: AbortSignal, parts: BodyReaderParts) {
     this.#request = request;
     this.#signal = signal;
     this.#parts = parts;
