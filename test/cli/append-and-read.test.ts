@@ -1,7 +1,6 @@
 /** Records in and out by the command line, in this process, against a node: `append`, `read`, `tail`. */
 import { once } from 'node:events';
-import { appendFile, readFile, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
-import { existsSync, readdirSync } from 'node:fs';
+import { appendFile, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
 import { gzipSync } from 'node:zlib';
@@ -10,6 +9,7 @@ import type { CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { provideLogFiles } from '../support/log-files.js';
 
 const server = new ServedCommands(['--retention-check-interval-ms=200ms']);
 const { run, file, raw } = server;
@@ -245,11 +245,9 @@ describe('append and read', () => {
     expect(json[1]).toMatchObject({ seq: 1, value_base64: value.toString('base64') });
   });
 
-  test('real logs go in and come out unchanged', async () => {
-    const found = path.resolve(import.meta.dirname, '../../../shared/data/loghub');
-    if (!existsSync(found)) return;
-    for (const name of readdirSync(found).filter((entry) => entry.endsWith('.log'))) {
-      const content = await readFile(path.join(found, name));
+  test('log files go in and come out unchanged', async () => {
+    const { directory: found, files } = provideLogFiles(await temporaryDirectory());
+    for (const { name, content } of files) {
       const { code, errors } = await run(['append', `loghub/${name}`, path.join(found, name)]);
       expect([code, errors]).toEqual([0, '']);
       const read = await raw(`loghub/${name}`);

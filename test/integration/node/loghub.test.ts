@@ -1,22 +1,15 @@
-/** Real log files, through the command: in and out unchanged. */
+/** Loghub's log files or made-up ones, through the command: in and out unchanged. */
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { isSoak, sampled } from '../../support/rounds.js';
+import { asRead, provideLogFiles } from '../../support/log-files.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
-const logs = path.resolve(root, '../shared/data/loghub');
-const files = existsSync(logs) ? readdirSync(logs).filter((name) => name.endsWith('.log')) : [];
-
-if (files.length === 0) {
-  console.warn(
-    `loghub: NOT TESTED with real log files: there are none in ${logs}. The other tests make up their own lines.`,
-  );
-}
 
 /** Twice the same, or one killed half-way and run again. */
 const settings = { ...restlessSettings, wal: { segmentBytes: '4MiB', cacheBytes: '4MiB' } };
@@ -53,51 +46,48 @@ const withLastLf = (bytes: Buffer): Buffer =>
   bytes.length === 0 || bytes.at(-1) === 0x0a ? bytes : Buffer.concat([bytes, Buffer.from('\n')]);
 const linesOf = (bytes: Buffer): number => withLastLf(bytes).filter((byte) => byte === 0x0a).length;
 
-test.skipIf(files.length === 0)(
-  'a loghub file goes in and comes out unchanged, also when it is appended twice',
-  async () => {
-    const host = await ServerHost.make(settings);
-    await host.start();
-    let bytes = 0;
-    const chosen = sampled(files.length, 4);
-    for (const index of chosen) {
-      const file = files[index]!;
-      const content = readFileSync(path.join(logs, file));
-      const append = [
-        'append',
-        `hub/${file}`,
-        path.join(logs, file),
-        // Many of them have no LF at the end: this says that the last line is whole.
-        '--complete',
-        '--producer',
-        'loghub',
-        '--output',
-        'json',
-        '--codec',
-        index % 3 === 0 ? 'none' : 'zstd',
-      ];
-      const first = JSON.parse(String(await run(host, ...append))) as Record<string, number>;
-      const second = JSON.parse(String(await run(host, ...append))) as Record<string, number>;
-      expect([file, first['records'], second['records']]).toEqual([file, linesOf(content), 0]);
-      const read = await run(host, 'read', `hub/${file}`, '--output', 'raw');
-      expect(read.equals(withLastLf(content)), file).toBe(true);
-      bytes += content.length;
-    }
-    expect(files.length).toBeGreaterThan(10);
-    console.log(
-      `loghub: ${chosen.length} files, ${bytes} bytes, in and out unchanged; the second append of each appended nothing`,
-    );
-  },
-);
+test('a log file goes in and comes out unchanged, also when it is appended twice', async () => {
+  const host = await ServerHost.make(settings);
+  await host.start();
+  const { directory: logs, files, origin } = provideLogFiles(temporaryDirectory());
+  let bytes = 0;
+  const chosen = sampled(files.length, 4);
+  for (const index of chosen) {
+    const { name: file, content } = files[index]!;
+    const append = [
+      'append',
+      `hub/${file}`,
+      path.join(logs, file),
+      // Many of them have no LF at the end: this says that the last line is whole.
+      '--complete',
+      '--producer',
+      'loghub',
+      '--output',
+      'json',
+      '--codec',
+      index % 3 === 0 ? 'none' : 'zstd',
+    ];
+    const first = JSON.parse(String(await run(host, ...append))) as Record<string, number>;
+    const second = JSON.parse(String(await run(host, ...append))) as Record<string, number>;
+    expect([file, first['records'], second['records']]).toEqual([file, linesOf(content), 0]);
+    const read = await run(host, 'read', `hub/${file}`, '--output', 'raw');
+    expect(read.equals(withLastLf(content)), file).toBe(true);
+    bytes += content.length;
+  }
+  expect(files.length).toBeGreaterThan(10);
+  console.log(
+    `${origin}: ${chosen.length} files, ${bytes} bytes, in and out unchanged; the second append of each appended nothing`,
+  );
+});
 
-test.runIf(isSoak && files.length > 0)(
+test.runIf(isSoak)(
   'an append killed half-way and run again appends the rest, and nothing twice; also when the server is killed',
   async () => {
     const random = new SeededRandom(testSeed());
     const host = await ServerHost.make(settings);
     await host.start();
     const client = host.client();
-    const all = files.map((file) => withLastLf(readFileSync(path.join(logs, file))));
+    const all = provideLogFiles(temporaryDirectory()).files.map(asRead);
     const content = Buffer.concat(Array.from({ length: 4 }, () => all).flat());
     const file = path.join(temporaryDirectory(), 'large.log');
     writeFileSync(file, content);

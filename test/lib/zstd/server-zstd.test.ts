@@ -8,6 +8,7 @@ import { Codec, CompressionError } from '../../../src/lib/base/ports/compressor.
 import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../../src/lib/zstd/frame.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
+import { readText } from '../../../bench/corpus/corpus.js';
 
 const seeded = new SeededRandom(testSeed());
 
@@ -80,8 +81,8 @@ describe('what is compressed comes back', () => {
   );
 
   const log = path.resolve(import.meta.dirname, '../../../../shared/data/loghub/HDFS_2k.log');
-  test.skipIf(!existsSync(log))('real log text shrinks', async () => {
-    const bytes = readFileSync(log);
+  test('log text shrinks', async () => {
+    const bytes = existsSync(log) ? readFileSync(log) : readText().bytes;
     expect((await compress(bytes)).length).toBeLessThan(bytes.length / 4);
   });
 });

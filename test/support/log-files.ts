@@ -1,4 +1,4 @@
-/** Log files to append: real ones where they are, otherwise made up to be like them. */
+/** Log files to append: the samples of https://github.com/logpai/loghub where they are, otherwise made up to be like them. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -46,7 +46,7 @@ function makeUp(place: string): void {
     if (index % 499 === 0) return Buffer.concat([start, Buffer.alloc(100_000, 'x')]);
     return file % 3 === 0 ? Buffer.concat([start, Buffer.from('\r')]) : start;
   };
-  for (let file = 0; file < 8; file++) {
+  for (let file = 0; file < 16; file++) {
     const lines = Array.from({ length: lineCount }, (_, index) => line(file, index));
     const joined = Buffer.concat(lines.flatMap((each) => [each, Buffer.from('\n')]));
     writeFileSync(path.join(place, `made-up-${file}.log`), file === 1 ? joined.subarray(0, -1) : joined);
