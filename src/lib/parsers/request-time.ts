@@ -18,7 +18,8 @@ export interface RequestTime {
 
 type Problem = Exclude<Quantity, number>;
 
-const notATime = {
+/** The text resembles none of the forms. */
+export const notATime: Problem = {
   problem:
     'is not a time: give ISO 8601 (2026-01-31T12:00:00Z), 18:00, yesterday, Unix time, or a duration such as 90d or 10m',
 };
@@ -52,6 +53,8 @@ export function parseRequestTime(
     ? nowMs
     : (nearDay(plain, nowMs, zone) ?? relativeTime(plain, nowMs, direction));
   if (typeof relative === 'number') return { unixMs: relative, extraNanos: 0, isRelative: true };
+  if (zone === 'required' && 'unixMs' in parseRequestTime(text, nowMs, 'utc'))
+    return { problem: 'needs a date with a time zone' };
   return absolute ?? relative ?? notATime;
 }
 

@@ -51,3 +51,11 @@ test.each([
 ])('a search takes %s to the nanosecond', (text, startUnixNanos, isRelative) => {
   expect(timeOf(queryOf(text), nowMs)).toEqual({ fields: { startUnixNanos }, isRelative });
 });
+
+test.each([
+  ['2026-01-31T12:00:00', /this one .*zone/],
+  ['2026-02-30', /has no day 30/],
+  ['1769860800', /use since_unix_ms/],
+])('a read names what is wrong with %s', (text, cause) => {
+  expect(() => startOf(queryOf(text), nowMs)).toThrow(cause);
+});

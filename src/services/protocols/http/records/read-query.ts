@@ -39,7 +39,7 @@ export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: n
     sinceUnixMs:
       since === undefined
         ? query.count('since_unix_ms')
-        : Math.floor(timeParameter('since', since, nowMs, 'required').unixMs),
+        : Math.floor(timeParameter('since', since, nowMs, { zone: 'required', unixName: 'since_unix_ms' }).unixMs),
     last: query.count('last'),
     fromSeq: query.count('from_seq'),
     pageToken: query.text('page_token'),

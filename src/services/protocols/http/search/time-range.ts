@@ -40,7 +40,10 @@ export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: num
     }
     if (text === undefined) return undefined;
     // A search takes a bare 0 as a duration.
-    const time = timeParameter(name, text.replace(/^0+$/, '0s'), nowMs, 'utc');
+    const time = timeParameter(name, text.replace(/^0+$/, '0s'), nowMs, {
+      zone: 'utc',
+      unixName: `${name}_unix_nanos`,
+    });
     isRelative ||= time.isRelative;
     return asField(nanosOf(time));
   };

@@ -1,6 +1,11 @@
 /** The parameters in the URL of a request. */
 import { LogboomError } from '../../../../lib/base/errors.js';
-import { parseRequestTime, type DefaultZone, type RequestTime } from '../../../../lib/parsers/request-time.js';
+import {
+  notATime,
+  parseRequestTime,
+  type DefaultZone,
+  type RequestTime,
+} from '../../../../lib/parsers/request-time.js';
 
 export function badParameter(name: string, problem: string): LogboomError {
   const parameter = name.slice(0, 100);
@@ -46,9 +51,16 @@ export class Query<Name extends string> {
 }
 
 /** @throws LogboomError INVALID_ARGUMENT, also for a bare number: Unix time has parameters that name its unit */
-export function timeParameter(name: string, text: string, nowMs: number, zone: DefaultZone): RequestTime {
+export function timeParameter(
+  name: string,
+  text: string,
+  nowMs: number,
+  { zone, unixName }: { readonly zone: DefaultZone; readonly unixName: string },
+): RequestTime {
   // `+0` arrives with a space, and is a duration.
   const time = /^[\d.]*$/.test(text) ? undefined : parseRequestTime(text.trim().replace(/^0+$/, '0s'), nowMs, zone);
   if (time !== undefined && 'unixMs' in time) return time;
-  throw badParameter(name, 'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m');
+  const expected = 'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m';
+  if (time === undefined) throw badParameter(name, `${expected}; for Unix time, use ${unixName}`);
+  throw badParameter(name, time === notATime ? expected : `${expected}; this one ${time.problem}`);
 }
