@@ -58,7 +58,8 @@ test.skipIf(s3ServerBinary === undefined)(
     /** For as long as the store is away; answers how many records. */
     const appendMeanwhile = async (): Promise<number> => {
       const first = next;
-      for (const untilMs = Date.now() + awayMs; Date.now() < untilMs;) await append(5);
+      // A snapshot comes due only after `logBytes`, which a busy machine may not append in that time.
+      for (const untilMs = Date.now() + awayMs; Date.now() < untilMs || next - first < 60;) await append(5);
       return next - first;
     };
     const { archivedLsn: before } = await client.cluster.createSnapshot(1);
