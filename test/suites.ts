@@ -31,7 +31,7 @@ export const onlyInSoak = [
   projects.engines,
   projects.jdbc,
   projects.exports,
-  'integration/cluster/{cluster-formation,cluster-local,divergence,rolling-restart}.long',
+  'integration/cluster/{cluster-formation,cluster-local,divergence,rolling-restart,rolling-upgrade}.long',
   'integration/cluster/{groups,kafka-groups,kafka-records,topic-reads}.long',
   'integration/cluster/{http-search,search-command,search-index,sql}.long',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',

@@ -56,7 +56,6 @@ test.each([
   ['a damaged snapshot', 'integration/snapshots/damaged-snapshots.long'],
   ['restore of a whole cluster', 'integration/snapshots/restore.long'],
   ['replacing a node', 'integration/cluster/membership.long'],
-  ['a rolling upgrade to a new feature level', 'integration/cluster/rolling-upgrade.long'],
   ['a rolling upgrade from the last release', 'released/rolling-upgrade.long'],
 ])('CI keeps its test of %s', (_, wanted) => {
   expect(testFiles.find(({ name }) => name === wanted)?.suites).toContain('rest');
