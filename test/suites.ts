@@ -39,7 +39,7 @@ export const onlyInSoak = [
 
 /** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
 export const quickExamples = [
-  'integration/node/kill-under-load',
+  'integration/node/large-log',
   'integration/snapshots/append-to-bootstrap',
   'integration/third-party/curl',
   'released/stored-data',
@@ -47,25 +47,27 @@ export const quickExamples = [
 
 /** `npm test` leaves these to `npm run test:all`, to stay at about four minutes. Add a file that takes over five seconds. */
 export const slow = [
-  'cli/{agent,append-and-read,commands-and-processes,groups,sql/sql}',
+  'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/simulation',
   'core/object-store/file',
   'core/partition/archive/{snapshot-failures,snapshots}',
+  'core/partition/{consensus/storage-faults,install/peer-snapshots}',
   'core/snapshot/faults',
   'core/state-store/leveldb/leveldb-power-loss',
   'core/transport/faults',
   'lib/own-logs/log-file',
-  'node/{node-lifecycle,node-limits}',
-  'server/api/{local-api,wire/wire}',
-  'server/auth/{permissions,tls,withdrawal}',
+  'node/{node-lifecycle,node-limits,repository-findings}',
+  'server/api/{local-api,streams/checkpoints,topics/topics,wire/wire}',
+  'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'services/export/{archive/pagination,exporter}',
-  'services/protocols/kafka/{groups/membership,records/fetch,records/produce}',
+  'services/groups/{lag-metrics,node}',
+  'services/protocols/kafka/{access,groups/membership,records/fetch,records/produce}',
   'services/protocols/postgres/queries',
   'services/protocols/{grpc/goaway,loki/grafana}',
-  'services/query/{follow/filtered-tail,index/indexer}',
+  'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer}',
   'services/sql/{against-duckdb,archive,guard,limits}',
-  'tooling/lint',
+  'tooling/{layers,lint}',
   '{console,integration,kubernetes,released}/**',
 ];
 
