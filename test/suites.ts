@@ -45,7 +45,7 @@ export const quickExamples = [
   'released/stored-data',
 ];
 
-/** `npm test` leaves these to `npm run test:all`, to stay at about four minutes. Add a file that takes over five seconds. */
+/** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over five seconds. */
 export const slow = [
   'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,sql/sql}',
   'client/{consume/consumer,routing/routing}',
