@@ -15,6 +15,8 @@ const seeded = new SeededRandom(testSeed());
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };
 /** Each time that the store is away. */
 const awayMs = rounds(5000, 180_000);
+/** A snapshot comes due only after `logBytes`, which a busy machine may not append in five seconds. The soak checks the rate. */
+const recordsMin = rounds(60, 0);
 
 const settingsWith = (repository: string): Settings => ({
   partitions: 1,
@@ -58,8 +60,7 @@ test.skipIf(s3ServerBinary === undefined)(
     /** For as long as the store is away; answers how many records. */
     const appendMeanwhile = async (): Promise<number> => {
       const first = next;
-      // A snapshot comes due only after `logBytes`, which a busy machine may not append in that time.
-      for (const untilMs = Date.now() + awayMs; Date.now() < untilMs || next - first < 60;) await append(5);
+      for (const untilMs = Date.now() + awayMs; Date.now() < untilMs || next - first < recordsMin;) await append(5);
       return next - first;
     };
     const { archivedLsn: before } = await client.cluster.createSnapshot(1);
