@@ -11,7 +11,7 @@
 import * as chromium from './services/chromium.mjs';
 import { actionlint, grpcurl } from './services/conda-programs.mjs';
 import * as containerEngine from './services/container-engine.mjs';
-import { kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import { journal, kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
@@ -43,6 +43,7 @@ const services = new Map([
   ['rsyslog', rsyslog],
   ['syslogng', syslogNg],
   ['nginx', nginx],
+  ['journal', journal],
   ['lumber', goLumber],
   ['kcat', kcat],
   ['confluent', kafka.confluentKafka],

@@ -1,5 +1,5 @@
-// rsyslog, syslog-ng, nginx, kcat and psql from Debian's packages. They are unpacked into the cache, not installed: each daemon
-// would become a service of the system, and the first two exclude each other.
+// rsyslog, syslog-ng, nginx, kcat, psql and the journal's tools from Debian's packages. They are unpacked into the cache, not
+// installed: each daemon would become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -58,4 +58,13 @@ export const psql = unpackedDaemon(
   'the PostgreSQL listener',
   ['postgresql-client'],
   '"$(ls "$root"/usr/lib/postgresql/*/bin/psql /usr/lib/postgresql/*/bin/psql 2>/dev/null | head -n 1)"',
+);
+
+/** Its first argument names the tool: `journalctl`, or `systemd-journal-remote`, which makes journal files. */
+export const journal = unpackedDaemon(
+  'journal-tools',
+  'the agent',
+  ['systemd', 'libsystemd-shared', 'systemd-journal-remote'],
+  'env LD_LIBRARY_PATH="$root/usr/lib/$lib/systemd:$LD_LIBRARY_PATH" ' +
+    'PATH="$root/bin:$root/usr/bin:$root/lib/systemd:$root/usr/lib/systemd"',
 );
