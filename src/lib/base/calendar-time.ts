@@ -4,7 +4,8 @@ import type { Quantity } from './units.js';
 const minuteMs = 60_000;
 const hourMs = 3_600_000;
 const dayMs = 86_400_000;
-const months = 'january february march april may june july august september october november december'.split(' ');
+export const monthNames: readonly string[] =
+  'january february march april may june july august september october november december'.split(' ');
 const weekdays = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');
 
 /** Hours ahead of UTC. Several: the abbreviation is in use for several zones. */
@@ -20,6 +21,13 @@ const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
 );
 /** Meant only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
 const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(Object.entries({ pst: [8], cdt: [-4] }));
+
+export const zoneAbbreviations: readonly string[] = [...zoneHours.keys()];
+
+/** Returns how far each zone with this abbreviation is ahead of UTC. */
+export function zoneOffsetsMs(abbreviation: string): number[] {
+  return (zoneHours.get(abbreviation.toLowerCase()) ?? []).map((hours) => hours * hourMs);
+}
 
 /** The time zone of whoever wrote the text. */
 export interface LocalZone {
@@ -78,12 +86,14 @@ export function parseTimeOfDay(text: string, nowMs: number, days: number, local:
 
 function instantOf(fields: Fields, local: LocalZone | undefined): Quantity {
   const { year = '', month: monthText = '', day, weekday } = fields;
-  const month = /^\d/.test(monthText) ? Number(monthText) - 1 : months.findIndex((name) => name.startsWith(monthText));
-  if (months[month] === undefined) return { problem: `is impossible: there is no month ${monthText}` };
+  const month = /^\d/.test(monthText)
+    ? Number(monthText) - 1
+    : monthNames.findIndex((name) => name.startsWith(monthText));
+  if (monthNames[month] === undefined) return { problem: `is impossible: there is no month ${monthText}` };
   const date = new Date(0);
   date.setUTCFullYear(Number(year), month, Number(day));
   if (date.getUTCMonth() !== month)
-    return { problem: `is impossible: ${capital(months[month])} ${year} has no day ${day}` };
+    return { problem: `is impossible: ${capital(monthNames[month])} ${year} has no day ${day}` };
   const trueWeekday = weekdays[date.getUTCDay()] ?? '';
   if (weekday !== undefined && !trueWeekday.startsWith(weekday))
     return { problem: `is impossible: that date is a ${capital(trueWeekday)}` };

@@ -71,7 +71,7 @@ export class TimeParser {
     const offset = offsetSeconds(bytes, at, end);
     if (offset === undefined) return false;
     const wall = daysSinceEpoch(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
-    return this.#set(at === end && this.#zone !== undefined ? this.#zone(wall * 1000) / 1000 : wall - offset, nanos);
+    return this.set(at === end && this.#zone !== undefined ? this.#zone(wall * 1000) / 1000 : wall - offset, nanos);
   }
 
   #parseEpoch(bytes: Buffer, start: number, end: number): boolean {
@@ -99,7 +99,7 @@ export class TimeParser {
       if (index < secondsDigits) seconds = seconds * 10 + digit;
       else nanos = nanos * 10 + digit;
     }
-    return isNegative ? this.#set(-seconds, -nanos) : this.#set(seconds, nanos);
+    return isNegative ? this.set(-seconds, -nanos) : this.set(seconds, nanos);
   }
 
   #parseOther(text: string): boolean {
@@ -111,11 +111,11 @@ export class TimeParser {
     if (this.#zone !== undefined && parseCalendarTime(plain) === undefined) atMs = this.#zone(atMs);
     const belowMs = /:\d\d[.,]\d{3}(\d{1,6})/.exec(text)?.[1] ?? '';
     const seconds = Math.floor(atMs / 1000);
-    return this.#set(seconds, (atMs - seconds * 1000) * 1e6 + Number(belowMs.padEnd(6, '0')));
+    return this.set(seconds, (atMs - seconds * 1000) * 1e6 + Number(belowMs.padEnd(6, '0')));
   }
 
   /** Multiplies in parts of 16 bits, each of which is exact in a double. */
-  #set(seconds: number, nanos: number): boolean {
+  set(seconds: number, nanos: number): boolean {
     if (Math.abs(seconds) > secondsMax) return false;
     const upperSeconds = Math.floor(seconds / 0x10000);
     const upper = upperSeconds * 1e9;

@@ -1,0 +1,272 @@
+/** Finds when a line's event happened. Every way in uses this class; docs/send/time.md has its rules. */
+import { zoneOffsetsMs } from '../../base/calendar-time.js';
+import { skipBlanks } from '../fields.js';
+import { offsetSeconds, TimeParser } from '../time.js';
+import { findTimeZone, type TimeZone } from '../time-zone.js';
+import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
+import { findStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
+import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
+
+export { timeKeys } from './time-fields.js';
+
+/** An order is `auto` for a log whose dates, such as 03/04/2026, have that order. */
+export const timeModes = ['auto', ...dateOrders] as const;
+export type TimeMode = (typeof timeModes)[number];
+
+export interface EventTimeOptions {
+  /** It applies to times that name no zone, and is UTC by default. */
+  readonly zone?: TimeZone | undefined;
+  readonly mode?: TimeMode | undefined;
+  readonly nowMs: number;
+}
+
+const hourMs = 3_600_000;
+const dayMs = 24 * hourMs;
+/** Unset clocks, zero values and numbers in the wrong unit all give times before this one. */
+const earliestMs = Date.UTC(1980, 0, 2);
+/** A writer's clock, or its zone, may be ahead of ours. */
+const aheadMsMax = 2 * dayMs;
+/** A time this close to the present is that of a line that has just been written. */
+const liveMs = 600_000;
+/** A line's own time is part of its header. */
+const headBytes = 256;
+const valueBytesMax = 100;
+const namedZonesMax = 32;
+// eslint-disable-next-line no-control-regex -- colour codes begin with ESC
+const decoration = /^\xef\xbb\xbf|\x1b\[[\d;]*m/g;
+const leadingEpoch =
+  /^(?:[^\w\s]{1,2} ?|(?:node=\S+ )?type=\S+ msg=audit\()?([12]\d{9}(?:\.\d+|(?:\d{3}){0,3}))(?![\w.-])/;
+const leadingDate = /^\[?(\d{4}[-/]\d\d[-/]\d\d(?: ?\S{1,20})?)/;
+
+/** Says why no event can have this time, or returns undefined. */
+export function absurdTime(nanos: bigint, nowMs: number): string | undefined {
+  return absurdity(Number(nanos) / 1e6, nowMs);
+}
+
+function absurdity(atMs: number, nowMs: number): string | undefined {
+  if (atMs >= earliestMs && atMs <= nowMs + aheadMsMax) return undefined;
+  const what = atMs < earliestMs ? 'before 1980' : 'more than two days ahead';
+  return `the time ${new Date(atMs).toJSON()} is ${what}; check the writer's clock and the unit`;
+}
+
+/** One finder serves one file, request or connection, because it remembers the lines before. */
+export class EventTimeFinder {
+  /** It decides what is absurd, and the year of a date that has none. */
+  nowMs: number;
+  /** A file's modification time is a better guide to a missing year. */
+  writtenMs: number | undefined;
+  /** The time that was found last, in nanoseconds since the Unix epoch, as the two words of a 64-bit integer. */
+  low = 0;
+  high = 0;
+  /** After a failure it says what is wrong with the time. It is undefined for a line that has none. */
+  problem: string | undefined;
+  readonly #zone: TimeZone | undefined;
+  readonly #mode: TimeMode;
+  readonly #parser = new TimeParser();
+  readonly #namedZones = new Map<string, TimeZone | undefined>();
+  /** For each form of date, the orders that fit all its dates so far. */
+  readonly #orders = new Map<string, readonly (DateOrder | undefined)[]>();
+  #date = { text: '', latestDays: 0, readings: [] as readonly DateReading[] };
+  /** When the last time was found. It is undefined while there is none to continue. */
+  #foundMs: number | undefined;
+  #wasJson = false;
+
+  constructor({ zone, mode = 'auto', nowMs }: EventTimeOptions) {
+    this.#zone = zone;
+    this.#mode = mode;
+    this.nowMs = nowMs;
+  }
+
+  get nanos(): bigint {
+    return (BigInt(this.high) << 32n) | BigInt(this.low);
+  }
+
+  /** The time that a continuation line takes. */
+  get previous(): bigint | undefined {
+    return this.#canContinue() ? this.nanos : undefined;
+  }
+
+  set previous(nanos: bigint | undefined) {
+    if (nanos === this.previous) return;
+    this.#foundMs = nanos === undefined ? undefined : this.nowMs;
+    this.low = Number(BigInt.asUintN(32, nanos ?? 0n));
+    this.high = Number((nanos ?? 0n) >> 32n);
+  }
+
+  /** Looks in JSON, logfmt or plain text. A continuation line takes the time before it. */
+  findInLine(bytes: Buffer, start: number, end: number): boolean {
+    this.problem = undefined;
+    const first = skipBlanks(bytes, start, end);
+    const isJson = first < end && bytes[first] === 0x7b && bytes[skipBlanks(bytes, first + 1, end)] !== 0x27;
+    if (isJson ? this.#readFields(jsonTimeFields(bytes, first, end), true) : this.#findInText(bytes, start, end)) {
+      this.#wasJson = isJson;
+      return true;
+    }
+    // An object among objects is an event of its own, and continues nothing.
+    if (this.problem !== undefined || (isJson && this.#wasJson)) this.#foundMs = undefined;
+    return this.#canContinue();
+  }
+
+  /** Reads the value of a field that is known to be the time. */
+  readValue(bytes: Buffer, start: number, end: number): boolean {
+    this.problem = undefined;
+    const isObject = start < end && bytes[start] === 0x7b;
+    const written = bytes.toString('utf8', start, Math.min(end, start + valueBytesMax + 1));
+    return this.#readText((isObject && timeOfObject(bytes, start, end)) || written);
+  }
+
+  /** Without a bound, one dated banner would give its time to all that a program prints for months. */
+  #canContinue(): boolean {
+    return this.#foundMs !== undefined && this.nowMs - this.#foundMs <= liveMs;
+  }
+
+  #findInText(bytes: Buffer, start: number, end: number): boolean {
+    const written = bytes.toString('latin1', start, Math.min(end, start + headBytes));
+    const lineEnd = written.indexOf('\n', 1);
+    const head = (lineEnd < 0 ? written : written.slice(0, lineEnd)).replace(decoration, '');
+    const found = findStamp(head);
+    const stamp = found === undefined || isMention(head.slice(0, found.index)) ? undefined : found;
+    if (this.#readLeadingEpoch(head, stamp)) return true;
+    if (stamp !== undefined) return this.#readStamp(stamp);
+    if (/^\s/.test(head) && this.#canContinue()) return false;
+    if (head.includes('=') && this.#readFields(logfmtTimeFields(bytes, start, end), /^[\w.@-]+=/.test(head)))
+      return true;
+    // Tools such as `docker compose logs` put a name before each line.
+    const prefix = /^(?:\xef\xbb\xbf|\S+ +(?:\| )?)(?=\{")/.exec(written)?.[0];
+    if (prefix !== undefined) return this.#readFields(jsonTimeFields(bytes, start + prefix.length, end), false);
+    const date = leadingDate.exec(head)?.[1];
+    return date !== undefined && (date.includes(':') || !this.#canContinue()) && this.#failToRead(date);
+  }
+
+  /** The number wins over a date because it needs no zone. It is an id if a full date contradicts it. */
+  #readLeadingEpoch(head: string, stamp: Stamp | undefined): boolean {
+    const digits = leadingEpoch.exec(head)?.[1];
+    if (digits === undefined || !this.#parser.parse(Buffer.from(digits))) return false;
+    const atMs = msOf(this.#parser);
+    const agrees = ({ days }: DateReading): boolean => Math.abs(days + 0.5 - atMs / dayMs) < 1.5;
+    if (stamp !== undefined && !readDate(stamp.date, atMs / dayMs + 2).some(agrees)) return false;
+    return absurdity(atMs, this.nowMs) === undefined && this.#accept(atMs);
+  }
+
+  /** A field that holds a duration, say, gives way to the next one. */
+  #readFields(fields: readonly TimeField[], reportsProblem: boolean): boolean {
+    let problem: string | undefined;
+    for (const { key, text, isSure } of fields) {
+      if (this.#readText(text)) return true;
+      if (reportsProblem && (isSure || /\d:\d\d/.test(text))) problem ??= `field ${key}: ${this.problem}`;
+    }
+    this.problem = problem;
+    return false;
+  }
+
+  #readText(written: string): boolean {
+    if (written.length > valueBytesMax) return this.#failToRead(`${written.slice(0, 40)}...`);
+    const text = written.trim().replace(/[\u00a0\u202f]/g, ' ');
+    const isDateAlone = /^(?:\d{1,4}[-/.]\d\d?[-/.]\d{1,4}|(?:19|20)\d{6})$/.test(text);
+    const whole = isDateAlone ? `${text} 00:00:00` : text;
+    const stamp = findStamp(whole);
+    if (stamp !== undefined && isWholeValue(whole, stamp)) return this.#readStamp(stamp);
+    // .NET wraps a count of milliseconds in /Date()/.
+    const bytes = Buffer.from(/^\/Date\((\d+)(?:[+-]\d{4})?\)\/$/.exec(text)?.[1] ?? text);
+    return this.#parser.parse(bytes) ? this.#accept(msOf(this.#parser)) : this.#failToRead(text);
+  }
+
+  #readStamp(stamp: Stamp): boolean {
+    const { seconds, text } = stamp;
+    const readings = this.#readingsOf(stamp.date);
+    if (seconds === undefined || readings.length === 0) {
+      const order = this.#mode === 'auto' || seconds === undefined ? '' : ` in the order ${this.#mode}`;
+      return this.#fail(`the time "${text}" does not exist${order}`);
+    }
+    const instantOf = ({ days }: DateReading): number => this.#instantOf(days * dayMs + seconds * 1000, stamp.zone);
+    const [first] = readings as [DateReading];
+    const reading = readings.every(({ days }) => days === first.days)
+      ? first
+      : readings.find((tried) => Math.abs(instantOf(tried) - this.nowMs) <= liveMs);
+    if (reading === undefined) {
+      const orders = readings.map(({ order }) => order).join(' or ');
+      return this.#fail(`the date "${stamp.date}" is ambiguous; give its order, ${orders}, in place of auto`);
+    }
+    const atMs = instantOf(reading);
+    if (Number.isNaN(atMs))
+      return this.#fail(`the zone of the time "${text}" is unknown or ambiguous; set the time zone of this log`);
+    this.#parser.set(atMs / 1000, stamp.nanos);
+    return this.#accept(atMs);
+  }
+
+  /** Leaves out the readings that the given order, the present or the earlier dates of the log rule out. */
+  #readingsOf(text: string): readonly DateReading[] {
+    const { nowMs, writtenMs = nowMs } = this;
+    const latestDays = Math.floor(((writtenMs < earliestMs ? nowMs : Math.min(nowMs, writtenMs)) + aheadMsMax) / dayMs);
+    if (this.#date.text === text && this.#date.latestDays === latestDays) return this.#date.readings;
+    let readings = readDate(text, latestDays);
+    const narrow = (fits: (reading: DateReading) => boolean): void => {
+      if (readings.some(fits)) readings = readings.filter(fits);
+    };
+    if (this.#mode !== 'auto') readings = readings.filter(({ order = this.#mode }) => order === this.#mode);
+    else if (readings[0]?.order !== undefined) {
+      narrow(({ days }) => days * dayMs <= nowMs + aheadMsMax);
+      const form = text.replaceAll(/\d\d?/g, '0');
+      const earlier = this.#orders.get(form) ?? dateOrders;
+      const fitting = earlier.filter((order) => readings.some((reading) => reading.order === order));
+      this.#orders.set(form, fitting);
+      narrow(({ order }) => fitting.includes(order));
+    }
+    this.#date = { text, latestDays, readings };
+    return readings;
+  }
+
+  /** Returns NaN for a zone that is unknown, or that has several meanings of which none is the log's zone. */
+  #instantOf(wallMs: number, zone: string | undefined): number {
+    if (zone === undefined) return this.#localInstant(wallMs, this.#zone);
+    if (zone === 'Z') return wallMs;
+    if (zone.startsWith('+') || zone.startsWith('-')) {
+      const seconds = zone.length === 2 ? Number(zone) * 3600 : offsetSeconds(Buffer.from(zone), 0, zone.length);
+      return wallMs - (seconds ?? NaN) * 1000;
+    }
+    if (zone.includes('/')) {
+      const zones = this.#namedZones;
+      if (!zones.has(zone) && zones.size < namedZonesMax) zones.set(zone, findTimeZone(zone));
+      return zones.get(zone) === undefined ? NaN : this.#localInstant(wallMs, zones.get(zone));
+    }
+    const instants = zoneOffsetsMs(zone).map((offsetMs) => wallMs - offsetMs);
+    // An hour later, the zone has the offset of the second pass through a repeated hour.
+    const isLocal = (atMs: number): boolean =>
+      this.#zone?.(wallMs) === atMs || this.#zone?.(wallMs + hourMs) === atMs + hourMs;
+    return (instants.length === 1 ? instants[0] : instants.find(isLocal)) ?? NaN;
+  }
+
+  /** Clocks show one hour twice each autumn. A log that steps back within it, or is written now, is in the second pass. */
+  #localInstant(wallMs: number, zone: TimeZone | undefined): number {
+    if (zone === undefined) return wallMs;
+    const earlierMs = zone(wallMs);
+    const laterMs = zone(wallMs + hourMs) - hourMs;
+    if (laterMs <= earlierMs) return earlierMs;
+    const beforeMs = msOf(this);
+    const stepsBack = beforeMs - earlierMs > liveMs && beforeMs - laterMs <= liveMs;
+    return stepsBack || Math.abs(laterMs - this.nowMs) <= liveMs ? laterMs : earlierMs;
+  }
+
+  /** Takes the time that the parser holds. */
+  #accept(atMs: number): boolean {
+    this.problem = absurdity(atMs, this.nowMs);
+    if (this.problem !== undefined) return false;
+    this.low = this.#parser.low;
+    this.high = this.#parser.high;
+    this.#foundMs = this.nowMs;
+    return true;
+  }
+
+  #failToRead(text: string): false {
+    return this.#fail(`the time "${text}" cannot be read; write it as in 2026-01-31T12:00:00Z`);
+  }
+
+  #fail(problem: string): false {
+    this.problem = problem;
+    return false;
+  }
+}
+
+function msOf({ low, high }: { readonly low: number; readonly high: number }): number {
+  return ((high | 0) * 2 ** 32 + low) / 1e6;
+}

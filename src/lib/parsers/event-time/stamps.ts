@@ -1,0 +1,122 @@
+/** Finds what is written like a date with a time of day. What it means is left to dates.ts and finder.ts. */
+import { monthNames, zoneAbbreviations } from '../../base/calendar-time.js';
+
+/** The parts of a timestamp, as they were written. */
+export interface Stamp {
+  readonly index: number;
+  readonly text: string;
+  /** It includes a year that was written behind the time of day, as `date` does. */
+  readonly date: string;
+  /** Seconds since midnight, or undefined when there is no such time of day. */
+  readonly seconds: number | undefined;
+  readonly nanos: number;
+  /** An offset, an abbreviation or an IANA name. */
+  readonly zone: string | undefined;
+}
+
+const { raw } = String;
+const month = `(?:${monthNames.map((name) => `${name.slice(0, 3)}(?:${name.slice(3)})?`).join('|')}|sept)`;
+const year = raw`(?:19|20)\d\d`;
+const dates = [
+  raw`\d{1,4}[-/.]\d\d?[-/.]\d{1,4}`,
+  raw`\d\d?[-/.]\d\d?`,
+  raw`(?:${year}[ /-])?${month}\.?(?: {1,2}|[/-])\d\d?(?:st|nd|rd|th)?(?:,?[ /-]\d{4})?`,
+  raw`\d\d?\.?[ /-]?${month}\.?(?:,?[ /-]?\d{4}|[ /-]\d\d)?`,
+  // klog and glog put a letter for the level before the date.
+  raw`[IWEF]?${year}[01]\d[0-3]\d|(?:[IWEF]|\d\d)[01]\d[0-3]\d`,
+];
+const separator = raw`(?:[T_:.|;\t-]|,? {1,2}|,| [-@|] | at |\] ?\[|"[,;]")`;
+const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
+// Behind a comma or a colon, a number of another length is the next field.
+const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9})(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
+// Java writes a narrow no-break space before AM and PM. The text is UTF-8 that was read as Latin-1.
+const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])\.?m\b\.?)?`;
+/** A date within a name, a path or a version is not a timestamp. */
+const boundary = raw`(?<![\w/]|\w[.-])`;
+const separated = new RegExp(`${boundary}(${dates.join('|')})${separator}${clock}${fraction}${half}`, 'i');
+const compact = new RegExp(
+  raw`${boundary}(${year}[01]\d[0-3]\d|\d\d[01]\d[0-3]\d(?= ))[T _:-]?([0-2]\d)([0-5]\d)([0-6]\d)(?:[.,](\d+)|(\d{3}))?(?![\da-y])`,
+);
+
+const hours = raw`[+-](?:0\d|1[0-4])`;
+const offset = raw`${hours}:?(?:00|30|45)`;
+const zones = [
+  raw` ?(?:GMT|UTC)?(${offset}|(?<! )${hours}|${hours}(?=$| ?[[\],:]))`,
+  raw` ?(?:GMT|UTC)([+-]\d)`,
+  raw`[ []((?:Africa|America|Asia|Atlantic|Australia|Etc|Europe|Indian|Pacific|US)/[\w/+-]+)`,
+  raw` ?(${zoneAbbreviations.join('|').toUpperCase()}|(?<! )z)(?![-.]\w)`,
+];
+const zoneAt = new RegExp(raw`(?:${zones.join('|')})(?!\w)`, 'y');
+const yearAt = new RegExp(raw` ${year}(?![\w./-])`, 'y');
+const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W[a-z]+)$/i;
+
+/** Returns the first timestamp of the text. */
+export function findStamp(text: string): Stamp | undefined {
+  const match = separated.exec(text);
+  const digits = match !== null && match.index < 2 ? null : compact.exec(text);
+  // A run of digits behind a word is more often an id than a time.
+  if (digits !== null && (digits[0].includes('T') || /^\W*(?:\d+:)?$/.test(text.slice(0, digits.index)))) {
+    if (match === null || digits.index < match.index)
+      return stampOf(digits, secondsOf(Number(digits[2]), digits[3], digits[4]), digits[5] ?? digits[6]);
+  }
+  if (match === null) return undefined;
+  // Two numbers before two more, as in "3/4 10:30", or a row of dotted numbers, may be anything.
+  if (match[4] === undefined && !/\d{4}|[a-z]|\/.*\//i.test(match[1] as string)) return undefined;
+  let hour = Number(match[2]);
+  if (match[11] !== undefined && hour <= 12) hour = (hour % 12) + (match[11].toLowerCase() === 'p' ? 12 : 0);
+  const seconds = secondsOf(hour, match[3] ?? match[5] ?? match[7], match[4] ?? match[6]);
+  // Behind a colon stands a count of milliseconds, which some loggers do not pad.
+  return stampOf(match, seconds, match[8] ?? match[9] ?? match[10]?.padStart(3, '0'));
+}
+
+function secondsOf(hour: number, minute = '0', second = '0'): number | undefined {
+  if (hour > 23 || Number(minute) > 59 || Number(second) > 60) return undefined;
+  return hour * 3600 + Number(minute) * 60 + Number(second);
+}
+
+/** Adds the zone and the year, which follow the time of day in either order. */
+function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDigits = '0'): Stamp {
+  const { index, input } = match;
+  let date = match[1] as string;
+  let end = index + match[0].length;
+  const take = (pattern: RegExp): RegExpExecArray | null => {
+    pattern.lastIndex = end;
+    const found = pattern.exec(input);
+    if (found !== null) end = pattern.lastIndex;
+    return found;
+  };
+  let zone = take(zoneAt);
+  if (lacksYear.test(date)) {
+    date += take(yearAt)?.[0] ?? '';
+    zone ??= take(zoneAt);
+  }
+  const nanos = Number(fractionDigits.slice(0, 9).padEnd(9, '0'));
+  const text = input.slice(index, end);
+  return { index, text, date, seconds, nanos, zone: zone?.[1] ?? zone?.[2] ?? zone?.[3] ?? zone?.[4] };
+}
+
+const weekday = /\b(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?,? $/i;
+const prose = new RegExp(
+  [
+    raw`\b(?:[Aa]t|[Oo]n|[Ss]ince|[Uu]ntil|from|to|after|before|is|was|for|of|by|than|and|[Ee]xpire[sd]|due):? ["'([]?$`,
+    raw`[A-Za-z]{2} [a-z]+ [a-z]+:? `,
+    raw`: +[A-Za-z][a-z]+ `,
+    raw`(?:Exception|Error): `,
+    raw`^\s+(?!\d+:$)[^\s[]`,
+    raw`=|": ?"|'$`,
+  ].join('|'),
+);
+
+/** Whether a timestamp behind this text belongs to the message, as in "the token expired at", and not to the line's header. */
+export function isMention(before: string): boolean {
+  if (before.length < 2) return false;
+  // Rails writes the time of a request at the end of a sentence.
+  return prose.test(before.replace(weekday, '')) && !/^Started [A-Z]+ "/.test(before);
+}
+
+/** Whether the text holds nothing but the timestamp, a weekday, brackets and the name of its zone. */
+export function isWholeValue(text: string, stamp: Stamp): boolean {
+  const rest = text.slice(stamp.index + stamp.text.length);
+  const remarks = stamp.zone === undefined ? /^[\s\]]*$/ : /^(?:$|[\s[\]])/;
+  return remarks.test(rest) && /^[\s[]*$/.test(text.slice(0, stamp.index).replace(weekday, ''));
+}

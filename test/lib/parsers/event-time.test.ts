@@ -1,0 +1,197 @@
+import { describe, expect, it } from 'vitest';
+import { absurdTime, EventTimeFinder } from '../../../src/lib/parsers/event-time/finder.js';
+import { findTimeZone } from '../../../src/lib/parsers/time-zone.js';
+
+const nowMs = Date.parse('2026-12-28T12:00:00Z');
+const six = '2026-03-14T06:00:00.000Z';
+const sixAndMs = '2026-03-14T06:00:00.120Z';
+const finderOf = ({ zone = 'UTC', ...options } = {}) =>
+  new EventTimeFinder({ nowMs, zone: findTimeZone(zone), ...options });
+
+/** The digits around the line show whether the finder keeps to its range. */
+function timeOf(line, finder = finderOf(), method = 'findInLine') {
+  const bytes = Buffer.from(`9${line}9`);
+  return finder[method](bytes, 1, bytes.length - 1)
+    ? new Date(Number(finder.nanos / 1_000_000n)).toISOString()
+    : finder.problem;
+}
+
+function timesOf(lines, options) {
+  const finder = finderOf(options);
+  return lines.map((line) => timeOf(line, finder));
+}
+
+describe('the time of a line', () => {
+  it.each([
+    '2026-03-14T06:00:00Z paid',
+    '\ufeff2026-03-14 06:00:00 paid',
+    '2026/03/14 06:00:00 [error] 7#7: paid',
+    '[2026-03-14T07:00:00+01:00] shop.ERROR: paid',
+    '[2026-03-14 01:00:00 -0500] [7] [INFO] paid',
+    '2026-03-14 09:00:00 +03 [7] LOG:  paid',
+    '2026-03-14 07:00:00 CET [7] LOG:  paid',
+    '2026-03-14 06:00:00 -12 degrees',
+    '2026-03-14 06:00:00-1234-INFO',
+    '2026-03-14 06:00:00 WEST-1 paid',
+    '2026-03-14 06:00:00,42,paid',
+    '2026-03-14 06:00:00,192.0.2.7,paid',
+    '2026-03-14\t06:00:00\tFRA',
+    '2026-03-14  6:00:00 0 [Note] paid',
+    '2026-03-14 06:00 paid',
+    '2026-03-14 06:00:00 INFO paid time=35 until 2020-01-01 00:00:00',
+    '[GIN] 2026/03/14 - 06:00:00 | 200',
+    '\x1b[90m2026-03-14T06:00:00Z\x1b[0m INF paid',
+    'shop-1  | 2026-03-14 06:00:00 paid',
+    'shop.log.2026-03-15_00:00:00 2026-03-14 06:00:00 paid',
+    '192.0.2.7 - ann [14/Mar/2026:07:00:00 +0100] "GET /?from=2020-01-01T00:00:00 HTTP/1.1" 200',
+    '[Sat Mar 14 06:00:00 2026] [notice] paid',
+    'Sat Mar 14 07:00:00 CET 2026 paid',
+    'Sat, 14 Mar 2026 06:00:00 GMT paid',
+    'Mar 14 06:00:00 till shop[7]: paid',
+    '<14>1 2026-03-14T06:00:00Z till shop - - - paid',
+    'Mar 14, 2026 6:00:00\u202fAM shop.Till pay',
+    '[14-Mar-2026 07:00:00 Europe/Berlin] PHP Warning: paid',
+    '3/14/2026 6:00:00 AM,paid',
+    '14.03.2026 06:00:00 paid',
+    '[03.14 06:00:00] paid',
+    '260314 060000 7 INFO paid',
+    '20260314T060000Z paid',
+    '[1773468000] SERVICE ALERT',
+    '- 1773468000 till Mar 13 22:00:00 paid',
+    '1234567890 2026-03-14 06:00:00 paid',
+    'Started GET "/?a=b" for 192.0.2.7 at 2026-03-14 06:00:00 +0000',
+    'level=info msg="due 2020-01-01 00:00:00" ts=2026-03-14T06:00:00Z',
+    'time="2026-03-14 06:00:00" level=info',
+    'time=2026-03-14 06:00:00 level=info',
+    'date=2026-03-14 time=08:00:00 tz="+0200" action=deny',
+    '{"level":30,"time":1773468000000}',
+    '{"order":{"time":"2020-01-01T00:00:00Z"},"@t":"2026-03-14T06:00:00Z"}',
+    '{"time":0.25,"ts":1773468000}',
+    '{"__REALTIME_TIMESTAMP":"1773468000000000"}',
+    '{"t":{"$date":"2026-03-14T06:00:00.000+00:00"}}',
+    '{"datetime":{"date":"2026-03-14 07:00:00.000000","timezone_type":3,"timezone":"Europe/Berlin"}}',
+    '{"text":"paid","record":{"elapsed":{"seconds":1},"time":{"timestamp":1773468000.0}}}',
+    '{"time":"2026-03-14T06:00:00Z","msg":"cut sho',
+    'shop-1  | {"time":1773468000}',
+  ])('is found in %j', (line) => expect(timeOf(line)).toBe(six));
+
+  it.each([
+    '2026-03-14 06:00:00,120 INFO paid',
+    'INFO  [main] 2026-03-14 06:00:00,120 Till.java:7 - paid',
+    'I, [2026-03-14T06:00:00.120000 #7]  INFO -- : paid',
+    'E0314 06:00:00.120000       1 till.go:12] paid',
+    '03-14 06:00:00.120  1702  2395 D Till: paid',
+    '7:M 14 Mar 2026 06:00:00.120 * paid',
+    '20260314-6:0:0:120|paid',
+    '  812:20260314:060000.120 paid',
+    '2026-03-14-06.00.00.120000 paid',
+    '1773468000.120     35 192.0.2.7 TCP_MISS/200',
+    'type=LOGIN msg=audit(1773468000.120:7): pid=7',
+    '{"ts":1.77346800012e9}',
+    '{"instant":{"epochSecond":1773468000,"nanoOfSecond":120000000}}',
+  ])('has the fraction of %j', (line) => expect(timeOf(line)).toBe(sixAndMs));
+
+  it.each([
+    '',
+    'user 1234567890 paid order 20260314060000',
+    'the certificate expired on Sat, 14 Mar 2026 06:00:00 GMT',
+    'java.lang.IllegalStateException: 2020-01-01T00:00:00Z',
+    "WHERE paid > '2020-01-01 00:00:00'",
+    '    "time": "2020-01-01T00:00:00Z",',
+    '\tat shop.Till.pay(Till.java:12)',
+    'wrote /backup/2020-01-01T00:00:00.tar',
+    '64 bytes from 192.0.2.7: time=0.3 ms',
+    'oid 1.3.6.1.10.11.12',
+    'score 3/4 10:30',
+    '{"t":"text","record":1234567890}',
+  ])('is not in %j, which takes the time before it', (line) => {
+    expect(timesOf([line, `${six} failed`, line])).toEqual([undefined, six, six]);
+  });
+
+  it.each([
+    ['03/04/2026 06:00:00 paid', 'ambiguous; give its order, dmy or mdy'],
+    ['17/06/09 06:00:00 paid', 'dmy or ymd'],
+    ['2026-03-14 06:00:00 CST paid', 'set the time zone'],
+    ['2026-02-30 06:00:00 paid', 'does not exist'],
+    ['2026-03-14 25:00:00 paid', 'does not exist'],
+    ['2026-03-14 06:xx paid', 'cannot be read'],
+    ['1970-01-01 00:00:07 booting', 'before 1980'],
+    ['{"time":"0001-01-01T00:00:00Z"}', 'before 1980'],
+    ['{"time":"9999-12-31T00:00:00Z"}', 'two days ahead'],
+    ['ts=12 msg=paid', 'field ts: the time 1970-01-01T00:00:12.000Z is before 1980'],
+    ['{"time":"teatime"}', 'field time: the time "teatime" cannot be read'],
+  ])('is not guessed in %j, nor in its continuation', (line, problem) => {
+    expect(timesOf([`${six} paid`, line, '  more'])).toEqual([six, expect.stringContaining(problem), undefined]);
+  });
+
+  it('takes the order of a date from the option, from earlier dates, or from the present', () => {
+    const line = '03/04/2026 06:00:00';
+    const [april, march] = ['2026-04-03T06:00:00.000Z', '2026-03-04T06:00:00.000Z'];
+    expect(timesOf([line, six, '03/14/2026 06:00:00'], { mode: 'dmy' })).toEqual([
+      april,
+      six,
+      expect.stringContaining('order dmy'),
+    ]);
+    expect(timesOf(['02/28/2026 06:00:00', line])[1]).toBe(march);
+    expect(timesOf(['28/02/2026 06:00:00', line])[1]).toBe(april);
+    expect(timesOf(['28/02/2026 06:00:00', '02/28/2026 06:00:00', line])[2]).toContain('ambiguous');
+    expect(timesOf([line], { nowMs: Date.parse(april) })).toEqual([april]);
+  });
+
+  it('applies the zone only where the line names none, or an ambiguous one', () => {
+    const lines = ['2026-03-14 14:00:00', six, '2026-03-14 14:00:00 CST', '1773468000 paid'];
+    expect(timesOf(lines, { zone: 'Asia/Shanghai' })).toEqual([six, six, six, six]);
+  });
+
+  it('follows a log through the hour that clocks show twice', () => {
+    const lines = ['02:10', '02:50', '02:49', '02:05', '02:40', '03:00'].map((clock) => `2026-10-25 ${clock}:00`);
+    const clocks = timesOf(lines, { zone: 'Europe/Berlin' }).map((time) => time.slice(11, 16));
+    expect(clocks).toEqual(['00:10', '00:50', '00:49', '01:05', '01:40', '02:00']);
+  });
+
+  it('takes a missing year from when the file was written', () => {
+    const finder = finderOf();
+    finder.writtenMs = Date.parse('2022-01-02');
+    const days = ['Dec 31', 'Jan  1', 'Feb 29'].map((day) => timeOf(`${day} 06:00:00 till`, finder).slice(0, 10));
+    expect(days).toEqual(['2021-12-31', '2022-01-01', '2020-02-29']);
+  });
+
+  it('continues to the nanosecond in another finder, but not for ever', () => {
+    const [first, second] = [finderOf(), finderOf()];
+    timeOf('2026-03-14T06:00:00.123456789Z failed', first);
+    second.previous = first.previous;
+    timeOf('  more', second);
+    expect(second.nanos).toBe(1773468000123456789n);
+    second.nowMs += 3_600_000;
+    expect(timeOf('  more', second)).toBeUndefined();
+  });
+
+  it('does not pass from one JSON event to the next', () => {
+    expect(timesOf([`{"time":"${six}"}`, '{"msg":"paid"}'])).toEqual([six, undefined]);
+  });
+});
+
+describe('the value of a time field', () => {
+  it.each([
+    '20260314060000',
+    '20260314060000000',
+    '1773468000000000000',
+    '14.03.2026 06:00:00',
+    'Mar 14 06:00:00',
+    '2026-03-14T07:00:00+01:00[Europe/Paris]',
+    '2026-03-14T06:20:00+00:20',
+    '2026-03-14 07:00:00 +0100 CET m=+0.1',
+    'Sat Mar 14 2026 07:00:00 GMT+0100 (Central European Standard Time)',
+    '/Date(1773468000000)/',
+    '{"seconds":1773468000}',
+  ])('is read from %j', (text) => expect(timeOf(text, finderOf(), 'readValue')).toBe(six));
+
+  it.each(['', 'null', '2026-03-14 06:00:00 XYZ', '06:00:00', 'x'.repeat(500)])('is not read from %j', (text) => {
+    expect(timeOf(text, finderOf(), 'readValue')).toContain('cannot be read');
+  });
+
+  it('is absurd in the wrong unit', () => {
+    expect(absurdTime(BigInt(nowMs), nowMs)).toContain('before 1980');
+    expect(absurdTime(BigInt(nowMs) * 1_000_000n, nowMs)).toBeUndefined();
+  });
+});
