@@ -252,6 +252,7 @@ const rooms = {
     'delivery',
     'files',
     'containers',
+    'journal',
     'listeners',
     'central',
     'status',

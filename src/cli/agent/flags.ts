@@ -27,6 +27,8 @@ export interface AgentFlags extends CommonOptions {
   readonly parser?: string;
   readonly multiline?: string;
   readonly containers?: boolean;
+  readonly journald?: boolean;
+  readonly journaldDirectory?: string;
   readonly dockerSocket?: string;
   readonly maxOpenFiles?: string;
   readonly maxCpu?: string;
@@ -48,6 +50,7 @@ const flagNames: Readonly<Record<string, string>> = {
   level: '--log-level',
   file: '--log-file',
   paths: 'a glob',
+  journald: '--journald-directory',
   tls: '--tls-cert, --tls-key',
 };
 
@@ -119,25 +122,31 @@ function labelsOf(given: readonly string[]): object {
 }
 
 function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string | undefined): object[] {
-  const { exclude, encoding, parser, containers = false } = flags;
+  const { exclude, encoding, parser, containers = false, journald = false } = flags;
   if (globs.length === 0) {
     const forFiles = [
       'exclude',
       'encoding',
-      ...(containers ? [] : (['topic', 'parser', 'multiline'] as const)),
+      ...(containers || journald ? [] : (['topic', 'parser', 'multiline'] as const)),
     ] as const;
     const unused = forFiles.find((name) => flags[name] !== undefined);
     if (unused) throw new UsageError(`--${unused} needs files: give a glob, such as '/var/log/app/*.log'`);
-    if (!containers) return [];
+    if (!containers && !journald) return [];
   }
   const meant = topic === undefined ? nearestName(globs[0] ?? '', ['status', 'list']) : undefined;
   if (meant !== undefined) throw new UsageError(`unknown command ${globs[0]}; did you mean ${meant}?`);
-  if (topic === undefined) throw new UsageError(`${globs[0] ?? '--containers'} needs a topic: give --topic NAME`);
+  if (topic === undefined)
+    throw new UsageError(
+      `${globs[0] ?? (containers ? '--containers' : '--journald')} needs a topic: give --topic NAME`,
+    );
   const multiline = multilineOf(flags.multiline);
   const files = { paths: globs.map(globOf), exclude, encoding };
   return [
     ...(globs.length > 0 ? [{ name: 'files', topic, files, parser, multiline }] : []),
     ...(containers ? [{ name: 'containers', topic, containers: 'all', parser, multiline }] : []),
+    ...(journald
+      ? [{ name: 'journald', topic, journald: { directory: flags.journaldDirectory }, parser, multiline }]
+      : []),
   ];
 }
 

@@ -18,7 +18,13 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
   const flags = command.opts<AgentFlags>();
   if (flags.pipeline !== undefined) throw new UsageError('--pipeline is for --dry-run');
   const configuration = configurationOf(io, command, globs);
-  if (globs.length === 0 && !flags.containers && flags.config === undefined && flags.group === undefined)
+  if (
+    globs.length === 0 &&
+    !flags.containers &&
+    !flags.journald &&
+    flags.config === undefined &&
+    flags.group === undefined
+  )
     throw new UsageError("there is nothing to collect: give --topic NAME 'GLOB', --config FILE or --group NAME");
 
   let isReloadWanted = false;

@@ -21,6 +21,7 @@ Examples:
   logboom agent --topic web --state-dir /var/lib/logboom-agent '/var/log/nginx/*.log'
   logboom agent --topic app --parser json --label env=prod '/srv/app/**/*.log'
   logboom agent --topic containers --containers
+  logboom agent --topic system --journald
   logboom agent --config agent.yaml
   logboom agent --group web --allow-path /var/log
   logboom agent --config agent.yaml --dry-run --pipeline web sample.log
@@ -45,7 +46,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .command('agent')
     .description('collect the log files and containers of this machine')
     .argument('[globs...]', 'files to collect, with --topic')
-    .option('--topic <name>', 'topic for the globs and for --containers')
+    .option('--topic <name>', 'topic for the globs, --containers and --journald')
     .option('--state-dir <dir>', aboutStateDir)
     .option('-c, --config <file>', 'settings and pipelines, in YAML or JSON')
     .option('--group <name>', 'also run the pipelines that the server has for this group')
@@ -58,6 +59,12 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--multiline <preset|regex>', 'java, python, go, or the pattern of a first line')
     .option('--containers', 'collect the output of all containers')
     .option('--docker-socket <file>', 'socket of the Docker engine')
+    .option('--journald', 'collect the systemd journal')
+    .addOption(
+      new Option('--journald-directory <dir>', 'collect the journal files in this directory').implies({
+        journald: true,
+      }),
+    )
     .option('--max-open-files <n>', 'limit on open log files')
     .option('--max-cpu <percent>', 'limit on the use of one core, such as 25%')
     .option('--max-bandwidth <size>', 'limit on the bytes sent per second')

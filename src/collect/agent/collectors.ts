@@ -1,11 +1,18 @@
 /** Hands each pipeline to the collector of its source. A collector's code is loaded when a pipeline first needs it. */
-import type { ContainersSource, FilesSource, ListenerSource, PipelineSpec } from '../../server/pipelines/pipeline.js';
+import type {
+  ContainersSource,
+  FilesSource,
+  JournaldSource,
+  ListenerSource,
+  PipelineSpec,
+} from '../../server/pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from './common/parts.js';
 import type { AgentSettings } from './config/settings.js';
 import type { ContainerCollector } from './containers/container-collector.js';
 import { FileCollector } from './files/file-collector.js';
 import { Globs } from './files/globs.js';
 import { FileResources } from './files/resources.js';
+import type { JournalCollector } from './journal/journal-collector.js';
 import type { ListenerCollector } from './listeners/listener-collector.js';
 
 export class Collectors {
@@ -14,6 +21,7 @@ export class Collectors {
   readonly #resources: FileResources;
   readonly #files: FileCollector;
   #containers: ContainerCollector | undefined;
+  #journals: JournalCollector | undefined;
   #listeners: ListenerCollector | undefined;
 
   constructor(parts: CollectorParts, settings: AgentSettings) {
@@ -28,10 +36,15 @@ export class Collectors {
     const having = <Source extends PipelineSpec['source']>(...types: Source['type'][]): PreparedPipeline<Source>[] =>
       pipelines.filter((pipeline): pipeline is PreparedPipeline<Source> => types.includes(pipeline.source.type));
     const containers = having<ContainersSource>('containers');
+    const journals = having<JournaldSource>('journald');
     const listeners = having<ListenerSource>('syslog', 'lumberjack');
     if (containers.length > 0 && !this.#containers) {
       const { ContainerCollector } = await import('./containers/container-collector.js');
       this.#containers = new ContainerCollector(this.#parts, this.#settings.containers, this.#resources);
+    }
+    if (journals.length > 0 && !this.#journals) {
+      const { JournalCollector } = await import('./journal/journal-collector.js');
+      this.#journals = new JournalCollector(this.#parts);
     }
     if (listeners.length > 0 && !this.#listeners) {
       const { ListenerCollector } = await import('./listeners/listener-collector.js');
@@ -40,6 +53,7 @@ export class Collectors {
     const failures = await Promise.all([
       this.#files.apply(having<FilesSource>('files')),
       this.#containers?.apply(containers),
+      this.#journals?.apply(journals),
       this.#listeners?.apply(listeners),
     ]);
     return new Map(failures.flatMap((byName) => [...(byName ?? [])]));
@@ -70,7 +84,7 @@ export class Collectors {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.closeListeners(), this.#files.close(), this.#containers?.close()]);
+    await Promise.all([this.closeListeners(), this.#files.close(), this.#containers?.close(), this.#journals?.close()]);
     this.#resources.close();
   }
 }

@@ -26,7 +26,7 @@ export async function dryRun(
   const pipelines = settings.pipelines.flatMap((pipeline): PipelineSpec[] => {
     const { source } = pipeline;
     if ('listen' in source) return [];
-    return [source.type === 'files' ? { ...pipeline, source: { ...source, start: 'beginning' } } : pipeline];
+    return ['start' in source ? { ...pipeline, source: { ...source, start: 'beginning' } } : pipeline];
   });
   try {
     await running.setLocal({ ...settings, pipelines });

@@ -1,6 +1,7 @@
 /** What a pipeline may read. Whoever can write central pipelines must not thereby get at every file of every machine. */
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
+import { systemJournalDirectories } from '../../server/pipelines/pipeline.js';
 import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { AgentSettings } from './config/settings.js';
@@ -52,6 +53,12 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
       if (source.paths.length === 0) return mayRead('container:stdout') ? undefined : 'container:stdout';
       // A file in a bind mount is judged by its path on the host, which is not known yet.
       return containerGlobs.length + hostGlobs.length > 0 ? undefined : `container:${source.paths[0]}`;
+    }
+    if (source.type === 'journald') {
+      // The source also asks about each file, which may be a link to somewhere else.
+      const directories = source.directory === undefined ? systemJournalDirectories : [source.directory];
+      const real = await Promise.all(directories.map(realOrIntended));
+      return real.find((directory) => !mayRead(path.join(directory, 'system.journal')));
     }
     for (const glob of source.paths) {
       const real = await realGlob(glob);

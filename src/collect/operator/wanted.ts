@@ -71,7 +71,12 @@ export function wantedBy(resource: Resource, group: string): Wanted {
   const { namespace, name } = resource.metadata;
   const root = new Field(resource.spec, ['spec']);
   if (resource.spec === null) root.refuse(`has more than ${specBytesMax} bytes as JSON; split it`);
-  const spec = root.fields(specKeys, { files: onlyContainers, syslog: onlyContainers, lumberjack: onlyContainers });
+  const spec = root.fields(specKeys, {
+    files: onlyContainers,
+    journald: onlyContainers,
+    syslog: onlyContainers,
+    lumberjack: onlyContainers,
+  });
   const inNamespace = (field: Field): string => {
     if (!/^[a-z0-9][a-z0-9._-]{0,149}$/.test(field.text()))
       field.refuseValue('is not a name: use up to 150 of a-z, 0-9 and . _ -, with a letter or digit first');

@@ -5,7 +5,7 @@ export interface PipelineSpec {
   readonly topic: string;
   /** Added to the labels of its sources. */
   readonly labels: Readonly<Record<string, string>>;
-  readonly source: FilesSource | ContainersSource | ListenerSource;
+  readonly source: FilesSource | ContainersSource | JournaldSource | ListenerSource;
   readonly multiline?: Multiline | undefined;
   readonly parser?: Parser | undefined;
   readonly time?: EventTime | undefined;
@@ -40,6 +40,24 @@ export interface ContainerSelector {
   readonly namespaces?: readonly string[] | undefined;
   readonly names?: readonly string[] | undefined;
 }
+
+/** An entry must meet `units`, `priority` and `matches`. */
+export interface JournaldSource {
+  readonly type: 'journald';
+  /** Without one, the journal of this machine is read. */
+  readonly directory?: string | undefined;
+  /** Patterns, in which `*` stands for any text. One must match, if there are any. */
+  readonly units: readonly string[];
+  /** The least severe that is taken, from 0 (emerg) to 7 (debug). */
+  readonly priority?: number | undefined;
+  /** Each of these fields must have one of its values. */
+  readonly matches: Readonly<Record<string, readonly string[]>>;
+  /** Where to begin when the pipeline first runs. */
+  readonly start: 'beginning' | 'end';
+}
+
+/** Where journald keeps the journal of its machine: on the disk, and in memory. */
+export const systemJournalDirectories: readonly string[] = ['/var/log/journal', '/run/log/journal'];
 
 export interface ListenerSource {
   readonly type: 'syslog' | 'lumberjack';

@@ -2,11 +2,11 @@
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
 import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
-import { readContainersSource, readFilesSource, readListenerSource } from './sources.js';
+import { readContainersSource, readFilesSource, readJournaldSource, readListenerSource } from './sources.js';
 import { readLabels, readName, readPath, readTopic } from './values.js';
 import type { LocalPlace } from './values.js';
 
-const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack'] as const;
+const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack', 'journald'] as const;
 const pipelineKeys = ['name', 'topic', 'labels', ...sourceKeys, 'multiline', 'parser', 'time'] as const;
 const underFiles = 'put it under "files", as in files: {paths: /var/log/*.log, exclude: debug.log}';
 const pipelineHints = {
@@ -59,12 +59,19 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
         ? readFilesSource(source, place)
         : type === 'containers'
           ? readContainersSource(source)
-          : readListenerSource(type, source),
+          : type === 'journald'
+            ? readJournaldSource(source, place)
+            : readListenerSource(type, source),
     multiline: multiline && readMultiline(multiline),
     parser: parser && readParser(parser, place),
     time: time && readTime(time),
   };
   if (pipeline.topic.startsWith('logboom.')) topic?.refuseValue('begins with "logboom.", as only system topics do');
+  if (type === 'journald') {
+    multiline?.refuse('is for files and containers; each entry of the journal is one record');
+    if (pipeline.parser?.type === 'csv' && !pipeline.parser.columns)
+      parser?.refuse('the journal has no header row; name the columns, as in {csv: {columns: [level, text]}}');
+  }
   if ('listen' in pipeline.source)
     (multiline ?? parser ?? time)?.refuse(`is for files and containers; ${type} brings its own records and fields`);
   if (!parser) time?.refuse('needs a "parser", which finds the field');

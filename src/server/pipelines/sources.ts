@@ -1,8 +1,8 @@
 /** The written form of a pipeline's source. */
 import { findTimeZone } from '../../lib/parsers/time-zone.js';
 import type { Field } from './field.js';
-import type { ContainerSelector, ContainersSource, FilesSource, ListenerSource } from './pipeline.js';
-import { byKey, readEncoding, readExclusion, readGlob, readListenAddress } from './values.js';
+import type { ContainerSelector, ContainersSource, FilesSource, JournaldSource, ListenerSource } from './pipeline.js';
+import { byKey, readEncoding, readExclusion, readGlob, readListenAddress, readPath } from './values.js';
 import type { LocalPlace } from './values.js';
 
 export function readFilesSource(field: Field, place: LocalPlace | undefined): FilesSource {
@@ -53,14 +53,67 @@ function readSelector(field: Field | undefined): ContainerSelector {
         .sort(byKey)
         .map(([key, value]) => [key, value.line({ mayBeEmpty: true })]),
     );
-  const patterns = (list: Field): string[] =>
-    list.items().length > 0 ? list.items().map((item) => item.line()) : list.refuse('is empty; leave it out');
+  const patterns = (list: Field): string[] => someItems(list).map((item) => item.line());
   return {
     ...(env && { env: patternsByKey(env) }),
     ...(labels && { labels: patternsByKey(labels) }),
     ...(namespaces && { namespaces: patterns(namespaces) }),
     ...(names && { names: patterns(names) }),
   };
+}
+
+const priorities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'] as const;
+const prioritySynonyms = { emergency: 'emerg', critical: 'crit', error: 'err', warn: 'warning' } as const;
+const unitSuffix = /\.(service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$/;
+
+export function readJournaldSource(field: Field, place: LocalPlace | undefined): JournaldSource {
+  if (!field.isMap && field.value !== 'all')
+    field.refuse('write "all", or a map with any of "directory", "units", "priority" and "matches"');
+  const { directory, units, priority, matches, start } = field.isMap
+    ? field.fields(['directory', 'units', 'priority', 'matches', 'start'], {
+        path: 'did you mean directory?',
+        level: 'did you mean priority?',
+      })
+    : {};
+  return {
+    type: 'journald',
+    directory: directory && readPath(directory, place).replace(/(?<=.)\/$/, ''),
+    units: units ? someItems(units).map(readUnit) : [],
+    priority: priority && readPriority(priority),
+    matches: matches ? readMatches(matches) : {},
+    start: start?.word(['beginning', 'end']) ?? 'beginning',
+  };
+}
+
+function someItems(list: Field): Field[] {
+  return list.items().length > 0 ? list.items() : list.refuse('is empty; leave it out');
+}
+
+/** As for systemctl, `nginx` means `nginx.service`. */
+function readUnit(field: Field): string {
+  const unit = field.line();
+  if (!/^[\w:.@\\*-]+$/.test(unit))
+    field.refuseValue('is not one unit, such as nginx.service or docker-*; write several as a list');
+  return unit.includes('*') || unitSuffix.test(unit) ? unit : `${unit}.service`;
+}
+
+function readPriority(field: Field): number {
+  return /^\d+$/.test(field.text()) ? field.count(0, 7) : priorities.indexOf(field.word(priorities, prioritySynonyms));
+}
+
+/** A list of `FIELD=value`, as journalctl takes them, or a map. */
+function readMatches(field: Field): Record<string, string[]> {
+  const split = (item: Field): [string, Field] => {
+    const [, name, value] = /^([^=]+)=(.*)$/.exec(item.line()) ?? [];
+    return [name ?? item.refuseValue('is not FIELD=value, such as _TRANSPORT=kernel'), item.with(value)];
+  };
+  const matches: Record<string, string[]> = {};
+  for (const [name, values] of field.isMap ? field.entries() : someItems(field).map(split)) {
+    if (!/^[A-Z_][A-Z\d_]{0,63}$/.test(name))
+      values.with(name).refuseValue('is not a field of the journal; those are in capitals, such as SYSLOG_IDENTIFIER');
+    (matches[name] ??= []).push(...someItems(values).map((value) => value.line({ mayBeEmpty: true })));
+  }
+  return Object.fromEntries(Object.entries(matches).sort(byKey));
 }
 
 export function readListenerSource(type: ListenerSource['type'], field: Field): ListenerSource {

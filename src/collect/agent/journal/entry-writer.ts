@@ -1,0 +1,191 @@
+/** Makes a record of an entry. Its MESSAGE goes through the pipeline's parser, and the other fields join what that finds. */
+import { StringDecoder } from 'node:string_decoder';
+import { isUtf8 } from '../../../lib/base/protobuf.js';
+import { severityNames } from '../../../lib/parsers/syslog.js';
+import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
+import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
+import type { PreparedPipeline } from '../common/parts.js';
+import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';
+import { textOf } from './export-format.js';
+import type { JournalEntry, JournalField } from './export-format.js';
+import { priorityOf, subjectOf } from './selection.js';
+
+const cutKey = 'cut_bytes';
+const cutMarkBytes = cutKey.length + 16 + fieldOverheadBytes;
+const base64Suffix = '.base64';
+const labelLengthMax = 256;
+const labelSetsMax = 1000;
+/** However long a message is, it leaves the fields this share of a record. */
+const fieldShare = 1 / 8;
+const noMessage: JournalField = { name: 'MESSAGE', value: Buffer.alloc(0), cutBytes: 0 };
+const levels = severityNames.map((level): JournalField => ({ name: 'level', value: Buffer.from(level), cutBytes: 0 }));
+
+export class EntryWriter {
+  readonly limits: RecordLimits;
+  readonly #pipeline: PreparedPipeline<JournaldSource>;
+  readonly #ownLabels: Labels;
+  readonly #labelSets = new Map<string, Labels>();
+  /** They begin with one entry of a usual size. */
+  #count = 1;
+  #bytes = 700;
+
+  constructor(pipeline: PreparedPipeline<JournaldSource>, labels: Labels, limits: RecordLimits) {
+    this.limits = limits;
+    this.#pipeline = pipeline;
+    this.#ownLabels = labels;
+  }
+
+  get meanEntryBytes(): number {
+    return Math.round(this.#bytes / this.#count);
+  }
+
+  /** @param receivedMicros when journald got it */
+  write(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
+    const message = entry.find(({ name }) => name === 'MESSAGE') ?? noMessage;
+    const fields = attributesOf(entry, message);
+    const fieldBytes = sizeOf(fields);
+    const { value: buffer, cutBytes } = message;
+    this.#count += 1;
+    this.#bytes += fieldBytes + buffer.length;
+
+    const { recordBytes, attributes, attributeBytes } = this.limits;
+    const reservedBytes = Math.min(fieldBytes + cutMarkBytes, Math.floor(attributeBytes * fieldShare));
+    const limits = {
+      recordBytes: recordBytes - reservedBytes,
+      attributeBytes: attributeBytes - reservedBytes,
+      attributes: attributes - Math.min(fields.length + 1, attributes >> 1),
+    };
+    const labels = this.#labelsOf(entry);
+    const joined = new JoinedOutput(out, fields, timeOf(entry, receivedMicros), this.limits);
+    // Neighbours in a journal come from different programs, so no processor sees two entries.
+    const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state: undefined });
+    const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
+    processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined }, joined);
+    processor.flush(joined, true);
+    if (!joined.hasWritten) joined.write(labels, buffer, 0, buffer.length);
+  }
+
+  #labelsOf(entry: JournalEntry): Labels {
+    const found = {
+      // The journal of this machine has the agent's name, as its files have.
+      host: this.#pipeline.source.directory === undefined ? undefined : textOf(entry, '_HOSTNAME'),
+      unit: subjectOf(entry) ?? textOf(entry, '_SYSTEMD_UNIT'),
+      app: textOf(entry, 'SYSLOG_IDENTIFIER') ?? textOf(entry, '_COMM'),
+    };
+    const pairs = Object.entries(found).flatMap(([name, value]) =>
+      value && value.length <= labelLengthMax ? [[name, value] as const] : [],
+    );
+    const key = JSON.stringify(pairs);
+    let labels = this.#labelSets.get(key);
+    if (labels === undefined) {
+      if (this.#labelSets.size === labelSetsMax) this.#labelSets.clear();
+      labels = { ...this.#ownLabels, ...Object.fromEntries(pairs), ...this.#pipeline.labels };
+      this.#labelSets.set(key, labels);
+    }
+    return labels;
+  }
+}
+
+/** The time that journalctl shows. */
+function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined {
+  const sentMicros = Number(textOf(entry, '_SOURCE_REALTIME_TIMESTAMP'));
+  const micros = [sentMicros, receivedMicros].find((each) => Number.isSafeInteger(each) && each > 0);
+  return micros === undefined ? undefined : BigInt(micros) * 1000n;
+}
+
+/** They have different names, and values in UTF-8. A name of the journal has no dot, so the suffixes hide no other field. */
+function attributesOf(entry: JournalEntry, message: JournalField): JournalField[] {
+  const level = levels[priorityOf(entry) ?? levels.length];
+  const attributes = level ? [level] : [];
+  const counts = new Map<string, number>();
+  for (const field of entry) {
+    const count = (counts.get(field.name) ?? 0) + 1;
+    counts.set(field.name, count);
+    // Two underscores begin the fields that give the entry's place in the journal.
+    if (field === message || field.name.startsWith('__')) continue;
+    const name = count === 1 ? field.name : `${field.name}.${count}`;
+    const { value, cutBytes } = field.cutBytes > 0 ? cutTo(field, field.value.length) : field;
+    if (isUtf8(value, 0, value.length)) attributes.push({ name, value, cutBytes });
+    else attributes.push({ name: name + base64Suffix, value: Buffer.from(value.toString('base64')), cutBytes });
+  }
+  return attributes;
+}
+
+function sizeOf(fields: readonly JournalField[]): number {
+  return fields.reduce((sum, { name, value }) => sum + name.length + value.length + fieldOverheadBytes, 0);
+}
+
+/** It splits no character, and no group of base64. */
+function cutTo({ name, value, cutBytes }: JournalField, bytes: number): JournalField {
+  const isBase64 = name.endsWith(base64Suffix);
+  const wholeBytes = isBase64 ? bytes & ~3 : Buffer.byteLength(new StringDecoder().write(value.subarray(0, bytes)));
+  const end = Math.min(bytes, wholeBytes);
+  const missingBytes = isBase64 ? Buffer.byteLength(value.toString('latin1', end), 'base64') : value.length - end;
+  return { name, value: value.subarray(0, end), cutBytes: cutBytes + missingBytes };
+}
+
+/** Adds the fields and the time of an entry to the records that a processor writes. */
+class JoinedOutput implements RecordOutput {
+  readonly isFull = false;
+  hasWritten = false;
+  readonly #out: RecordOutput;
+  readonly #fields: readonly JournalField[];
+  readonly #timeNanos: bigint | undefined;
+  readonly #limits: RecordLimits;
+  #parsedKeys: string[] = [];
+  #parsedBytes = 0;
+  #messageCutBytes = 0;
+
+  constructor(out: RecordOutput, fields: readonly JournalField[], timeNanos: bigint | undefined, limits: RecordLimits) {
+    this.#out = out;
+    this.#fields = fields;
+    this.#timeNanos = timeNanos;
+    this.#limits = limits;
+  }
+
+  attribute(key: string, value: Buffer, start: number, end: number): void {
+    if (key === cutKey) return void (this.#messageCutBytes = Number(value.toString('latin1', start, end)));
+    // A message must not pose as a field that journald vouches for, such as _UID.
+    const isTaken = key !== 'level' && this.#fields.some(({ name }) => name === key);
+    const name = isTaken ? `${key}_extracted` : key;
+    this.#parsedKeys.push(name);
+    this.#parsedBytes += Buffer.byteLength(name) + end - start + fieldOverheadBytes;
+    this.#out.attribute(name, value, start, end);
+  }
+
+  write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void {
+    const bytes = this.#writeFields(end - start);
+    if (bytes > 0)
+      this.#out.loss({ labels, cause: 'cut', bytes, detail: "the entry's fields do not fit into a record" });
+    if (bytes + this.#messageCutBytes > 0) {
+      const mark = Buffer.from(String(bytes + this.#messageCutBytes));
+      this.#out.attribute(cutKey, mark, 0, mark.length);
+    }
+    this.#out.write(labels, value, start, end, timeNanos ?? this.#timeNanos);
+    [this.hasWritten, this.#parsedKeys, this.#parsedBytes, this.#messageCutBytes] = [true, [], 0, 0];
+  }
+
+  loss(loss: Loss): void {
+    this.#out.loss({ ...loss, offset: undefined });
+  }
+
+  /** Where room is short, the largest fields are cut. @returns how many bytes are missing */
+  #writeFields(valueBytes: number): number {
+    const { recordBytes, attributeBytes, attributes } = this.#limits;
+    let roomBytes = Math.min(recordBytes - valueBytes, attributeBytes) - this.#parsedBytes - cutMarkBytes;
+    const countMax = attributes - this.#parsedKeys.length - 1;
+    const fields = this.#fields.filter(({ name }) => name !== 'level' || !this.#parsedKeys.includes(name));
+    if (sizeOf(fields) > roomBytes) fields.sort((left, right) => left.value.length - right.value.length);
+    let missingBytes = 0;
+    for (const [index, whole] of fields.entries()) {
+      roomBytes -= whole.name.length + fieldOverheadBytes;
+      const hasRoom = roomBytes >= 0 && index < countMax;
+      const keptBytes = hasRoom ? roomBytes : 0;
+      const { name, value, cutBytes } = whole.value.length > keptBytes ? cutTo(whole, keptBytes) : whole;
+      if (hasRoom) this.#out.attribute(name, value, 0, value.length);
+      roomBytes -= value.length;
+      missingBytes += cutBytes;
+    }
+    return missingBytes;
+  }
+}

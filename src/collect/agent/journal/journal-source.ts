@@ -1,0 +1,258 @@
+/** One pipeline's reading of a journal. It lists the files at intervals, and runs journalctl for each sequence that has grown. */
+import { assert, InvariantViolation } from '../../../lib/base/assert.js';
+import { messageOf, Problem } from '../../../lib/base/problem.js';
+import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
+import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
+import type {
+  AgentSource,
+  Labels,
+  RecordLimits,
+  RecordOutput,
+  SourceCheckpoint,
+  SourceStatus,
+  TurnOutcome,
+} from '../common/source.js';
+import { EntryWriter } from './entry-writer.js';
+import type { JournalEntry } from './export-format.js';
+import { JournalFiles } from './journal-files.js';
+import type { JournalFile, Listing } from './journal-files.js';
+import { cursorOf, Journalctl } from './journalctl.js';
+import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
+import type { Cursor, Position, Stretch } from './positions.js';
+import { entrySelector } from './selection.js';
+
+export interface JournalOptions {
+  readonly program: string;
+  readonly pollMs: number;
+}
+
+interface Run {
+  readonly stretch: Stretch;
+  readonly journalctl: Journalctl;
+  /** The next one is at the end. */
+  entries: JournalEntry[];
+  /** The listing was found to be current after these entries had arrived. */
+  isListingChecked: boolean;
+}
+
+/** A run that did not reach the end of its stretch. */
+interface Setback {
+  readonly problem: string | undefined;
+  /** With a change of the files it is tried again before its time. */
+  readonly stamp: string;
+  readonly retryAtMs: number;
+}
+
+/** The other entries of the checkpoint are positions. This one also shows that the pipeline has run before. */
+const versionKey = 'version';
+const version = Buffer.from('1');
+/** A turn also ends when the pipeline selects nothing. */
+const turnMsMax = 200;
+const watchingMsMax = 5000;
+const pollsAfterFailure = 3;
+const pollsAfterEarlyEnd = 60;
+
+const stampOf = ({ files }: Stretch): string => files.map(({ stamp }) => stamp).join();
+
+export class JournalSource implements AgentSource {
+  readonly id: string;
+  readonly #pipeline: PreparedPipeline<JournaldSource>;
+  readonly #options: JournalOptions;
+  readonly #labels: Labels;
+  readonly #files: JournalFiles;
+  readonly #selects: (entry: JournalEntry) => boolean;
+  readonly #problem: Problem;
+  /** Both by sequence. */
+  #positions = new Map<string, Position>();
+  readonly #setbacks = new Map<string, Setback>();
+  #writer: EntryWriter | undefined;
+  /** For `start: end`. They are kept, so that the end does not move while the server is away. */
+  #filesAtStart: readonly JournalFile[] | undefined;
+  #listing: Listing = { paths: [], files: [], invalidPaths: [] };
+  #listedAtMs = -Infinity;
+  #needsListing = true;
+  #stretches: Stretch[] = [];
+  #run: Run | undefined;
+
+  constructor(pipeline: PreparedPipeline<JournaldSource>, parts: CollectorParts, options: JournalOptions) {
+    const { name, source } = pipeline;
+    this.id = source.directory === undefined ? `journald:${name}` : `journald:${name}:${source.directory}`;
+    this.#pipeline = pipeline;
+    this.#options = options;
+    this.#labels = { ...parts.labels, ...pipeline.labels };
+    this.#files = new JournalFiles(source.directory, pipeline.mayRead);
+    this.#selects = entrySelector(source);
+    const messages = { begins: 'the journal cannot be read in full', ends: 'the journal is read again' };
+    this.#problem = new Problem(parts.logger, messages, { source: this.id });
+  }
+
+  async restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
+    this.#startOver();
+    this.#setbacks.clear();
+    this.#listedAtMs = -Infinity;
+    this.#writer = new EntryWriter(this.#pipeline, this.#labels, limits);
+    if (saved.get(versionKey)?.equals(version) === false)
+      throw new Error('a newer agent stored the position in this journal; upgrade this one, or rename the pipeline');
+    const entries = [...saved].filter(([key]) => key !== versionKey);
+    this.#positions =
+      saved.size === 0 && this.#pipeline.source.start === 'end'
+        ? positionsAtEnd((this.#filesAtStart ??= (await this.#files.list()).files))
+        : new Map(entries.map(([sequence, json]) => [sequence, JSON.parse(json.toString()) as Position]));
+  }
+
+  async read(out: RecordOutput): Promise<TurnOutcome> {
+    if (this.#needsListing) await this.#plan(out);
+    const untilMs = performance.now() + turnMsMax;
+    while (!out.isFull && performance.now() < untilMs) {
+      const run = (this.#run ??= this.#startRun());
+      if (run === undefined) return this.#endRound();
+      try {
+        await this.#advance(run, out);
+      } catch (error) {
+        if (error instanceof InvariantViolation) throw error;
+        // The other sequences go on.
+        this.#setBack(run, messageOf(error), pollsAfterFailure);
+      }
+    }
+    return 'more';
+  }
+
+  checkpoint(): SourceCheckpoint {
+    const checkpoint = new Map([[versionKey, version]]);
+    for (const [sequence, position] of this.#positions) checkpoint.set(sequence, Buffer.from(JSON.stringify(position)));
+    return checkpoint;
+  }
+
+  status(): SourceStatus {
+    let unreadEntries = 0;
+    for (const { last, done, isGone } of this.#positions.values())
+      if (!isGone) unreadEntries += Math.max(0, last - done);
+    const unreadBytes = unreadEntries * (this.#writer?.meanEntryBytes ?? 0);
+    return { pipeline: this.#pipeline.name, labels: this.#labels, unreadBytes, problem: this.#problem.text };
+  }
+
+  close(): Promise<void> {
+    this.#endRun();
+    return Promise.resolve();
+  }
+
+  async #plan(out: RecordOutput): Promise<void> {
+    this.#listing = await this.#files.list();
+    const nowMs = performance.now();
+    const wasWatching = nowMs - this.#listedAtMs < watchingMsMax;
+    const { stretches, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
+    const file = this.#pipeline.source.directory;
+    for (const detail of gaps) out.loss({ labels: this.#labels, cause: 'deleted', bytes: 0, file, detail });
+    for (const sequence of this.#setbacks.keys())
+      if (!stretches.some((stretch) => stretch.sequence === sequence)) this.#setbacks.delete(sequence);
+    this.#stretches = stretches.filter((stretch) => {
+      const setback = this.#setbacks.get(stretch.sequence);
+      return setback?.stamp !== stampOf(stretch) || nowMs >= setback.retryAtMs;
+    });
+    this.#listedAtMs = nowMs;
+    this.#needsListing = false;
+  }
+
+  #startRun(): Run | undefined {
+    assert(this.#writer !== undefined, () => `${this.id} was read before it was restored`);
+    const stretch = this.#stretches.shift();
+    if (stretch === undefined) return undefined;
+    const { sequence, position, directory, files } = stretch;
+    // The last entry is read again, to see that it is still the same. The late time keeps most of the other sequences out.
+    const micros = Math.max(...files.map(({ lastMicros }) => lastMicros)) + 1;
+    const from = { sequence, number: Math.max(1, position.done), micros };
+    const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes);
+    return { stretch, journalctl, entries: [], isListingChecked: false };
+  }
+
+  async #advance(run: Run, out: RecordOutput): Promise<void> {
+    const { sequence, position } = run.stretch;
+    if (run.entries.length === 0) {
+      const entries = await run.journalctl.next();
+      if (entries === undefined) return this.#endedEarly(run);
+      run.entries = entries.reverse();
+      run.isListingChecked = false;
+    }
+    for (let entry; this.#run === run && !out.isFull && (entry = run.entries.pop()) !== undefined;) {
+      const cursor = cursorOf(entry);
+      if (cursor.sequence !== sequence) continue;
+      if (cursor.number > position.done + 1) {
+        // journalctl silently leaves out a file that is rotated while it starts, or vacuumed while it reads.
+        run.isListingChecked ||= await this.#files.isCurrent(this.#listing);
+        if (!run.isListingChecked) return this.#startOver();
+        const file = unfinishedFile(run.stretch, cursor.number)?.path;
+        const detail = `journalctl could not read the file to its end${run.journalctl.complaint}`;
+        if (file !== undefined) out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
+      }
+      this.#take(run.stretch, entry, cursor, out);
+    }
+  }
+
+  #take({ sequence, position, last }: Stretch, entry: JournalEntry, cursor: Cursor, out: RecordOutput): void {
+    const before = position.cursor;
+    if (cursor.number <= position.done) {
+      if (position.isRolledBack || cursor.number !== before?.number || cursor.micros <= before.micros) return;
+      const files = this.#listing.files.filter((file) => file.sequence === sequence);
+      rollBack(position, files);
+      return this.#startOver();
+    }
+    const isStored =
+      position.isRolledBack && before && cursor.number <= before.number && cursor.micros <= before.micros;
+    if (cursor.number <= last && !isStored) {
+      if (this.#selects(entry)) this.#writer?.write(entry, cursor.micros, out);
+      position.cursor = cursor;
+      position.isRolledBack = false;
+    }
+    position.done = Math.min(cursor.number, last);
+    if (this.#setbacks.delete(sequence)) this.#updateProblem();
+    if (position.done < last) return;
+    if (last < position.last) this.#startOver();
+    else this.#endRun();
+  }
+
+  /** The position stays, because the rest may still be written or copied. */
+  async #endedEarly(run: Run): Promise<void> {
+    if (!(await this.#files.isCurrent(this.#listing))) return this.#startOver();
+    const file = unfinishedFile(run.stretch, Infinity)?.path;
+    const problem =
+      file && `journalctl cannot read ${file} to its end${run.journalctl.complaint}; check it with journalctl --verify`;
+    this.#setBack(run, problem, pollsAfterEarlyEnd);
+  }
+
+  #setBack({ stretch }: Run, problem: string | undefined, polls: number): void {
+    const retryAtMs = performance.now() + polls * this.#options.pollMs;
+    this.#setbacks.set(stretch.sequence, { problem, stamp: stampOf(stretch), retryAtMs });
+    this.#updateProblem();
+    this.#endRun();
+  }
+
+  #endRun(): void {
+    this.#run?.journalctl.stop();
+    this.#run = undefined;
+  }
+
+  #startOver(): void {
+    this.#endRun();
+    this.#stretches = [];
+    this.#needsListing = true;
+  }
+
+  #endRound(): TurnOutcome {
+    if (this.#needsListing) return 'more';
+    this.#needsListing = true;
+    this.#updateProblem();
+    return 'idle';
+  }
+
+  #updateProblem(): void {
+    const { paths, invalidPaths } = this.#listing;
+    const problems = [
+      ...[...this.#setbacks.values()].flatMap(({ problem }) => problem ?? []),
+      ...invalidPaths.map((file) => `${file} is damaged or no journal file, and is left out; move it away`),
+    ];
+    if (paths.length === 0)
+      problems.push(`there are no journal files in ${this.#files.place}; start journald, or name their directory`);
+    if (problems[0] === undefined) this.#problem.clear();
+    else this.#problem.set(problems[0]);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * One run of journalctl. It has neither `--follow`, with which many versions show only the last boot, nor `--after-cursor`, with
+ * which they skip an entry if that of the cursor is gone.
+ */
+import { spawn } from 'node:child_process';
+import type { ChildProcessByStdio } from 'node:child_process';
+import type { Readable } from 'node:stream';
+import { ExportReader, textOf } from './export-format.js';
+import type { JournalEntry } from './export-format.js';
+import type { Cursor } from './positions.js';
+
+const waitMs = 500;
+const silentMsMax = 120_000;
+const complaintLengthMax = 500;
+
+export function cursorOf(entry: JournalEntry): Cursor {
+  const text = textOf(entry, '__CURSOR') ?? '';
+  const [, sequence, number = '', micros = ''] = /^s=([\da-f]{32});i=([\da-f]+);.*\bt=([\da-f]+)/.exec(text) ?? [];
+  if (sequence === undefined) throw new Error(`journalctl gave a cursor of an unknown form: "${text.slice(0, 200)}"`);
+  return { sequence, number: parseInt(number, 16), micros: parseInt(micros, 16) };
+}
+
+export class Journalctl {
+  readonly #child: ChildProcessByStdio<null, Readable, Readable>;
+  readonly #reader: ExportReader;
+  #stderr = '';
+  #failure: string | undefined;
+  #hasEnded = false;
+  #silentMs = 0;
+  #notify = (): void => {};
+
+  /** @param from its own sequence is read from its number on, and the other sequences from its time on */
+  constructor(program: string, directory: string, from: Cursor, keptBytesMax: number) {
+    const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${from.micros.toString(16)}`;
+    const args = [`--directory=${directory}`, `--cursor=${cursor}`, '--output=export', '--all', '--no-pager'];
+    // The agent's token stays with the agent. Under systemd, journalctl would complain to the journal.
+    const env = { ...process.env, LOGBOOM_TOKEN: undefined, SYSTEMD_LOG_TARGET: 'console', SYSTEMD_COLORS: '0' };
+    this.#reader = new ExportReader(keptBytesMax);
+    this.#child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#child.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+      this.#failure =
+        code === 'ENOENT'
+          ? "journalctl was not found; install the package systemd, or add its directory to the agent's PATH"
+          : `journalctl cannot be started: ${message}`;
+    });
+    this.#child.on('close', (code, signal) => {
+      const how = signal === null ? `failed with exit code ${code}` : `was killed by ${signal}`;
+      if (code !== 0) this.#failure ??= `journalctl ${how}${this.complaint}; it will be started again`;
+      this.#hasEnded = true;
+      this.#notify();
+    });
+    this.#child.stdout.on('readable', () => this.#notify());
+    this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      this.#stderr = (this.#stderr + text).slice(-complaintLengthMax);
+    });
+  }
+
+  /** Its standard error in parentheses, to be appended to a message. */
+  get complaint(): string {
+    const text = this.#stderr.trim().replaceAll(/\s+/g, ' ');
+    return text && ` (${text})`;
+  }
+
+  /**
+   * Between calls the pipe fills up, and journalctl waits.
+   *
+   * @returns the next entries, which are none after a short wait in vain; undefined at the end
+   */
+  async next(): Promise<JournalEntry[] | undefined> {
+    const chunk = this.#child.stdout.read() as Buffer | null;
+    if (chunk !== null) {
+      this.#silentMs = 0;
+      return this.#reader.push(chunk);
+    }
+    if (this.#failure !== undefined) throw new Error(this.#failure);
+    if (this.#hasEnded) return undefined;
+    if (this.#silentMs >= silentMsMax)
+      throw new Error(`journalctl has written nothing for ${silentMsMax / 1000} s; it will be started again`);
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(() => {
+        this.#silentMs += waitMs;
+        resolve();
+      }, waitMs);
+      this.#notify = () => resolve(clearTimeout(timer));
+    });
+    return [];
+  }
+
+  stop(): void {
+    if (this.#child.pid !== undefined) this.#child.kill('SIGKILL');
+    this.#child.stdout.destroy();
+    this.#child.stderr.destroy();
+  }
+}

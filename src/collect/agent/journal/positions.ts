@@ -1,0 +1,170 @@
+/**
+ * Where reading stands, and what is to be read next.
+ *
+ * Each sequence has its own cursor. journalctl orders different sequences by the clock, so one cursor for all would pass over the
+ * entries of a host that uploads late, or of a boot whose clock is behind.
+ */
+import path from 'node:path';
+import type { JournalFile } from './journal-files.js';
+
+export interface Cursor {
+  readonly sequence: string;
+  readonly number: number;
+  readonly micros: number;
+}
+
+/** The checkpoint has it as JSON, under the id of its sequence. */
+export interface Position {
+  /** The entries up to this number are dealt with. */
+  done: number;
+  /** The last entry that was read, also if the pipeline did not select it. */
+  cursor?: Cursor | undefined;
+  /** The highest number that a file was seen to have. */
+  last: number;
+  /** By id: whether the file had unread entries, or could still get some. */
+  files: Record<string, boolean>;
+  /** After `rollBack`, the entries up to the time of the cursor are stored already. */
+  isRolledBack?: boolean;
+  /** No file has the sequence any more. The position is kept for a while, in case they come back. */
+  isGone?: boolean;
+}
+
+/** What one run of journalctl is to read: the entries after `position.done`, up to `last`. */
+export interface Stretch {
+  readonly sequence: string;
+  readonly position: Position;
+  readonly directory: string;
+  readonly files: readonly JournalFile[];
+  readonly last: number;
+}
+
+export interface Plan {
+  /** The oldest comes first. */
+  readonly stretches: Stretch[];
+  /** What was deleted unread, in words. */
+  readonly gaps: string[];
+}
+
+const gonePositionsMax = 64;
+
+/**
+ * Brings the positions up to date with the files, and moves them over what was deleted.
+ *
+ * @param wasWatching the files were last listed a moment ago
+ */
+export function planReading(
+  positions: Map<string, Position>,
+  allFiles: readonly JournalFile[],
+  wasWatching: boolean,
+): Plan {
+  const sequences = new Map<string, JournalFile[]>();
+  for (const file of allFiles.toSorted((left, right) => left.first - right.first))
+    sequences.set(file.sequence, [...(sequences.get(file.sequence) ?? []), file]);
+  const gaps = retire(positions, new Set(sequences.keys()), wasWatching);
+  const hasUserFiles = allFiles.some((file) => path.basename(file.path).startsWith('user-'));
+  const stretches: Stretch[] = [];
+  for (const [sequence, files] of sequences) {
+    const position = positions.get(sequence) ?? { done: (files[0] as JournalFile).first - 1, last: 0, files: {} };
+    positions.set(sequence, position);
+    rewindForReusedNumbers(position, files);
+    const gap = passGap(position, files, hasUserFiles);
+    if (gap !== undefined) gaps.push(gap);
+    position.isGone = false;
+    position.last = Math.max(...files.map(({ last }) => last));
+    position.files = Object.fromEntries(files.map((file) => [file.id, !file.isArchived || file.last > position.done]));
+    const stretch = nextStretch(sequence, position, files);
+    if (stretch) stretches.push(stretch);
+  }
+  const beginMicros = ({ position, files }: Stretch): number => position.cursor?.micros ?? files[0]?.firstMicros ?? 0;
+  return { stretches: stretches.sort((left, right) => beginMicros(left) - beginMicros(right)), gaps };
+}
+
+/** The positions behind all that the files have. */
+export function positionsAtEnd(files: readonly JournalFile[]): Map<string, Position> {
+  const positions = new Map<string, Position>();
+  planReading(positions, files, true);
+  for (const position of positions.values()) position.done = position.last;
+  return positions;
+}
+
+/** The files were set back, as by a snapshot of the disk, and other entries now have numbers that were read. */
+export function rollBack(position: Position, files: readonly JournalFile[]): void {
+  const newer = files.filter(({ lastMicros }) => lastMicros > microsOf(position));
+  position.done = Math.min(position.done, ...newer.map(({ first }) => first - 1));
+  position.isRolledBack = true;
+}
+
+/** The file whose end is missing, if journalctl gives no entry between the position and the number `next`. */
+export function unfinishedFile({ position, files }: Stretch, next: number): JournalFile | undefined {
+  // A write that finds the file full uses up one number, and leaves the time in the header as it was.
+  return files.find(
+    ({ first, last, lastMicros }) =>
+      last < next && (first > position.done || (last > position.done + 1 && lastMicros !== microsOf(position))),
+  );
+}
+
+const microsOf = ({ cursor }: Position): number => cursor?.micros ?? 0;
+
+/** Marks the sequences that have no file left. @returns their gaps */
+function retire(positions: Map<string, Position>, present: ReadonlySet<string>, wasWatching: boolean): string[] {
+  const gaps: string[] = [];
+  const newestFirst = [...positions].sort(([, left], [, right]) => microsOf(right) - microsOf(left));
+  const newest = newestFirst.find(([, { isGone }]) => !isGone)?.[1];
+  for (const [index, [sequence, position]] of newestFirst.filter(([id]) => !present.has(id)).entries()) {
+    if (index >= gonePositionsMax) positions.delete(sequence);
+    if (position.isGone) continue;
+    position.isGone = true;
+    // Vacuuming begins with the oldest files, so it has not passed the reader while the newest sequence is there.
+    const mayHaveGrown = position === newest && !wasWatching && Object.values(position.files).includes(true);
+    if (position.last > position.done) gaps.push(gapText(position, `about ${position.last - position.done}`));
+    else if (mayHaveGrown) gaps.push(gapText(position, undefined));
+  }
+  return gaps;
+}
+
+function rewindForReusedNumbers(position: Position, files: readonly JournalFile[]): void {
+  // After a power loss, a new file takes the numbers of the entries that never reached the disk.
+  const added = files.find(({ id }) => !(id in position.files));
+  if (added && added.first <= position.done) {
+    position.done = added.first - 1;
+    position.cursor = undefined;
+  }
+  const { cursor, isRolledBack } = position;
+  const top = files.reduce((best, file) => (file.last > best.last ? file : best));
+  if (cursor && !isRolledBack && top.last <= cursor.number && top.lastMicros > cursor.micros) rollBack(position, files);
+}
+
+function passGap(position: Position, files: readonly JournalFile[], hasUserFiles: boolean): string | undefined {
+  const { done } = position;
+  const next = files.find(({ last }) => last > done);
+  const missing = Math.max(0, (next ? next.first - 1 : position.last) - done);
+  if (next) position.done += missing;
+  if (!hasUserFiles) return missing > 0 ? gapText(position, String(missing)) : undefined;
+  // The system and its users draw numbers from one counter, so only a missing file shows a gap.
+  const isFileLost = Object.entries(position.files).some(
+    ([id, isUnfinished]) => isUnfinished && !files.some((file) => file.id === id),
+  );
+  return isFileLost && !files.some(({ first }) => first === done + 1) ? gapText(position, undefined) : undefined;
+}
+
+function gapText({ cursor }: Position, count: string | undefined): string {
+  const after = cursor ? ` after ${new Date(cursor.micros / 1000).toISOString()}` : '';
+  return count === undefined
+    ? `journal files were vacuumed or deleted before their end was seen; any entries that they had${after} are lost`
+    : `journal files were vacuumed or deleted with ${count} unread ${count === '1' ? 'entry' : 'entries'}${after}`;
+}
+
+/** It ends before the next gap, which a later plan then reports. */
+function nextStretch(sequence: string, position: Position, all: readonly JournalFile[]): Stretch | undefined {
+  const unread = all.filter(({ first, last }) => last > position.done && first <= last);
+  if (unread[0] === undefined) return undefined;
+  const directory = path.dirname(unread[0].path);
+  const files: JournalFile[] = [];
+  let { last } = unread[0];
+  for (const file of unread) {
+    if (file.first > last + 1 || path.dirname(file.path) !== directory) continue;
+    files.push(file);
+    last = Math.max(last, file.last);
+  }
+  return { sequence, position, directory, files, last };
+}

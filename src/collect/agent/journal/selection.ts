@@ -1,0 +1,34 @@
+/**
+ * Which entries a pipeline takes. The agent selects them itself: if journalctl did, the cursor would stay at the last match, and an
+ * entry that was left out could not be told from one that is lost.
+ */
+import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
+import { matchesPattern } from '../containers/selection.js';
+import { textOf } from './export-format.js';
+import type { JournalEntry } from './export-format.js';
+
+export function entrySelector({ units, priority, matches }: JournaldSource): (entry: JournalEntry) => boolean {
+  const conditions = Object.entries(matches);
+  const isWanted = (unit: string | undefined): boolean =>
+    unit !== undefined && units.some((pattern) => matchesPattern(pattern, unit));
+  return (entry) =>
+    (priority === undefined || (priorityOf(entry) ?? Infinity) <= priority) &&
+    (units.length === 0 || [subjectOf(entry), ...unitFields.map((name) => textOf(entry, name))].some(isWanted)) &&
+    conditions.every(([field, values]) =>
+      entry.some(({ name, value }) => name === field && values.includes(value.toString())),
+    );
+}
+
+const unitFields = ['_SYSTEMD_UNIT', '_SYSTEMD_USER_UNIT', '_SYSTEMD_SLICE'];
+
+export function priorityOf(entry: JournalEntry): number | undefined {
+  const text = textOf(entry, 'PRIORITY') ?? '';
+  return /^[0-7]$/.test(text) ? Number(text) : undefined;
+}
+
+/** The unit that the entry tells of. Any program can set these fields, so they count only from systemd or root. */
+export function subjectOf(entry: JournalEntry): string | undefined {
+  if (textOf(entry, '_PID') === '1') return textOf(entry, 'UNIT');
+  if (textOf(entry, '_UID') !== '0') return undefined;
+  return textOf(entry, 'COREDUMP_UNIT') ?? textOf(entry, 'OBJECT_SYSTEMD_UNIT');
+}
