@@ -44,6 +44,7 @@ for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, '/': 47, b: 8, 
  *     }
  *     scanner.finish();
  *
+ * `NaN`, `Infinity` and `-Infinity` count as numbers, because Python writes them so.
  * Bytes in strings that are not UTF-8 are passed on as they are. An escaped half of a surrogate pair becomes U+FFFD.
  */
 export class JsonScanner {
@@ -94,6 +95,7 @@ export class JsonScanner {
     if (byte === 0x5b) return 'array';
     if (byte === 0x74 || byte === 0x66) return 'boolean';
     if (byte === 0x6e) return 'null';
+    if (byte === 0x4e || byte === 0x49) return 'number';
     throw this.#expected('a value');
   }
 
@@ -288,7 +290,9 @@ export class JsonScanner {
 
   #skipNumber(): void {
     if (this.#at(this.position) === 0x2d) this.position += 1;
-    if (this.#at(this.position) === 0x30) this.position += 1;
+    const first = this.#at(this.position);
+    if (first === 0x4e || first === 0x49) return this.#skipWord(first === 0x4e ? 'NaN' : 'Infinity');
+    if (first === 0x30) this.position += 1;
     else this.#skipDigits();
     if (this.#at(this.position) === 0x2e) {
       this.position += 1;
