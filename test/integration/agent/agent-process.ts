@@ -41,9 +41,9 @@ export class AgentProcess {
     renameSync(`${this.#file}.new`, this.#file);
   }
 
-  start(): void {
+  start(env: NodeJS.ProcessEnv = {}): void {
     const args = [launcher, 'agent', '--config', this.#file];
-    const child = spawn(process.execPath, args, { env: {}, stdio: ['ignore', 'ignore', 'pipe'] });
+    const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'pipe'] });
     child.stderr.setEncoding('utf8').on('data', (text: string) => (this.log += text));
     this.#run = { child, exited: once(child, 'close') };
   }

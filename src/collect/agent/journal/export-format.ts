@@ -84,6 +84,8 @@ export class ExportReader {
     const name = bytes.toString('latin1', start, end);
     const remainingBytes = isText ? undefined : Number(bytes.readBigUInt64LE(end + 1));
     if (!Number.isSafeInteger(remainingBytes ?? 0)) throw malformed();
+    // journalctl abandons an entry that turns out to be damaged, and begins the next without an empty line.
+    if (name === '__CURSOR') [this.#fields, this.#keptBytes] = [[], 0];
     const isMessage = name === 'MESSAGE' && !this.#fields.some((field) => field.name === name);
     const roomBytes = Math.max(keptBytesMin, this.#keptBytesMax - (isMessage ? 0 : this.#keptBytes));
     this.#open = { name, pieces: [], roomBytes, cutBytes: 0, remainingBytes };

@@ -20,6 +20,8 @@ export interface JournalFile {
   /** In a file without entries, `first` is `last + 1`. */
   readonly first: number;
   readonly last: number;
+  /** It has an entry for each number between the two. */
+  readonly isDense: boolean;
   readonly firstMicros: number;
   readonly lastMicros: number;
   readonly isArchived: boolean;
@@ -125,6 +127,7 @@ export class JournalFiles {
       sequence: header.toString('hex', 72, 88),
       first,
       last,
+      isDense: numberAt(152) === last - first + 1,
       firstMicros: numberAt(184),
       lastMicros: numberAt(192),
       isArchived: header[16] === archivedState || file.endsWith('~'),

@@ -31,8 +31,6 @@ interface Run {
   readonly journalctl: Journalctl;
   /** The next one is at the end. */
   entries: JournalEntry[];
-  /** The listing was found to be current after these entries had arrived. */
-  isListingChecked: boolean;
 }
 
 /** A run that did not reach the end of its stretch. */
@@ -162,26 +160,24 @@ export class JournalSource implements AgentSource {
     const micros = Math.max(...files.map(({ lastMicros }) => lastMicros)) + 1;
     const from = { sequence, number: Math.max(1, position.done), micros };
     const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes);
-    return { stretch, journalctl, entries: [], isListingChecked: false };
+    return { stretch, journalctl, entries: [] };
   }
 
   async #advance(run: Run, out: RecordOutput): Promise<void> {
     const { sequence, position } = run.stretch;
     if (run.entries.length === 0) {
       const entries = await run.journalctl.next();
+      // journalctl silently leaves out a file that is rotated while it starts, or vacuumed while it reads.
+      if (entries?.length !== 0 && !(await this.#files.isCurrent(this.#listing))) return this.#startOver();
       if (entries === undefined) return this.#endedEarly(run);
       run.entries = entries.reverse();
-      run.isListingChecked = false;
     }
     for (let entry; this.#run === run && !out.isFull && (entry = run.entries.pop()) !== undefined;) {
       const cursor = cursorOf(entry);
       if (cursor.sequence !== sequence) continue;
       if (cursor.number > position.done + 1) {
-        // journalctl silently leaves out a file that is rotated while it starts, or vacuumed while it reads.
-        run.isListingChecked ||= await this.#files.isCurrent(this.#listing);
-        if (!run.isListingChecked) return this.#startOver();
         const file = unfinishedFile(run.stretch, cursor.number)?.path;
-        const detail = `journalctl could not read the file to its end${run.journalctl.complaint}`;
+        const detail = `journalctl could not read all entries of the file${run.journalctl.complaint}`;
         if (file !== undefined) out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
       }
       this.#take(run.stretch, entry, cursor, out);
@@ -211,8 +207,7 @@ export class JournalSource implements AgentSource {
   }
 
   /** The position stays, because the rest may still be written or copied. */
-  async #endedEarly(run: Run): Promise<void> {
-    if (!(await this.#files.isCurrent(this.#listing))) return this.#startOver();
+  #endedEarly(run: Run): void {
     const file = unfinishedFile(run.stretch, Infinity)?.path;
     const problem =
       file && `journalctl cannot read ${file} to its end${run.journalctl.complaint}; check it with journalctl --verify`;

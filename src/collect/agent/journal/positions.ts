@@ -94,13 +94,15 @@ export function rollBack(position: Position, files: readonly JournalFile[]): voi
   position.isRolledBack = true;
 }
 
-/** The file whose end is missing, if journalctl gives no entry between the position and the number `next`. */
+/** The file of which something is missing, if journalctl gives no entry between the position and the number `next`. */
 export function unfinishedFile({ position, files }: Stretch, next: number): JournalFile | undefined {
-  // A write that finds the file full uses up one number, and leaves the time in the header as it was.
-  return files.find(
-    ({ first, last, lastMicros }) =>
-      last < next && (first > position.done || (last > position.done + 1 && lastMicros !== microsOf(position))),
-  );
+  const { done } = position;
+  return files.find(({ first, last, isDense, lastMicros }) => {
+    if (first >= next || last <= done) return false;
+    if (isDense || first > done) return true;
+    // A write that finds the file full uses up one number, and leaves the time in the header as it was.
+    return last < next && last > done + 1 && lastMicros !== microsOf(position);
+  });
 }
 
 const microsOf = ({ cursor }: Position): number => cursor?.micros ?? 0;

@@ -32,7 +32,7 @@ test('the example loads, however it was saved', async () => {
   expect(await load(text.replaceAll(/^ +/gm, (indent) => '\u00a0'.repeat(indent.length)))).toEqual(settings);
 });
 
-test.each(['agent', 'agent-files', 'agent-containers', 'agent-listeners'])(
+test.each(['agent', 'agent-files', 'agent-containers', 'agent-journald', 'agent-listeners'])(
   'the configurations in docs/send/%s.md load',
   async (page) => {
     const text = await readFile(path.join(root, 'docs/send', `${page}.md`), 'utf8');
