@@ -445,6 +445,8 @@ paths:
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
                 index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
+                time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
+                time_zone: { type: string, description: The zone of event times that name none. }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -477,6 +479,8 @@ paths:
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
                 index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
+                time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
+                time_zone: { type: string, description: The zone of event times that name none. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -1027,6 +1031,8 @@ components:
         retention_age_ms: { type: integer }
         retention_bytes: { type: integer }
         index_disabled: { type: boolean, description: Build no search index. }
+        time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
+        time_zone: { type: string, description: The zone of event times that name none. }
     Shard:
       type: object
       description: The message Stream of streams.proto.

@@ -16,11 +16,12 @@ const yearMs = 365 * 86_400_000;
 /** What one may be told because another one was first. */
 const ofRivals: readonly Reason[] = ['STREAM_NOT_FOUND', 'STREAM_ALREADY_EXISTS', 'STREAM_EPOCH_MISMATCH'];
 
-/** A new retention, a switch of the search index, or both. */
+/** A new retention, a switch of the search index, or both; some draws also set a time zone. */
 function configOf(draw: number): UpdateTopicOptions {
   return {
     retentionAgeMs: draw % 3 === 0 ? undefined : draw * yearMs,
     indexDisabled: draw % 3 === 1 ? undefined : draw % 2 === 0,
+    timeZone: draw % 4 === 0 ? `+0${draw % 10}:00` : undefined,
   };
 }
 
@@ -96,11 +97,12 @@ export class ClosingTopicKeeper extends TopicApplication {
   protected async work(): Promise<void> {
     const { topics, streams } = this.client;
     await this.checked(() => topics.create(name, { shards: 2, ifNotExists: true }));
-    await this.checked(() => topics.update(name, { indexDisabled: true }));
+    await this.checked(() => topics.update(name, { indexDisabled: true, time: 'auto', timeZone: '' }));
     const retentionAgeMs = 100 * yearMs;
     const topic = await this.checked(() => topics.update(name, { retentionAgeMs }));
     for (const shard of topic.shards) {
       this.book.require(shard.retentionAgeMs === retentionAgeMs, () => `${shard.name} has another retention`);
+      this.book.require(shard.time === 'auto' && !shard.timeZone, () => `${shard.name} has another time setting`);
     }
     this.book.requireIndex(topic, true);
     this.book.requireIndex(await this.checked(() => topics.update(name, { indexDisabled: false })), false);

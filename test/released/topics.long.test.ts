@@ -55,3 +55,25 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
     }
   });
 });
+
+test.runIf(isSoak)(
+  'a time setting is refused while a node of 0.2.0 runs, whichever node leads, and taken afterwards',
+  async () => {
+    const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 });
+    cluster.node(3).program = (await buildOf('b7b91147')).server;
+    await cluster.start();
+    const client = await today.client({ address: cluster.node(1).address });
+    await client.topics.create('web', { shards: 2 });
+    const setTime = () => client.topics.update('web', { time: 'auto' });
+    for (const node of [2, 3]) {
+      await client.cluster.transferLeadership(1, { node });
+      await expect(setTime()).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+      await client.topics.update('web', { retentionBytes: node << 20 });
+    }
+    await cluster.node(3).process.stop();
+    cluster.node(3).program = today.server;
+    await cluster.start();
+    await expect.poll(async () => (await setTime()).shards.map(({ time }) => time)).toEqual(['auto', 'auto']);
+  },
+  buildTimeoutMs,
+);

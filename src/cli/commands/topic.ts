@@ -1,7 +1,8 @@
 import { Option, type Command } from 'commander';
 import { isLogboomError, type Reason } from '../../lib/base/errors.js';
 import { topicShardsMax } from '../../lib/base/shards.js';
-import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import type { LogboomClient, StreamInfo, TopicInfo, UpdateTopicOptions } from '../../client/index.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
@@ -16,6 +17,8 @@ import { lastAppendText, noneText, print, streamTable } from './stream.js';
 interface TopicOptions extends CommonOptions, RetentionOptions {
   readonly shards?: number;
   readonly index?: 'on' | 'off';
+  readonly time?: string;
+  readonly timeZone?: string;
   readonly ifNotExists?: boolean;
   readonly dryRun?: boolean;
 }
@@ -70,15 +73,15 @@ Examples:
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
     .addOption(indexOption('whether search keeps an index of it (default: on)'))
     .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
-  finish(withRetention(creating), create, createHelp);
+  finish(withTime(withRetention(creating)), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
   finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
   finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
-  const updating = named('update', 'add shards to a topic, or change its retention or index')
+  const updating = named('update', 'add shards to a topic, or change its settings')
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(indexOption('off deletes the search index, on builds it again'))
     .option('--dry-run', 'only report how many records retention would delete');
-  finish(withRetention(updating), update, updateHelp);
+  finish(withTime(withRetention(updating)), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
 }
 
@@ -86,6 +89,22 @@ const indexOption = (description: string): Option => new Option('--index <state>
 
 const indexDisabledOf = ({ index }: TopicOptions): boolean | undefined =>
   index === undefined ? undefined : index === 'off';
+
+function withTime(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--time <mode>', 'find the event time in lines that are sent without one').choices([
+        ...timeModes,
+        'none',
+      ]),
+    )
+    .option('--time-zone <zone>', 'zone of such times that name none, such as Europe/Berlin; or none');
+}
+
+function timeSettingOf({ time, timeZone }: TopicOptions): UpdateTopicOptions {
+  const zone = timeZone === 'local' ? new Intl.DateTimeFormat().resolvedOptions().timeZone : timeZone;
+  return { time: time === 'none' ? '' : time, timeZone: zone === 'none' ? '' : zone };
+}
 
 function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
   return withClient(options, async (client) => {
@@ -111,7 +130,7 @@ Examples:
 
 const create: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes, ifNotExists } = options;
-  const config = { retentionAgeMs, retentionBytes, indexDisabled: indexDisabledOf(options) };
+  const config = { retentionAgeMs, retentionBytes, indexDisabled: indexDisabledOf(options), ...timeSettingOf(options) };
   const info = await client.topics.create(name, { shards, ...config, ifNotExists, signal: context.signal });
   const shardsText = plural(info.shardCount, 'shard');
   await print(
@@ -173,6 +192,7 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ['stored', formatBytes(storedOf(info))],
     ...retentionRows(info, ' per shard'),
     ['search index', info.indexDisabled ? 'off' : 'on'],
+    ['event time', [info.time ?? 'as sent', info.timeZone].filter(Boolean).join(', ')],
   ]).join('\n');
   return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
 }
@@ -188,16 +208,19 @@ Examples:
   logboom topic update web --shards 8
   logboom topic update web --retention-age 30d --dry-run
   logboom topic update web --index off
+  logboom topic update web --time auto --time-zone Europe/Berlin
 `;
 
 const update: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes } = options;
   const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
   const indexDisabled = indexDisabledOf(options);
-  if (!changesRetention && shards === undefined && indexDisabled === undefined)
-    throw new UsageError('nothing to change: give --shards, --retention-age, --retention-bytes or --index');
+  if (!changesRetention && (shards ?? indexDisabled ?? options.time ?? options.timeZone) === undefined)
+    throw new UsageError(
+      'nothing to change: give --shards, --retention-age, --retention-bytes, --index, --time or --time-zone',
+    );
   const { signal } = context;
-  const change = { shards, retentionAgeMs, retentionBytes, indexDisabled, signal };
+  const change = { shards, retentionAgeMs, retentionBytes, indexDisabled, ...timeSettingOf(options), signal };
   if (options.dryRun) {
     const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
     const value = { ...topic, dryRun: true, retentionDeletes: deletes };

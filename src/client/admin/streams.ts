@@ -17,6 +17,10 @@ export interface StreamInfo {
   readonly retentionBytes: number;
   /** Search keeps no block index of it; `client.topics.update` changes that. */
   readonly indexDisabled: boolean;
+  /** How event times are found in lines that come without one: `auto`, `dmy`, `mdy` or `ymd`. */
+  readonly time?: string;
+  /** The zone of such times that name none. */
+  readonly timeZone?: string;
   /** Position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** Position that the next record will have. */
@@ -136,6 +140,11 @@ export class Streams {
 
 export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
+export function timeSettingOf(config: Stream['config']): Pick<StreamInfo, 'time' | 'timeZone'> {
+  const { time, timeZone } = config ?? {};
+  return { ...(time && { time }), ...(timeZone && { timeZone }) };
+}
+
 export function infoOf(stream: Stream | undefined): StreamInfo {
   if (!stream) throw new ClientError('PROTOCOL', 'an answer without the stream');
   const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, ...same } = stream;
@@ -144,6 +153,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
     indexDisabled: config?.indexDisabled ?? false,
+    ...timeSettingOf(config),
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
     // Servers that know no topics send no count.

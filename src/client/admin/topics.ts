@@ -4,7 +4,7 @@ import type { CallOptions, Connection, UnaryOptions } from '../routing/connectio
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
-import { bounds, infoOf, listPageMax, type StreamInfo } from './streams.js';
+import { bounds, infoOf, listPageMax, timeSettingOf, type StreamInfo } from './streams.js';
 
 /** A topic as the server describes it. */
 export interface TopicInfo {
@@ -16,6 +16,10 @@ export interface TopicInfo {
   readonly retentionBytes: number;
   /** Search keeps no block index of it, and reads all its records. */
   readonly indexDisabled: boolean;
+  /** How event times are found in lines that come without one: `auto`, `dmy`, `mdy` or `ymd`. */
+  readonly time?: string;
+  /** The zone of such times that name none. */
+  readonly timeZone?: string;
   /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** By index. Only in `list` may one be missing. */
@@ -31,6 +35,9 @@ export interface UpdateTopicOptions extends CallOptions {
   readonly retentionBytes?: number | undefined;
   /** Switches the block index of search off, which needs feature level 2, or on again. */
   readonly indexDisabled?: boolean | undefined;
+  /** As in TopicInfo. Both need feature level 3, and an empty text removes either. */
+  readonly time?: string | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 /** By default one shard that keeps its records and is indexed. */
@@ -49,13 +56,21 @@ export class Topics {
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false, ifNotExists = false } = options;
-    const value = { name, shards, config: { retentionAgeMs, retentionBytes, indexDisabled }, ifNotExists };
+    const { time, timeZone } = options;
+    const value = {
+      name,
+      shards,
+      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone },
+      ifNotExists,
+    };
     const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
       stream: name,
       idempotent: true,
     });
-    return { ...topicInfoOf(response.topic), created: response.created };
+    const info = topicInfoOf(response.topic);
+    if (response.created || !ifNotExists) requireTimeStored(info, options);
+    return { ...info, created: response.created };
   }
 
   /**
@@ -89,10 +104,12 @@ export class Topics {
   }
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
-    const { shards, retentionAgeMs, retentionBytes, indexDisabled } = options;
-    const value = { name, shards, retentionAgeMs, retentionBytes, indexDisabled };
+    const { shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone } = options;
+    const value = { name, shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone };
     const call = { ...bounds(options), stream: name, idempotent: true };
-    return topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
+    const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
+    requireTimeStored(info, options);
+    return info;
   }
 
   /**
@@ -126,9 +143,27 @@ export class Topics {
   }
 }
 
+/** A node of release 0.2.0 ignores the fields that it does not know. */
+function requireTimeStored(info: TopicInfo, { time, timeZone }: UpdateTopicOptions): void {
+  if ((!time || info.time !== undefined) && (!timeZone || info.timeZone !== undefined)) return;
+  throw new LogboomError(
+    'FEATURE_LEVEL_UNSUPPORTED',
+    `topic ${info.name} did not take the time setting, which needs feature level 3: upgrade every node, then update the topic`,
+  );
+}
+
 function topicInfoOf(topic: Topic | undefined): TopicInfo {
   if (!topic) throw new ClientError('PROTOCOL', 'an answer without the topic');
   const { name, shardCount, config, deleting, shards } = topic;
   const { retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false } = config ?? {};
-  return { name, shardCount, retentionAgeMs, retentionBytes, indexDisabled, deleting, shards: shards.map(infoOf) };
+  return {
+    name,
+    shardCount,
+    retentionAgeMs,
+    retentionBytes,
+    indexDisabled,
+    ...timeSettingOf(config),
+    deleting,
+    shards: shards.map(infoOf),
+  };
 }

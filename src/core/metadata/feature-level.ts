@@ -1,4 +1,4 @@
-import { secondFeatureLevel } from '../../lib/base/feature-level.js';
+import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 
 /** The highest level that this build supports; it reads all levels from 1. */
-export const supportedFeatureLevel: number = secondFeatureLevel;
+export const supportedFeatureLevel: number = thirdFeatureLevel;

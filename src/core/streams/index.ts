@@ -26,9 +26,9 @@ export type * from './common/types.js';
 export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
 export type { VerifiedBatch } from './format/record-batch.js';
 
-export { encodeCommand, requireCheckpointsLevel, requireIndexSwitchLevel } from './commands/codec.js';
+export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
-export { isSameConfig } from './commands/stream-config.js';
+export { isSameConfig, requireIndexSwitchLevel, requireTimeSettingLevel } from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {

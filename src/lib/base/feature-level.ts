@@ -9,6 +9,9 @@ export const firstFeatureLevel = 1;
 /** What the release after 0.1.0 added to the log and to the stored state; docs/reference/compatibility.md has the list. */
 export const secondFeatureLevel = 2;
 
+/** What has been added since release 0.2.0. */
+export const thirdFeatureLevel = 3;
+
 /**
  * For who is about to write `what`, which builds know since the level `needed`.
  *

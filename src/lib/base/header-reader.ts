@@ -102,9 +102,8 @@ export class HeaderReader {
     return this.#next >= this.#fields.length;
   }
 
-  /** A last field, which entries may lack. */
-  trailingBoolean(): boolean | undefined {
-    return this.isAtEnd ? undefined : this.boolean();
+  optionalBoolean(): boolean | undefined {
+    return this.#isNull() ? undefined : this.boolean();
   }
 
   /** To be called last. */

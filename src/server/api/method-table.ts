@@ -78,7 +78,7 @@ async function pointingToExports<Answer>(
 export const methodTable: MethodTable = {
   CreateStream: {
     requires: onStream('admin'),
-    route: routes.streamLeader({ isIdempotent: false }),
+    route: routes.checkingTime(routes.streamLeader({ isIdempotent: false })),
     handle: ({ streams }, request) => streams.createStream(request),
   },
   GetStream: {
@@ -149,7 +149,9 @@ export const methodTable: MethodTable = {
 
   CreateTopic: {
     requires: onStream('admin'),
-    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
+    route: routes.checkingTime(
+      routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
+    ),
     handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
   },
   EnsureTopic: {
@@ -171,7 +173,9 @@ export const methodTable: MethodTable = {
   },
   UpdateTopic: {
     requires: onStream('admin'),
-    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
+    route: routes.checkingTime(
+      routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
+    ),
     handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
   },
   DeleteTopic: {

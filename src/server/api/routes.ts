@@ -4,11 +4,12 @@ import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
-import { checkpointPageBytesMax } from '../../core/streams/index.js';
+import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
 import { isUnknownMethod } from './topics/released-leader.js';
+import { requireTimeSetting } from './topics/time-setting.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
@@ -47,7 +48,18 @@ export const topicLeader =
     }
   };
 
-/** The same for an append, which counts against this node's limits while it is passed on. */
+/** Checks a topic's time setting here, before `route` passes the request on. */
+export const checkingTime =
+  <Request extends ConfigChange | { readonly config: ConfigChange | undefined }>(
+    route: Route<Request>,
+  ): Route<Request> =>
+  (services, name, local, request) =>
+  async (bytes, context) => {
+    requireTimeSetting('config' in request ? request.config : request, services.featureLevel());
+    return route(services, name, local, request)(bytes, context);
+  };
+
+/** The stream's leader for an append, which counts against this node's limits while it is passed on. */
 export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>
   forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admit(bytes.length) }, local);
 

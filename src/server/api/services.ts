@@ -93,6 +93,7 @@ interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups
 }
 
 interface StreamServices {
+  readonly featureLevel: () => number;
   readonly streams: StreamMethods;
   readonly listStreams: ListStreams;
   readonly appender: Appender;
@@ -198,6 +199,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const pageLimits = { pageRecordsMax: limits.pageRecords, recordBytesMax: limits.recordBytes };
   const tailLimits = { tailsMax: read.tails, messageBytesMax: read.tailBytes, keepaliveMs: read.tailKeepaliveMs };
   return {
+    featureLevel,
     streams,
     listStreams: allStreams({
       ...cluster,

@@ -94,7 +94,8 @@ export async function simulate(
   const routerOf = (partition: number): Router =>
     new Router(cluster.leaderOf(partition)!.memberProgram!.member!.partitions, nodeEnvironmentParts.crc32);
   const isServing = (node: Cluster['nodes'][number]): boolean =>
-    node.memberProgram?.server?.health.readiness.healthy === true && node.memberProgram.member?.view.featureLevel === 2;
+    node.memberProgram?.server?.health.readiness.healthy === true &&
+    (node.memberProgram.member?.view.featureLevel ?? 0) >= 2;
   const run = async (): Promise<void> => {
     for (const node of cluster.nodes) node.start();
     while (!cluster.nodes.every(isServing)) await world.sleep(200);

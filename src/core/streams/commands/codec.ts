@@ -15,7 +15,7 @@ import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDro
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as shard from './shard-commands.js';
-import { encodeIndexSwitch, withIndexSwitch } from './stream-config.js';
+import { encodeOptionalConfig, withOptionalConfig } from './stream-config.js';
 import {
   decodeUpdateProducer,
   encodeUpdateProducer,
@@ -55,18 +55,12 @@ export function encodeCommand(
   if (command.type === 'append' && command.checkpoint !== undefined) {
     requireCheckpointsLevel(stamp.featureLevel ?? firstFeatureLevel);
   }
-  const indexSwitch = encodeIndexSwitch(command);
-  if (indexSwitch.length > 0) requireIndexSwitchLevel(stamp.featureLevel ?? firstFeatureLevel);
+  const optionalConfig = encodeOptionalConfig(command, stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
-  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...indexSwitch]);
+  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...optionalConfig]);
   const payload = command.type === 'append' ? command.payload : nothing;
   const flag = (stamp.featureLevel ?? firstFeatureLevel) >= secondFeatureLevel ? timePerStreamFlag : 0;
   return encodeEntry({ type: type | flag, header, payload });
-}
-
-/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
-export function requireIndexSwitchLevel(level: number): void {
-  requireFeatureLevel('switching the search index off', secondFeatureLevel, level);
 }
 
 /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
@@ -149,7 +143,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
   if (!decoder.hasPayload && payload.length > 0) {
     throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
   }
-  const command = withIndexSwitch(decoder.decode(header, payload), header);
+  const command = withOptionalConfig(decoder.decode(header, payload), header);
   header.end();
   return { timeMs, isTimePerStream: (type & timePerStreamFlag) !== 0, command };
 }

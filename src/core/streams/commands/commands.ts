@@ -20,6 +20,9 @@ export interface ConfigChange {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
   readonly indexDisabled?: boolean | undefined;
+  /** An empty text removes either of these. */
+  readonly time?: string | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 export interface UpdateStreamCommand extends ConfigChange {

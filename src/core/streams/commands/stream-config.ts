@@ -1,15 +1,19 @@
 /** Helpers for the stream configuration in the commands that create and update streams and shards. */
+import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import type { StreamConfig } from '../common/types.js';
 import type { ConfigChange, StreamsCommand } from './commands.js';
 
-/** Sets `indexDisabled` only if it is true, to match a configuration that was loaded from the store. */
+/** Leaves out the optional fields that are off or empty, to match a configuration that was loaded from the store. */
 export function changedConfig(config: StreamConfig, change: ConfigChange): StreamConfig {
   const indexDisabled = change.indexDisabled ?? config.indexDisabled;
+  const { time = config.time, timeZone = config.timeZone } = change;
   return {
     retentionAgeMs: change.retentionAgeMs ?? config.retentionAgeMs,
     retentionBytes: change.retentionBytes ?? config.retentionBytes,
     ...(indexDisabled === true && { indexDisabled }),
+    ...(time && { time }),
+    ...(timeZone && { timeZone }),
   };
 }
 
@@ -17,22 +21,50 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
   return (
     left.retentionAgeMs === right.retentionAgeMs &&
     left.retentionBytes === right.retentionBytes &&
-    (left.indexDisabled ?? false) === (right.indexDisabled ?? false)
+    (left.indexDisabled ?? false) === (right.indexDisabled ?? false) &&
+    (left.time ?? '') === (right.time ?? '') &&
+    (left.timeZone ?? '') === (right.timeZone ?? '')
   );
 }
 
-/** The last field of a header, since feature level 2. A command that does not use it is written as at level 1. */
-export function encodeIndexSwitch(command: StreamsCommand): readonly HeaderField[] {
-  if ('config' in command) return command.config.indexDisabled === true ? [true] : [];
-  return 'indexDisabled' in command && command.indexDisabled !== undefined ? [command.indexDisabled] : [];
+/**
+ * Encodes the last fields of a header: the switch of the index, and then the time setting. A command ends behind the last that it
+ * uses, so that it is written as at the lowest feature level that can hold it.
+ *
+ * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
+ */
+export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
+  if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
+  const { indexDisabled, time, timeZone } = 'config' in command ? changedConfig(command.config, {}) : command;
+  if ((time ?? timeZone) !== undefined) {
+    requireTimeSettingLevel(level);
+    return [indexDisabled ?? null, time ?? null, timeZone ?? null];
+  }
+  if (indexDisabled === undefined) return [];
+  requireIndexSwitchLevel(level);
+  return [indexDisabled];
 }
 
-/** @param command as decoded from the fields before the switch */
-export function withIndexSwitch(command: StreamsCommand, header: HeaderReader): StreamsCommand {
+/** @param command as decoded from the fields before the optional ones */
+export function withOptionalConfig(command: StreamsCommand, header: HeaderReader): StreamsCommand {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return command;
-  const indexDisabled = header.trailingBoolean();
-  if (indexDisabled === undefined) return command;
+  if (header.isAtEnd) return command;
+  const change = { indexDisabled: header.optionalBoolean(), ...decodeTimeSetting(header) };
   return 'config' in command
-    ? { ...command, config: { ...command.config, indexDisabled } }
-    : { ...command, indexDisabled };
+    ? { ...command, config: changedConfig(command.config, change) }
+    : { ...command, ...change };
+}
+
+function decodeTimeSetting(header: HeaderReader): ConfigChange {
+  return header.isAtEnd ? {} : { time: header.optionalText(), timeZone: header.optionalText() };
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireIndexSwitchLevel(level: number): void {
+  requireFeatureLevel('switching the search index off', secondFeatureLevel, level);
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireTimeSettingLevel(level: number): void {
+  requireFeatureLevel("a topic's time setting", thirdFeatureLevel, level);
 }

@@ -36,7 +36,8 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const changesConfig = (command.retentionAgeMs ?? command.retentionBytes ?? command.indexDisabled) !== undefined;
+  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone } = command;
+  const changesConfig = (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone) !== undefined;
   if (changesConfig && stream.sharding !== undefined) return isShard(stream, 'update');
   stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;

@@ -12,6 +12,9 @@ export interface StreamConfig {
   readonly retentionBytes: number;
   /** Search keeps no block index of the stream. */
   readonly indexDisabled?: boolean;
+  /** These two tell senders how to find event times. The log only stores them. */
+  readonly time?: string | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 /** What a stream of a topic with several shards stores about that topic. */

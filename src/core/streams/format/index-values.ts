@@ -12,6 +12,8 @@ const forkedVersion = 2;
 const shardedVersion = 3;
 /** For a stream without a search index; since feature level 2. A flag says whether sharding fields follow. */
 const unindexedVersion = 4;
+/** For a stream with a time setting; since feature level 3. It is version 4, then the switch of the index and the setting. */
+const timedVersion = 5;
 /** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -197,6 +199,7 @@ export interface StreamValue {
 
 /** The oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks }: StreamValue): number {
+  if (config.time || config.timeZone) return timedVersion;
   if (config.indexDisabled === true) return unindexedVersion;
   return sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
 }
@@ -207,8 +210,11 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const token = encodeUtf8(value.fencingToken);
   const layout = layoutOf(value);
   const forkBytes = layout === version ? 0 : 1 + 16 * forks.length;
-  const shardingBytes = Number(layout === unindexedVersion) + (sharding === undefined ? 0 : 25);
-  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes;
+  const shardingBytes = Number(layout >= unindexedVersion) + (sharding === undefined ? 0 : 25);
+  const time = encodeUtf8(value.config.time ?? '');
+  const timeZone = encodeUtf8(value.config.timeZone ?? '');
+  const timeBytes = layout === timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes;
   const writer = new LayoutWriter(layout, length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -224,16 +230,22 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
     .text(token);
   if (layout !== version) writer.uint8(forks.length);
   for (const { epoch, seq } of forks) writer.uint64(epoch).uint64(seq);
-  if (layout === unindexedVersion) writer.uint8(Number(sharding !== undefined));
+  if (layout >= unindexedVersion) writer.uint8(Number(sharding !== undefined));
   if (sharding !== undefined) {
     const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
     writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
   }
+  if (layout === timedVersion)
+    writer
+      .uint8(Number(value.config.indexDisabled === true))
+      .text(time)
+      .text(timeZone);
   return writer.finish();
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
-  const layout = [forkedVersion, shardedVersion, unindexedVersion].find((known) => known === bytes[0]) ?? version;
+  const layout =
+    [forkedVersion, shardedVersion, unindexedVersion, timedVersion].find((known) => known === bytes[0]) ?? version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -254,10 +266,16 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   };
   const forkCount = layout === version ? 0 : reader.uint8();
   const forks = Array.from({ length: forkCount }, () => ({ epoch: reader.uint64(), seq: asSeq(reader.uint64()) }));
-  const isSharded = layout === unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
+  const isSharded = layout >= unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
   const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
+  const config = layout === timedVersion ? { ...value.config, ...decodeOptionalConfig(reader) } : value.config;
   reader.end();
-  return { ...value, forks, ...sharded };
+  return { ...value, config, forks, ...sharded };
+}
+
+function decodeOptionalConfig(reader: LayoutReader): Partial<StreamConfig> {
+  const [indexDisabled, time, timeZone] = [decodeFlag(reader), reader.text(), reader.text()];
+  return { ...(indexDisabled && { indexDisabled }), ...(time && { time }), ...(timeZone && { timeZone }) };
 }
 
 function decodeSharding(reader: LayoutReader): Sharding {

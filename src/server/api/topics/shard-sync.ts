@@ -1,15 +1,19 @@
 /** Brings one further shard into line with the plan in its topic's first shard. Runs where the further shard is led. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
-import type { DeleteStreamRequest, DeleteStreamResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import type {
+  DeleteStreamRequest,
+  DeleteStreamResponse,
+  StreamConfig,
+} from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { GetShardPlanResponse } from '../../../lib/proto/generated/logboom/v1/topics.js';
-import { isSameConfig, requireEpoch, type StreamConfig, type StreamView } from '../../../core/streams/index.js';
+import { isSameConfig, requireEpoch, type StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf } from './shard-calls.js';
 
-export const defaultConfig: Required<StreamConfig> = { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
+export const defaultConfig: StreamConfig = { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
 
 /** The stream was not as the proposer had seen it, and nothing was changed: look again. */
 export const isOvertaken = (error: unknown): boolean =>
@@ -97,6 +101,9 @@ export class ShardSync {
         streamId: shard.id,
         expectedRevision,
         ...config,
+        // An empty text removes a setting. It is sent only to a shard that has one, because it needs feature level 3.
+        time: config.time ?? (shard.config.time && ''),
+        timeZone: config.timeZone ?? (shard.config.timeZone && ''),
         sharding,
       });
     }

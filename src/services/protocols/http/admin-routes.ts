@@ -15,6 +15,8 @@ const topicChange = z.strictObject({
   retention_age_ms: z.int().min(0).optional(),
   retention_bytes: z.int().min(0).optional(),
   index_disabled: z.boolean().optional(),
+  time: z.string().optional(),
+  time_zone: z.string().optional(),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
@@ -62,5 +64,7 @@ function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, '
     retentionAgeMs: body.retention_age_ms,
     retentionBytes: body.retention_bytes,
     indexDisabled: body.index_disabled,
+    time: body.time,
+    timeZone: body.time_zone,
   };
 }

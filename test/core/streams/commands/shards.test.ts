@@ -75,6 +75,31 @@ test('the value of a stream without a search index says whether a sharding follo
     expect(decodeStreamValue(encodeStreamValue(value))).toEqual(value);
 });
 
+test.each<[StreamsCommand, string]>([
+  [
+    { type: 'create-stream', ...creation, config: { ...config, time: 'dmy' } },
+    '9c0100 a177 07 01 02 a0 c3 05 c0 a3646d79 c0',
+  ],
+  [
+    { type: 'update-stream', streamId: 8, indexDisabled: true, time: '', timeZone: 'UTC', ...unfenced },
+    '9a0100 08 c0 c0 c0 c0 c3 a0 a3555443',
+  ],
+])('$type ends with the time setting, from feature level 3 on', (command, header) => {
+  const entry = encodeCommand(command, { timeMs: 0, featureLevel: 3 });
+  expect(hex(entry.subarray(6))).toBe(header.replaceAll(' ', ''));
+  expect(decodeCommand(entry).command).toEqual(command);
+  expect(() => encodeCommand(command, { timeMs: 0, featureLevel: 2 })).toThrow(/needs feature level 3/);
+});
+
+test('the value of a stream with a time setting ends with the switch of the index and that setting', () => {
+  const numbers = { createdMs: 1, firstSeq: 2, nextSeq: 3, bytesBefore: 4, bytesThrough: 5, lastAppendMs: 6 };
+  const plain = { name: 'w', epoch: 7, config, fencingToken: '', producerCount: 0, ...numbers, forks: [] };
+  const timed = { ...plain, config: { ...config, time: 'dmy' } };
+  expect(hex(encodeStreamValue(timed))).toBe(`05${hex(encodeStreamValue(plain)).slice(2)}0000000003646d790000`);
+  for (const value of [timed, { ...plain, sharding, config: { ...unindexed, timeZone: 'UTC' } }])
+    expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
+});
+
 test('a change that another one has overtaken changes nothing', async () => {
   const partition = new TestPartition();
   const { id } = partition.create('w');

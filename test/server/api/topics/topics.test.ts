@@ -116,6 +116,30 @@ test('the switch of the index holds for all shards, through other changes and a 
   expect(await topics.get('one')).toMatchObject({ indexDisabled: false, retentionAgeMs: 60_000 });
 });
 
+test('the time setting is checked, reaches all shards, survives a restart, and can be removed', async () => {
+  const settings = (topic: TopicInfo) => [
+    ...new Set([topic, ...topic.shards].map(({ time = '-', timeZone = '-' }) => `${time} ${timeZone}`)),
+  ];
+  const before = await startTestNode();
+  const first = clientOf(before).topics;
+  expect(settings(await first.create('web', { time: 'auto' }))).toEqual(['auto -']);
+  expect(settings(await first.update('web', { timeZone: 'Asia/Tokyo' }))).toEqual(['auto Asia/Tokyo']);
+  for (const wrong of [{ time: 'yes' }, { timeZone: 'Asia/Nowhere' }, { timeZone: 'local' }]) {
+    expect(await reasonOf(first.update('web', wrong))).toBe('INVALID_ARGUMENT');
+    expect(await reasonOf(first.create('new', wrong))).toBe('INVALID_ARGUMENT');
+    expect(await reasonOf(before.node.api.call('CreateStream', { name: 'new', config: wrong }, {}))).toBe(
+      'INVALID_ARGUMENT',
+    );
+  }
+  await first.update('web', { shards: 3 });
+  await before.stop();
+
+  const { topics } = clientOf(await startTestNode({ directory: before.directory }));
+  expect(settings(await topics.get('web'))).toEqual(['auto Asia/Tokyo']);
+  expect(settings(await topics.update('web', { time: 'dmy', timeZone: '' }))).toEqual(['dmy -']);
+  expect(settings(await topics.update('web', { time: '' }))).toEqual(['- -']);
+});
+
 test('racing changes leave a whole topic or nothing', async () => {
   const { topics, streams } = clientOf(await startTestNode());
   for (let round = 0; round < 8; round++) {

@@ -139,6 +139,15 @@ export interface StreamConfig {
   readonly retentionBytes: number;
   /** Search keeps no block index of the stream, and reads all its records. Needs feature level 2. */
   readonly indexDisabled: boolean;
+  /**
+   * "auto" finds the event time in lines that come without one; "dmy", "mdy" and "ymd" also give the order of their dates.
+   * Listeners, the agent and `logboom append` apply it. Append stores batches as they are. Needs feature level 3.
+   */
+  readonly time?:
+    | string
+    | undefined;
+  /** The zone of such times that name none: an IANA name, or an offset such as "+05:30". Needs feature level 3. */
+  readonly timeZone?: string | undefined;
 }
 
 export interface Stream {
@@ -1054,7 +1063,7 @@ export const ProducerPosition: MessageFns<ProducerPosition> = {
 };
 
 function createBaseStreamConfig(): StreamConfig {
-  return { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
+  return { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false, time: undefined, timeZone: undefined };
 }
 
 export const StreamConfig: MessageFns<StreamConfig> = {
@@ -1067,6 +1076,12 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.indexDisabled !== false) {
       writer.uint32(24).bool(message.indexDisabled);
+    }
+    if (message.time !== undefined) {
+      writer.uint32(34).string(message.time);
+    }
+    if (message.timeZone !== undefined) {
+      writer.uint32(42).string(message.timeZone);
     }
     return writer;
   },
@@ -1108,6 +1123,22 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.indexDisabled = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.time = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.timeZone = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1128,6 +1159,8 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.retentionAgeMs = object.retentionAgeMs ?? 0;
     message.retentionBytes = object.retentionBytes ?? 0;
     message.indexDisabled = object.indexDisabled ?? false;
+    message.time = object.time ?? undefined;
+    message.timeZone = object.timeZone ?? undefined;
     return message;
   },
 };

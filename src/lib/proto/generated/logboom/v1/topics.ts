@@ -74,7 +74,12 @@ export interface UpdateTopicRequest {
     | number
     | undefined;
   /** As in StreamConfig. */
-  readonly indexDisabled?: boolean | undefined;
+  readonly indexDisabled?:
+    | boolean
+    | undefined;
+  /** As in StreamConfig. An empty text removes the setting. */
+  readonly time?: string | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -864,6 +869,8 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     retentionAgeMs: undefined,
     retentionBytes: undefined,
     indexDisabled: undefined,
+    time: undefined,
+    timeZone: undefined,
   };
 }
 
@@ -883,6 +890,12 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.indexDisabled !== undefined) {
       writer.uint32(40).bool(message.indexDisabled);
+    }
+    if (message.time !== undefined) {
+      writer.uint32(50).string(message.time);
+    }
+    if (message.timeZone !== undefined) {
+      writer.uint32(58).string(message.timeZone);
     }
     return writer;
   },
@@ -940,6 +953,22 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.indexDisabled = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.time = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.timeZone = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -962,6 +991,8 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.retentionAgeMs = object.retentionAgeMs ?? undefined;
     message.retentionBytes = object.retentionBytes ?? undefined;
     message.indexDisabled = object.indexDisabled ?? undefined;
+    message.time = object.time ?? undefined;
+    message.timeZone = object.timeZone ?? undefined;
     return message;
   },
 };
