@@ -166,6 +166,16 @@ describe('the time of a line', () => {
     expect(timeOf('  more', second)).toBeUndefined();
   });
 
+  it('hands the order of dates on to another finder', () => {
+    const [first, second] = [finderOf(), finderOf()];
+    timeOf('14/03/2026 06:00:00', first);
+    second.memory = structuredClone(first.memory);
+    expect([timeOf('  more', second), timeOf('03/04/2026 06:00:00', second)]).toEqual([
+      six,
+      '2026-04-03T06:00:00.000Z',
+    ]);
+  });
+
   it('does not pass from one JSON event to the next', () => {
     expect(timesOf([`{"time":"${six}"}`, '{"msg":"paid"}'])).toEqual([six, undefined]);
   });

@@ -20,6 +20,15 @@ export interface EventTimeOptions {
   readonly nowMs: number;
 }
 
+/** What a finder has learned from the lines so far. It can be copied between threads. */
+export interface EventTimeMemory {
+  readonly low: number;
+  readonly high: number;
+  readonly foundMs: number | undefined;
+  readonly wasJson: boolean;
+  readonly orders: readonly (readonly [form: string, orders: readonly DateOrder[]])[];
+}
+
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** Unset clocks, zero values and numbers in the wrong unit all give times before this one. */
@@ -65,7 +74,7 @@ export class EventTimeFinder {
   readonly #parser = new TimeParser();
   readonly #namedZones = new Map<string, TimeZone | undefined>();
   /** For each form of date, the orders that fit all its dates so far. */
-  readonly #orders = new Map<string, readonly (DateOrder | undefined)[]>();
+  #orders = new Map<string, readonly DateOrder[]>();
   #date = { text: '', latestDays: 0, readings: [] as readonly DateReading[] };
   /** When the last time was found. It is undefined while there is none to continue. */
   #foundMs: number | undefined;
@@ -91,6 +100,25 @@ export class EventTimeFinder {
     this.#foundMs = nanos === undefined ? undefined : this.nowMs;
     this.low = Number(BigInt.asUintN(32, nanos ?? 0n));
     this.high = Number((nanos ?? 0n) >> 32n);
+  }
+
+  get memory(): EventTimeMemory {
+    return {
+      low: this.low,
+      high: this.high,
+      foundMs: this.#foundMs,
+      wasJson: this.#wasJson,
+      orders: [...this.#orders],
+    };
+  }
+
+  set memory({ low, high, foundMs, wasJson, orders }: EventTimeMemory) {
+    this.low = low;
+    this.high = high;
+    this.#foundMs = foundMs;
+    this.#wasJson = wasJson;
+    this.#orders = new Map(orders);
+    this.#date.text = '';
   }
 
   /** Looks in JSON, logfmt or plain text. A continuation line takes the time before it. */
@@ -210,7 +238,7 @@ export class EventTimeFinder {
       const earlier = this.#orders.get(form) ?? dateOrders;
       const fitting = earlier.filter((order) => readings.some((reading) => reading.order === order));
       this.#orders.set(form, fitting);
-      narrow(({ order }) => fitting.includes(order));
+      narrow(({ order }) => order !== undefined && fitting.includes(order));
     }
     this.#date = { text, latestDays, readings };
     return readings;
