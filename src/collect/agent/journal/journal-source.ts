@@ -31,6 +31,10 @@ interface Run {
   readonly journalctl: Journalctl;
   /** The next one is at the end. */
   entries: JournalEntry[];
+  /** An entry of its own sequence has come. */
+  hasBegun: boolean;
+  /** Another sequence has come after that. journalctl skips entries when it merges sequences whose clocks contradict each other. */
+  isMixed: boolean;
 }
 
 /** A run that did not reach the end of its stretch. */
@@ -102,7 +106,7 @@ export class JournalSource implements AgentSource {
     if (this.#needsListing) await this.#plan(out);
     const untilMs = performance.now() + turnMsMax;
     while (!out.isFull && performance.now() < untilMs) {
-      const run = (this.#run ??= this.#startRun());
+      const run = (this.#run ??= this.#nextRun());
       if (run === undefined) return this.#endRound();
       try {
         await this.#advance(run, out);
@@ -151,16 +155,23 @@ export class JournalSource implements AgentSource {
     this.#needsListing = false;
   }
 
-  #startRun(): Run | undefined {
-    assert(this.#writer !== undefined, () => `${this.id} was read before it was restored`);
+  #nextRun(): Run | undefined {
     const stretch = this.#stretches.shift();
-    if (stretch === undefined) return undefined;
-    const { sequence, position, directory, files } = stretch;
-    // The last entry is read again, to see that it is still the same. The late time keeps most of the other sequences out.
-    const micros = Math.max(...files.map(({ lastMicros }) => lastMicros)) + 1;
-    const from = { sequence, number: Math.max(1, position.done), micros };
+    // The last entry is read again, to see that it is still the same.
+    return stretch && this.#startRun(stretch, Math.max(1, stretch.position.done));
+  }
+
+  #repeatRun({ stretch }: Run): void {
+    this.#endRun();
+    this.#run = this.#startRun(stretch, stretch.position.done + 1);
+  }
+
+  #startRun(stretch: Stretch, number: number): Run {
+    assert(this.#writer !== undefined, () => `${this.id} was read before it was restored`);
+    const { sequence, directory } = stretch;
+    const from = { sequence, number };
     const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes);
-    return { stretch, journalctl, entries: [] };
+    return { stretch, journalctl, entries: [], hasBegun: false, isMixed: false };
   }
 
   async #advance(run: Run, out: RecordOutput): Promise<void> {
@@ -169,13 +180,18 @@ export class JournalSource implements AgentSource {
       const entries = await run.journalctl.next();
       // journalctl silently leaves out a file that is rotated while it starts, or vacuumed while it reads.
       if (entries?.length !== 0 && !(await this.#files.isCurrent(this.#listing))) return this.#startOver();
-      if (entries === undefined) return this.#endedEarly(run);
+      if (entries === undefined) return run.isMixed ? this.#repeatRun(run) : this.#endedEarly(run);
       run.entries = entries.reverse();
     }
     for (let entry; this.#run === run && !out.isFull && (entry = run.entries.pop()) !== undefined;) {
       const cursor = cursorOf(entry);
-      if (cursor.sequence !== sequence) continue;
+      if (cursor.sequence !== sequence) {
+        run.isMixed = run.hasBegun;
+        continue;
+      }
+      run.hasBegun = true;
       if (cursor.number > position.done + 1) {
+        if (run.isMixed) return this.#repeatRun(run);
         const file = unfinishedFile(run.stretch, cursor.number)?.path;
         const detail = `journalctl could not read all entries of the file${run.journalctl.complaint}`;
         if (file !== undefined) out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });

@@ -29,9 +29,10 @@ export class Journalctl {
   #silentMs = 0;
   #notify = (): void => {};
 
-  /** @param from its own sequence is read from its number on, and the other sequences from its time on */
-  constructor(program: string, directory: string, from: Cursor, keptBytesMax: number) {
-    const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${from.micros.toString(16)}`;
+  /** The output begins with the sequence of `from`. The entries of others get mixed in if their files grow meanwhile. */
+  constructor(program: string, directory: string, from: Omit<Cursor, 'micros'>, keptBytesMax: number) {
+    // The files of other sequences are searched for the time, which none of them has reached.
+    const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${Number.MAX_SAFE_INTEGER.toString(16)}`;
     const args = [`--directory=${directory}`, `--cursor=${cursor}`, '--output=export', '--all', '--no-pager'];
     // The agent's token stays with the agent. Under systemd, journalctl would complain to the journal.
     const env = { ...process.env, LOGBOOM_TOKEN: undefined, SYSTEMD_LOG_TARGET: 'console', SYSTEMD_COLORS: '0' };
