@@ -15,13 +15,19 @@ export interface AccessLogFormat {
   readonly hasEscapes: boolean;
   /** The most exact time in the line. */
   readonly time: { readonly field: string; readonly layout: string } | undefined;
+  /** For a line that does not fit: the other formats that the server ships with. No line fits two of them. */
+  readonly alternatives?: readonly AccessLogFormat[];
 }
+
+/** Whether `[start, end)` can be the value of its variable. */
+type Check = (bytes: Buffer, start: number, end: number) => boolean;
 
 interface Step {
   readonly key: FieldKey;
   /** `list`: `a, b : c`. `number`: digits or a dash, which shows a line that only seems to fit. */
   readonly kind: 'text' | 'number' | 'list' | 'request';
   readonly bytesMin: number;
+  readonly check: Check | undefined;
   /** Empty only at the end of the line. */
   readonly following: Buffer;
 }
@@ -29,19 +35,63 @@ interface Step {
 const backslash = 0x5c;
 const space = 0x20;
 const numbers = /^(status|(body_)?bytes_sent|request_length)$/;
-const lists = /^upstream_(addr|status|\w+_time|response_length|bytes_\w+)$|x_forwarded_for$/;
+const lists = /^upstream_(addr|status|\w+_time|response_length|bytes_\w+)$|x_forwarded_for$|^remote_addr$/;
 const [protocol, redirect] = [Buffer.from(' HTTP/'), Buffer.from(' : ')];
 /** What the letter after a backslash stands for; 0 where it is no escape of one letter. */
 const escapes = new Uint8Array(256);
 for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 }))
   escapes[letter.charCodeAt(0)] = byte;
 
-/**
- * Nothing tells where one of two variables without text between them ends, so they are one field: `host_request_uri`.
- *
- * @throws FormatError
- */
-export function accessLogFields({ parts, hasEscapes }: AccessLogFormat): { parser: FieldParser; names: string[] } {
+const matching =
+  (pattern: RegExp): Check =>
+  (bytes, start, end) =>
+    pattern.test(bytes.toString('latin1', start, end));
+const isWord: Check = (bytes, start, end) => indexOfByte(bytes, space, start, end) < 0;
+const isList = matching(/^ *[^ ]+(?:(?<=,) [^ ]+)* *$/);
+const hasLoneDash = matching(/(?:^| )-(?: |$)/);
+const isAddress = matching(/^(?:\d+\.\d+\.\d+\.\d+,?|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i);
+/** A line with a further field at its start would fit otherwise, with the surplus in one of these. */
+const checks: ReadonlyMap<string, Check> = new Map<string, Check>([
+  ['remote_addr', (bytes, start, end) => isWord(bytes, start, end) || isList(bytes, start, end)],
+  ['remote_ident', (bytes, start, end) => end - start === 1 || !isAddress(bytes, start, end)],
+  ['remote_user', (bytes, start, end) => isWord(bytes, start, end) || !hasLoneDash(bytes, start, end)],
+  ['server_name', isWord],
+  ['server_port', matching(/^(?:\d*|-)$/)],
+]);
+/** A format that nobody has named must show more, or a site's own last field would be stored under a wrong name. */
+const alternativeChecks: ReadonlyMap<string, Check> = new Map([
+  ...checks,
+  ['http_x_forwarded_for', matching(/^(?:-?$|unknown\b|\d+\.\d+\.\d+\.\d+(?:[, ]|$)|[\da-f]*:[\da-f]*:)/i)],
+  ['req_id', isWord],
+]);
+
+interface AccessLogParser {
+  readonly parser: FieldParser;
+  readonly names: string[];
+}
+
+/** @throws FormatError */
+export function accessLogFields(format: AccessLogFormat): AccessLogParser {
+  const own = compile(format, checks);
+  if (format.alternatives === undefined) return own;
+  const all = [own, ...format.alternatives.map((other) => compile(other, alternativeChecks))];
+  let last = own;
+  const parser: FieldParser = (bytes, start, end, fields) => {
+    if (last.parser(bytes, start, end, fields) === undefined) return undefined;
+    for (const tried of all) {
+      fields.clear();
+      if (tried === last || tried.parser(bytes, start, end, fields) !== undefined) continue;
+      last = tried;
+      return undefined;
+    }
+    fields.clear();
+    return own.parser(bytes, start, end, fields);
+  };
+  return { parser, names: own.names };
+}
+
+/** Nothing tells where one of two variables without text between them ends, so they are one field: `host_request_uri`. */
+function compile({ parts, hasEscapes }: AccessLogFormat, valueChecks: ReadonlyMap<string, Check>): AccessLogParser {
   const texts = [''];
   const variables: Variable[] = [];
   for (const part of parts) {
@@ -60,14 +110,14 @@ export function accessLogFields({ parts, hasEscapes }: AccessLogFormat): { parse
     const following = Buffer.from(texts[index + 1] as string);
     const spaced = name === 'request' ? 'request' : lists.test(name) ? 'list' : 'text';
     const kind = numbers.test(name) ? 'number' : following[0] === space ? spaced : 'text';
-    return { key: fieldKey(name), kind, bytesMin, following };
+    return { key: fieldKey(name), kind, bytesMin, check: valueChecks.get(name), following };
   });
   const parser: FieldParser = (bytes, start, end, fields) => {
     if (!hasAt(bytes, start, end, opening)) return 'the line does not fit the format at its beginning';
     let at = start + opening.length;
     for (const step of steps) {
       const valueEnd = findEnd(step, bytes, at, end, hasEscapes);
-      if (valueEnd < 0) {
+      if (valueEnd < 0 || step.check?.(bytes, at, valueEnd) === false) {
         fields.clear();
         return `the line does not fit the format at ${step.key.text}`;
       }

@@ -82,7 +82,9 @@ export function readApacheFormat(text: string): AccessLogFormat {
     const known = [...namedFormats.keys()].join(', ');
     throw new FormatError(`the format has no %directive; write one of ${known}, or paste Apache's LogFormat`);
   }
-  return { parts, hasEscapes: true, time };
+  if (text.trim() !== 'combined') return { parts, hasEscapes: true, time };
+  const others = [...namedFormats.values()].filter((format) => format !== combined);
+  return { parts, hasEscapes: true, time, alternatives: others.map(readApacheFormat) };
 }
 
 function readDirective(text: string): string {

@@ -83,3 +83,43 @@ test.each([
   expect(fields).not.toHaveProperty('parse_error');
   expect(timeNanos).toBe(noon + BigInt(nanos));
 });
+
+const common = line.slice(0, line.indexOf(' "-"'));
+const upstream = '90 0.004 [shop-80] [] 10.0.0.1:80, 10.0.0.2:80 0, 5 0.001, 0.003 502, 200 9f3c';
+
+test.each([
+  ['apache', common, { body_bytes_sent: '-' }],
+  ['apache', `${line} 90 512`, { request_length: '90', bytes_sent: '512' }],
+  ['apache', `shop.example:443 ${line}`, { server_name: 'shop.example', server_port: '443' }],
+  ['apache', `198.51.100.2, ${line}`, { remote_addr: '198.51.100.2, 192.0.2.1' }],
+  ['nginx', common, { body_bytes_sent: '-' }],
+  ['nginx', `${line} "-"`, { http_x_forwarded_for: '-' }],
+  ['nginx', `${line} "2001:db8::1, 10.0.0.1"`, { http_x_forwarded_for: '2001:db8::1, 10.0.0.1' }],
+  ['nginx', `${line} ${upstream}`, { proxy_upstream_name: 'shop-80', upstream_status: '502, 200', req_id: '9f3c' }],
+] as const)('%s recognises the stock format of %s', async (type, text, own) => {
+  const { records, losses } = await processed({ parser: { type, format: 'combined' } }, [text, line, text].join('\n'));
+  const expected = { fields: { remote_addr: '192.0.2.1', remote_user: 'a b', status: '200', ...own }, timeNanos: noon };
+  expect(records).toMatchObject([expected, { fields: combined }, expected]);
+  expect(losses).toEqual([]);
+});
+
+test.each([
+  ['apache', 'combined', `shop.example ${line}`],
+  ['apache', 'combined', `Jan 31 13:00:00 web httpd: ${line}`],
+  ['apache', 'common', `shop:80 ${common}`],
+  ['apache', apache, `shop:80 ${line.replace('192.0.2.1', 'client.example')}`],
+  ['apache', 'vhost_combined', line.replace('192.0.2.1', '2001:db8::1')],
+  ['nginx', 'combined', `shop:443 ${line}`],
+  ['nginx', 'combined', line.replace(' - ', ' - [192.0.2.1] - ')],
+] as const)('%s %s shifts no fields of %s', async (type, format, text) => {
+  const [fields] = await parsed(type, format, text);
+  expect(Object.keys(fields)).toEqual(['parse_error']);
+});
+
+test.each(['"shop.example"', '"0.004"', `${upstream} more`])(
+  "a site's own field gets no stock name: %s",
+  async (own) => {
+    const marked = { ...combined, parse_error: 'the line has extra text after the end of the format' };
+    expect(await parsed('nginx', 'combined', `${line} ${own}`)).toEqual([marked, noon]);
+  },
+);
