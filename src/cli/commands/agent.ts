@@ -55,7 +55,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--label <key=value>', 'label for every record; can be repeated', repeated)
     .option('--exclude <glob>', 'files to leave out; can be repeated', repeated)
     .option('--encoding <name>', 'convert the files from this encoding to UTF-8')
-    .option('--parser <name>', 'json, logfmt, csv, nginx or apache')
+    .option('--parser <name>', 'json, logfmt, csv, nginx, apache or syslog')
     .option('--multiline <preset|regex>', 'java, python, go, or the pattern of a first line')
     .option('--containers', 'collect the output of all containers')
     .option('--docker-socket <file>', 'socket of the Docker engine')

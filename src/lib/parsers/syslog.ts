@@ -1,10 +1,14 @@
 /** Syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
-import type { TimeZone } from './time-zone.js';
+import { zoneOffsetsMs } from '../base/calendar-time.js';
+import { Cursor, decoded, fieldOf } from './syslog/cursor.js';
+import { findOrigin } from './syslog/devices.js';
+import { readSyslogTime } from './syslog/time.js';
+import type { SyslogContext } from './syslog/time.js';
 
 /** A field that the message lacks, or gives as `-`, is undefined. */
 export interface SyslogMessage {
-  /** `none`: text follows the priority directly. */
-  readonly header: 'rfc5424' | 'rfc3164' | 'none';
+  /** `device`: of a maker's own form, which stays in the text. `none`: the text may still give a host or a time. */
+  readonly header: 'rfc5424' | 'rfc3164' | 'device' | 'none';
   /** Facility times 8, plus severity. The files that syslog daemons write have none. */
   readonly priority: number | undefined;
   /** Nanoseconds since the Unix epoch. */
@@ -17,80 +21,90 @@ export interface SyslogMessage {
   readonly structuredData?: readonly (readonly [string, string])[];
   /** What stands in the place of the structured data is none. The text then begins with it. */
   readonly isStructuredDataInvalid?: boolean;
+  /** Why the host or the time may be wrong. */
+  readonly doubt?: string | undefined;
   /** Where the free text begins; it goes on to the end. */
   readonly textStart: number;
 }
 
-/** What RFC 3164 leaves out of a timestamp. */
-export interface SyslogContext {
-  readonly nowMs: number;
-  readonly zone: TimeZone;
-}
-
 export const severityNames: readonly string[] = 'emerg alert crit error warning notice info debug'.split(' ');
-export const facilityNames: readonly string[] = [
+const facilityNames: readonly string[] = [
   ...'kern user mail daemon auth syslog lpr news uucp cron authpriv ftp ntp audit alert clock'.split(' '),
   ...Array.from({ length: 8 }, (_, index) => `local${index}`),
 ];
 
-const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 const byteOrderMark = '\xef\xbb\xbf';
 
-// All are sticky, and run on Latin-1 text, so that an index is an offset of bytes. `\s` would match bytes of UTF-8 there.
 const priorityPattern = /<(\d{1,3})>/y;
 const versionPattern = /1 +(?=- |\d{4}-)/y;
-const isoTimePattern =
-  /(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:(Z)|([+-])([01]\d|2[0-3]):?([0-5]\d))?(?= |$)/iy;
-const bsdTimePattern = /([a-z]{3}) {1,2}(\d\d?) (?:(\d{4}) )?(\d\d):(\d\d):(\d\d)(?:\.(\d+))?:?(?= |$)/iy;
 const fieldsPattern = / +([^ ]{1,255}) +([^ ]{1,255}) +([^ ]{1,255}) +([^ ]{1,255}) +/y;
 const elementPattern = /\[([^ =\]"]{1,255})/y;
 const parameterPattern = / +([^ =\]"]{1,255})="/y;
 const elementEndPattern = / *\]/y;
 const spacesPattern = / */y;
-const hostPattern = / +([\w.:%-]{0,254}[\w.])(?: |$)/y;
+const hostPattern =
+  / +([\w.%-]{0,254}[\w.](?::\d{1,5})?|[\da-f]{0,4}(?::[\da-f.]{0,15}){2,7}(?:%\w+)?|[\w\x80-\xff][\w.@/\x80-\xff-]{0,254}(?= [^ ]+: )|-(?= [^ ]+: ))(?: |$)/iy;
+/** The syslogd of AIX writes this, with the host that the message is from. */
+const forwardedPattern = / +(?:[\w.-]+ )?(?:Message forwarded from|From(?= [\w.-]+: [^ ]+: )) ([\w.-]{1,255}): ?/y;
+/** Cisco's firewalls can put a colon behind the host, which then looks like a tag. */
+const hostBeforeIdPattern = / +([\w.-]*[a-z.][\w.-]*): (?=%(?:ASA|FTD|PIX|FWSM)-)/iy;
+const levelWords = 'trace|debug|info|notice|warn|warning|err|error|crit|critical|alert|emerg|fatal|panic|severe';
+/** BusyBox, OpenWrt and AIX write facility and severity before the tag. */
+const selectorPattern = new RegExp(
+  ` *(?:${facilityNames.join('|')})(?:\\|\\w+)?[.:](?:${levelWords})(?:\\|\\w+)? `,
+  'y',
+);
+const notHostPattern = new RegExp(` *(?:(?:${levelWords.toUpperCase()})[ :]|last message repeated)`, 'y');
+/** What shows that the word before it is a host, where no header is certain: a process id, or the id of a device's message. */
+const afterHostPattern = /[^ [\]]+\[\d+\]:|(?:: )?%%?\w+[-/]|(?:CEF|LEEF):/y;
+const prosePattern = /(?!last message repeated)[\w./-]+[,!]?(?: |$)|$/y;
 const tagPattern = / *([^ :[{"]{1,128})(?:\[([^ \]]{1,128})\](?:: ?| |$)|:(?: |$))/y;
-
-class Cursor {
-  at = 0;
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
-
-  /** Moves behind the match, if there is one. */
-  take(pattern: RegExp): RegExpExecArray | undefined {
-    pattern.lastIndex = this.at;
-    const match = pattern.exec(this.text);
-    if (match === null) return undefined;
-    this.at = pattern.lastIndex;
-    return match;
-  }
-
-  skip(literal: string): boolean {
-    if (!this.text.startsWith(literal, this.at)) return false;
-    this.at += literal.length;
-    return true;
-  }
-}
 
 /** Undefined when the bytes have neither a priority nor a header, or a damaged header of RFC 5424. */
 export function parseSyslog(bytes: Buffer, context: SyslogContext): SyslogMessage | undefined {
   const cursor = new Cursor(bytes.toString('latin1'));
+  cursor.skip(byteOrderMark);
   const digits = cursor.take(priorityPattern)?.[1];
   const priority = digits === undefined ? undefined : Number(digits);
-  if (priority === undefined) return parseRfc3164(cursor, priority, context);
-  if (priority >= facilityNames.length * 8) return undefined;
-  if (cursor.take(versionPattern) !== undefined) return parseRfc5424(cursor, priority, context);
+  if (priority !== undefined && priority >= facilityNames.length * 8) return undefined;
+  if (priority !== undefined && cursor.take(versionPattern) !== undefined)
+    return parseRfc5424(cursor, priority, context);
   const textStart = cursor.at;
+  cursor.skip(byteOrderMark);
+  cursor.take(spacesPattern);
+  const message = parseRfc3164(cursor, priority, textStart, context);
+  if (message !== undefined) return message;
+  const origin = findOrigin(cursor.text, cursor.at, context);
+  if (origin !== undefined) return { ...origin, priority, textStart };
   // Without a timestamp nothing shows that the first word is a host.
-  return parseRfc3164(cursor, priority, context) ?? { header: 'none', priority, textStart };
+  return priority === undefined ? undefined : { header: 'none', priority, textStart };
+}
+
+/** The fields other than time, host and app, under the names that records have for them. */
+export function attributesOf({
+  priority,
+  procId,
+  msgId,
+  structuredData = [],
+}: SyslogMessage): (readonly [string, string])[] {
+  const attributes: [string, string][] = [];
+  if (priority !== undefined)
+    attributes.push(['level', severityNames[priority & 7] ?? ''], ['facility', facilityNames[priority >> 3] ?? '']);
+  if (procId !== undefined) attributes.push(['procid', procId]);
+  if (msgId !== undefined) attributes.push(['msgid', msgId]);
+  // The prefix keeps an element from posing as one of the fields above.
+  for (const [key, value] of structuredData) attributes.push([`sd.${key}`, value]);
+  return attributes;
 }
 
 function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext): SyslogMessage | undefined {
-  const hasTime = !cursor.skip('-');
-  const timeNanos = hasTime ? takeIsoTime(cursor, context) : undefined;
-  if (hasTime && timeNanos === undefined) return undefined;
+  let timeNanos: bigint | undefined;
+  if (!cursor.skip('-')) {
+    const time = readSyslogTime(cursor.text, cursor.at, context, 'none');
+    if (time?.form !== 'rfc3339') return undefined;
+    timeNanos = time.nanos;
+    cursor.at = time.end;
+  }
   const fields = cursor.take(fieldsPattern);
   if (fields === undefined) return undefined;
   const dataStart = cursor.at;
@@ -129,59 +143,49 @@ function takeStructuredData(cursor: Cursor): [string, string][] | undefined {
   return pairs.length === 0 ? undefined : pairs;
 }
 
-function parseRfc3164(cursor: Cursor, priority: number | undefined, context: SyslogContext): SyslogMessage | undefined {
-  cursor.take(spacesPattern);
-  const timeNanos = takeBsdTime(cursor, context) ?? takeIsoTime(cursor, context);
-  if (timeNanos === undefined) return undefined;
-  // The C library's syslog() and BusyBox leave the host out.
-  let tag = cursor.take(tagPattern);
-  let host: string | undefined;
-  if (tag === undefined) {
-    host = cursor.take(hostPattern)?.[1];
+/** @param start of all that follows the priority */
+function parseRfc3164(
+  cursor: Cursor,
+  priority: number | undefined,
+  start: number,
+  context: SyslogContext,
+): SyslogMessage | undefined {
+  let time = readSyslogTime(cursor.text, cursor.at, context, 'known');
+  if (time === undefined) return undefined;
+  // Some senders repeat the time before the host, with its year and zone.
+  if (cursor.text[time.end + 11] === 'T') time = readSyslogTime(cursor.text, time.end + 1, context, 'none') ?? time;
+  const timeNanos = time.nanos;
+  cursor.at = time.end;
+  // Behind a colon comes the text, unless a tag or a message id shows that a host stands before it.
+  const host = cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor);
+  const hostEnd = cursor.at;
+  const hasSelector = cursor.take(selectorPattern) !== undefined;
+  const tag = cursor.take(tagPattern);
+  let { doubt } = time;
+  if (tag === undefined || hasSelector) {
+    cursor.at = hostEnd;
     if (host === undefined) cursor.skip(' ');
-    else tag = cursor.take(tagPattern);
+    else if (!hasSelector && !context.isFromFile && /^[A-Za-z][a-z]*$/.test(host) && cursor.sees(prosePattern))
+      doubt ??= 'the host may be the first word of the text: no tag follows it';
+  } else if (host === undefined ? tag[2] === undefined && cursor.sees(/%[\w-]{1,64}-\d-/y) : isZoneName(host))
+    doubt ??= 'the word behind the time may be its zone or the host';
+  const isOther = time.form === 'other';
+  if (isOther || (priority === undefined && time.form !== 'bsd' && !context.isFromFile)) {
+    const after = new Cursor(cursor.text, hostEnd);
+    const hasTag = tag !== undefined && !after.sees(notHostPattern) && (!isOther || /\d/.test(host ?? ''));
+    if (host === undefined || !(hasTag || after.sees(afterHostPattern)))
+      return { header: 'none', priority, timeNanos, doubt: time.doubt, textStart: start };
   }
+  if (isOther) return { header: 'device', priority, timeNanos, host, doubt, textStart: start };
   const [app, procId] = [fieldOf(tag?.[1]), fieldOf(tag?.[2])];
-  return { header: 'rfc3164', priority, timeNanos, host, app, procId, textStart: cursor.at };
+  return { header: 'rfc3164', priority, timeNanos, host, app, procId, doubt, textStart: cursor.at };
 }
 
-function takeIsoTime(cursor: Cursor, { zone }: SyslogContext): bigint | undefined {
-  const match = cursor.take(isoTimePattern);
-  if (match === undefined) return undefined;
-  const wallMs = wallMsOf(Number(match[1]), Number(match[2]) - 1, Number(match[3]), match);
-  if (wallMs === undefined) return undefined;
-  const [utc, sign, hours = 0, minutes = 0] = match.slice(8);
-  const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
-  return nanosOf((utc ?? sign) === undefined ? zone(wallMs) : wallMs - offsetMs, match[7]);
+const isZoneName = (word: string): boolean => /^[A-Z]{3,4}$/.test(word) && zoneOffsetsMs(word).length > 0;
+
+/** The C library's syslog(), BusyBox, HAProxy and Docker leave the host out. */
+function takeHost(cursor: Cursor): string | undefined {
+  if (cursor.sees(tagPattern)) return cursor.take(hostBeforeIdPattern)?.[1];
+  if (cursor.sees(notHostPattern) || cursor.sees(selectorPattern)) return undefined;
+  return fieldOf((cursor.take(forwardedPattern) ?? cursor.take(hostPattern))?.[1]);
 }
-
-function takeBsdTime(cursor: Cursor, { nowMs, zone }: SyslogContext): bigint | undefined {
-  const match = cursor.take(bsdTimePattern);
-  if (match === undefined) return undefined;
-  const month = months.indexOf((match[1] ?? '').toLowerCase());
-  const thisYear = new Date(nowMs).getUTCFullYear();
-  let nearestMs = Infinity;
-  for (const year of match[3] === undefined ? [thisYear - 1, thisYear, thisYear + 1] : [Number(match[3])]) {
-    const wallMs = wallMsOf(year, month, Number(match[2]), match) ?? Infinity;
-    if (Math.abs(wallMs - nowMs) < Math.abs(nearestMs - nowMs)) nearestMs = wallMs;
-  }
-  return nearestMs === Infinity ? undefined : nanosOf(zone(nearestMs), match[7]);
-}
-
-/** Groups 4 to 6 of `match` are the time of day. Undefined for an impossible time, or one that 64 bits of nanoseconds do not hold. */
-function wallMsOf(year: number, month: number, day: number, match: RegExpExecArray): number | undefined {
-  const [hour, minute, second] = [Number(match[4]), Number(match[5]), Number(match[6])];
-  if (year < 1678 || year > 2261 || month < 0 || month > 11 || hour > 23 || minute > 59 || second > 60)
-    return undefined;
-  if (day < 1 || (day > 28 && Date.UTC(year, month, day) >= Date.UTC(year, month + 1))) return undefined;
-  return Date.UTC(year, month, day, hour, minute, second);
-}
-
-const nanosOf = (unixMs: number, fraction = ''): bigint =>
-  BigInt(unixMs) * 1_000_000n + BigInt(fraction.slice(0, 9).padEnd(9, '0'));
-
-const fieldOf = (field: string | undefined): string | undefined =>
-  field === undefined || field === '-' ? undefined : decoded(field);
-
-const decoded = (latin1: string): string =>
-  /[\x80-\xff]/.test(latin1) ? Buffer.from(latin1, 'latin1').toString() : latin1;

@@ -7,6 +7,7 @@ import { jsonFields } from '../../lib/parsers/json-fields.js';
 import { logfmtFields } from '../../lib/parsers/logfmt.js';
 import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
 import { Pattern, patternFields } from '../../lib/parsers/pattern.js';
+import { syslogFields } from '../../lib/parsers/syslog/fields.js';
 import { timeReader } from '../../lib/parsers/time-layout.js';
 import type { TimeReader } from '../../lib/parsers/time-layout.js';
 import { findTimeZone } from '../../lib/parsers/time-zone.js';
@@ -55,7 +56,7 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
     );
   if (time !== undefined && parser === undefined)
     throw new FieldError(['time'], 'a line has no fields without a parser; add one');
-  const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser));
+  const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser, time?.zone));
   return { rule: multiline && compileRule(multiline), parser: compiled.parser, time: compileTime(time, compiled) };
 }
 
@@ -65,12 +66,14 @@ function compileRule({ preset, start }: Multiline): LineRule {
   return (_phase, bytes, from, to) => (pattern.test(bytes.toString('utf8', from, to)) ? begins : continues);
 }
 
-function compileParser(parser: Parser): CompiledParser {
+function compileParser(parser: Parser, zone: string | undefined): CompiledParser {
   switch (parser.type) {
     case 'json':
       return { parser: jsonFields(jsonNestingMax) };
     case 'logfmt':
       return { parser: logfmtFields() };
+    case 'syslog':
+      return { parser: syslogFields(zoneNamed(zone), Date.now), time: { field: 'time' } };
     case 'csv':
       checkCsv(parser);
       return { names: parser.columns };

@@ -81,7 +81,7 @@ export interface Multiline {
 }
 
 export type Parser =
-  | { readonly type: 'json' | 'logfmt' }
+  | { readonly type: 'json' | 'logfmt' | 'syslog' }
   | { readonly type: 'csv'; readonly columns?: readonly string[] | undefined; readonly delimiter?: string | undefined }
   | { readonly type: 'regex'; readonly pattern: string }
   /** The text of `log_format` or `LogFormat`, or the name of a format that the program ships with. */

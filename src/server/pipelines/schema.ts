@@ -100,7 +100,7 @@ function readMultiline(field: Field): Multiline {
   return preset ? { preset: preset.word(presets), timeoutMs } : { start: start?.text(), timeoutMs };
 }
 
-const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'module'] as const;
+const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'syslog', 'module'] as const;
 
 /** `json`, or `{nginx: FORMAT}`. */
 function readParser(field: Field, place: LocalPlace | undefined): Parser {
@@ -112,6 +112,7 @@ function readParser(field: Field, place: LocalPlace | undefined): Parser {
   switch (type) {
     case 'json':
     case 'logfmt':
+    case 'syslog':
       if (options && !(options.isMap && options.entries().length === 0))
         options.refuse(`has no options; write "parser: ${type}"`);
       return { type };

@@ -107,7 +107,7 @@ describe('RFC 3164', () => {
     expect(parse('<38>Jun  2 03:04:05 gate {"a": 1}')).toMatchObject({ host: 'gate', text: '{"a": 1}' });
   });
 
-  test.each(['disk full on sda', '1 apple', 'Foo 12 03:04:05 host a: b', '52: *Mar  1 00:00:01.1: %SYS-5: up'])(
+  test.each(['disk full on sda', '1 apple', 'Foo 12 03:04:05 host a: b', 'backup: Mar  1 00:00:01: done'])(
     'the first word after a priority without a header is no host: %s',
     (text) => expect(parse(`<11>${text}`)).toEqual({ header: 'none', priority: 11, textStart: 4, text }),
   );

@@ -98,7 +98,7 @@ spec:
                   description: 'java, python, go, or {start: PATTERN, timeout: 1s}.'
                   x-kubernetes-preserve-unknown-fields: true
                 parser:
-                  description: 'json, logfmt, csv, nginx, apache, or one with options, such as {regex: PATTERN}.'
+                  description: 'json, logfmt, csv, nginx, apache, syslog, or one with options, such as {regex: PATTERN}.'
                   x-kubernetes-preserve-unknown-fields: true
                 time:
                   description: 'The parsed field that has the event time, or {field, layout, zone}.'

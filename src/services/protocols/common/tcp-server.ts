@@ -45,9 +45,10 @@ export class Connection {
    * The next bytes; undefined at the end.
    *
    * @param isAwaited the sender has begun something, and has `ingest.receiveTimeoutMs` from `restartTimeout` to finish it
+   * @param pauseMs after so much silence the answer is an empty buffer
    * @throws LogboomError DEADLINE_EXCEEDED, INVALID_ARGUMENT
    */
-  async read(isAwaited: boolean): Promise<Buffer | undefined> {
+  async read(isAwaited: boolean, pauseMs = Infinity): Promise<Buffer | undefined> {
     const { socket } = this;
     const startedMs = this.#clock.monotonicMs();
     const deadlineMs = isAwaited ? startedMs + this.#timeoutMs - this.#waitedMs : Infinity;
@@ -63,7 +64,12 @@ export class Connection {
       if (socket.readableEnded || socket.destroyed) return undefined;
       if (wasLate && nowMs >= deadlineMs) throw tooSlow(this.#timeoutMs);
       if (wasLate && this.#ending !== undefined) return undefined;
-      wasLate = await this.#wait(Math.min(deadlineMs - nowMs, quietMs));
+      if (wasLate && nowMs >= startedMs + pauseMs) {
+        if (isAwaited) this.#waitedMs += nowMs - startedMs;
+        return Buffer.alloc(0);
+      }
+      const silenceMs = this.#ending === undefined ? startedMs + pauseMs - nowMs : quietMs;
+      wasLate = await this.#wait(Math.min(deadlineMs - nowMs, silenceMs));
     }
   }
 

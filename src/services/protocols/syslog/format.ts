@@ -4,13 +4,14 @@
  *     length of the message (4 bytes) | missing bytes (4) | unfinished (1) | length of the peer (1) | peer | message
  */
 import { assert } from '../../../lib/base/assert.js';
-import { facilityNames, parseSyslog, severityNames } from '../../../lib/parsers/syslog.js';
+import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog.js';
+import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time-zone.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { MessageOutput } from '../common/fitting.js';
-import type { SyslogContext, SyslogMessage } from '../../../lib/parsers/syslog.js';
+import type { SyslogContext } from '../../../lib/parsers/syslog/time.js';
 import type { TimeZone } from '../../../lib/parsers/time-zone.js';
 
 export interface Entry {
@@ -61,11 +62,13 @@ export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: n
 type Pair = readonly [string, string];
 
 const unfinishedMark: Pair = ['unfinished', 'true'];
+/** Room for `parse_error` on a message that is stored whole. */
+const wholeMarkBytes = 48;
 
 class MessageWriter {
   readonly #out: MessageOutput;
   readonly #context: SyslogContext;
-  /** By host and app, neither of which has a space. */
+  /** By host and app. The app has no space. */
   readonly #sources = new Map<string, LabelSet>();
 
   constructor(out: MessageOutput, context: SyslogContext) {
@@ -76,29 +79,42 @@ class MessageWriter {
   write(entry: Entry): void {
     const out = this.#out;
     const parsed = parseSyslog(entry.message, this.#context);
-    if (parsed?.priority === undefined) return this.#writeWhole(entry, 'not syslog');
+    if (
+      parsed === undefined ||
+      (parsed.priority === undefined && parsed.header === 'none' && parsed.host === undefined)
+    )
+      return this.#writeWhole(entry, 'not syslog');
     const labels = this.#labels(parsed.host ?? entry.peer, parsed.app);
-    const attributes = attributesOf(parsed, parsed.priority);
+    const attributes = attributesOf(parsed);
+    const absurd = absurdity(parsed.timeNanos, this.#context.nowMs);
+    const unparsed =
+      parsed.header === 'none' ? 'no header' : parsed.isStructuredDataInvalid ? 'structured data' : undefined;
+    const problem = absurd ?? parsed.doubt ?? unparsed;
+    if (unparsed !== undefined) attributes.push(['unparsed', unparsed]);
+    if (problem !== undefined) attributes.push(['parse_error', problem]);
     if (entry.isUnfinished) attributes.push(unfinishedMark);
     let fieldBytes = labels.encoded.length;
     for (const [key, value] of attributes) fieldBytes += Buffer.byteLength(key + value) + fieldOverheadBytes;
     if (!fieldsFit(out, labels.count + attributes.length, fieldBytes))
       return this.#writeWhole(entry, 'too many fields');
     out.begin();
-    writeFittingValue(out, entry.message.subarray(parsed.textStart), fieldBytes, entry.missingBytes);
-    if (parsed.timeNanos !== undefined) out.timestamp(parsed.timeNanos);
-    for (const [key, value] of attributes) {
-      if (key === 'unparsed') markUnparsed(out, value);
-      else out.attribute(key, value);
-    }
+    // Without a priority the message may be any program's line, so nothing is taken out of it.
+    const text = parsed.priority === undefined ? entry.message : entry.message.subarray(parsed.textStart);
+    writeFittingValue(out, text, fieldBytes, entry.missingBytes);
+    if (parsed.timeNanos !== undefined && absurd === undefined) out.timestamp(parsed.timeNanos);
+    for (const [key, value] of attributes) out.attribute(key, value);
+    // A mere doubt stays out of an agent's ledger: all of the message was read.
+    const unread = unparsed ?? absurd;
+    if (unread !== undefined) out.onUnparsed?.(unread);
     out.end(labels);
   }
 
   #writeWhole({ message, missingBytes, isUnfinished, peer }: Entry, why: string): void {
     const labels = this.#labels(peer, undefined);
     this.#out.begin();
-    writeFittingValue(this.#out, message, labels.encoded.length, missingBytes);
+    writeFittingValue(this.#out, message, labels.encoded.length + wholeMarkBytes, missingBytes);
     markUnparsed(this.#out, why);
+    this.#out.attribute('parse_error', why);
     if (isUnfinished) this.#out.attribute(...unfinishedMark);
     this.#out.end(labels);
   }
@@ -112,19 +128,4 @@ class MessageWriter {
     }
     return labels;
   }
-}
-
-function attributesOf(message: SyslogMessage, priority: number): Pair[] {
-  const { header, procId, msgId, structuredData = [], isStructuredDataInvalid } = message;
-  const attributes: Pair[] = [
-    ['level', severityNames[priority & 7] ?? ''],
-    ['facility', facilityNames[priority >> 3] ?? ''],
-  ];
-  if (procId !== undefined) attributes.push(['procid', procId]);
-  if (msgId !== undefined) attributes.push(['msgid', msgId]);
-  if (header === 'none') attributes.push(['unparsed', 'no header']);
-  if (isStructuredDataInvalid) attributes.push(['unparsed', 'structured data']);
-  // The prefix keeps an element from posing as one of the fields above.
-  for (const [key, value] of structuredData) attributes.push([`sd.${key}`, value]);
-  return attributes;
 }

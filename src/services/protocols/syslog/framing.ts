@@ -1,4 +1,8 @@
-/** Cuts a stream of bytes into syslog messages (RFC 6587). It looks at no message's content. */
+/** Cuts a stream of bytes into syslog messages: by RFC 6587, and by the habits of senders that do not follow it. */
+import { OctetCounts } from './octet-count.js';
+import { findMessageStarts, findNextMessage, headerAt, headerBytesMax } from './undelimited.js';
+import type { Outlook } from './octet-count.js';
+import type { Header } from './undelimited.js';
 
 /**
  * @param message valid during the call only
@@ -7,73 +11,112 @@
  */
 export type OnMessage = (message: Buffer, missingBytes: number, isUnfinished: boolean) => void;
 
-const [nul, lineFeed, carriageReturn, space, zero, nine, lessThan] = [0, 10, 13, 32, 48, 57, 60];
-const lengthDigitsMax = 9;
+const [nul, lineFeed, carriageReturn] = [0, 10, 13];
 const nothing = Buffer.alloc(0);
+/** After so much silence, what looks like a whole message is one. */
+const quietMs = 250;
+/** After so long, a delimiter that has not come is no longer expected. */
+const overdueMs = 2000;
+/** The same for a sender's first message, when nothing shows yet whether it sends delimiters. */
+const firstOverdueMs = 4000;
+/** A longer frame is examined again only when it has grown by an eighth, so that small chunks cost linear time. */
+const shortFrameBytes = 1024;
+
+const countPattern = /^[1-9]\d{0,8} /;
+const priorityPattern = /^<\d{1,3}>/;
+const blockEndPattern = /\0|\n(?=(?:[1-9]\d{0,8} )?<(\d{1,3})>)/g;
+const lineEndPattern = /[\n\0]/;
+const lineEndOrCountPattern = /[\n\0]|(?<=\D0{0,9})[1-9]\d{0,8} <\d{1,3}>/;
+const datedLinePattern = /\n(?:[A-Z][a-z]{2} [ \d]?\d |\d{4}-\d\d-\d\dT)\d\d:\d\d/;
 
 /** Many senders end a message with a line ending or a NUL also where the framing needs none. */
 export function withoutTrailer(message: Buffer): Buffer {
   let end = message.length;
   if (message[end - 1] === nul) end -= 1;
   if (message[end - 1] === lineFeed) end -= message[end - 2] === carriageReturn ? 2 : 1;
-  return message.subarray(0, end);
+  return end === message.length ? message : message.subarray(0, end);
+}
+
+/** A message over the limit, whose end is still to come. */
+interface LongMessage {
+  readonly kept: Buffer;
+  readonly header?: Header | undefined;
+  missingBytes: number;
+  /** Of a counted frame. */
+  bytesToCome?: number;
 }
 
 /**
- * A frame is `LENGTH SP MESSAGE`, or a message that ends with LF, CR LF or NUL; each frame may be of either kind. A line
- * such as `404 not found` must not swallow the 404 bytes behind it, so a number is a length only before `<` or after
- * another counted frame. Empty messages are skipped.
+ * Each frame is of one of three kinds. Empty ones are skipped.
+ * - A counted frame: see `OctetCounts`.
+ * - A block, from a priority to a NUL or to the next line that has a priority. It is one message if NUL ends it or if it
+ *   holds a stack trace, and otherwise a message for each line. A block that does not end is cut at the headers in it.
+ * - A line of other text.
+ *
+ * A decision rests on a window of fixed size from the frame's start, and on the sender's pauses. It does not depend on
+ * where the chunks end. The methods that take a frame answer how many bytes they took, and 0 while they must wait.
  */
 export class SyslogFramer {
   readonly #bytesMax: number;
+  readonly #windowBytes: number;
   readonly #onMessage: OnMessage;
-  /** `start`: the bytes so far may be a length. */
-  #state: 'start' | 'line' | 'counted' = 'start';
-  #wasCounted = false;
-  /** The beginning of the current frame, at most `bytesMax` of it. */
-  #held = nothing;
-  #heldBytes = 0;
-  /** Of the current frame, those that were not held included. */
-  #seenBytes = 0;
-  #lastByte = nul;
-  /** The length that a counted frame has announced. */
-  #length = 0;
+  readonly #counts = new OctetCounts();
+  /** The bytes that are not taken yet, as Latin-1. */
+  #text = '';
+  /** During `push`, the bytes with which `#text` ends. Messages within it need no copy. */
+  #chunk: Buffer = nothing;
+  #examinedBytes = 0;
+  #long: LongMessage | undefined;
+  /** What the sender has shown that it puts behind a message. */
+  #delimiter: 'unknown' | 'line feed' | 'nul' | 'none' = 'unknown';
+  #wasEndedBySilence = false;
+  #silentMs = 0;
+  /** For the current frame. */
+  #waitedMs = 0;
+  #ending: 'closed' | 'cut' | undefined;
 
   constructor(bytesMax: number, onMessage: OnMessage) {
     this.#bytesMax = bytesMax;
+    this.#windowBytes = bytesMax + 2 * headerBytesMax;
     this.#onMessage = onMessage;
   }
 
   get isInFrame(): boolean {
-    return this.#seenBytes > 0 || this.#state === 'counted';
+    return this.#text !== '' || this.#long !== undefined;
   }
 
-  /** Answers whether a frame has ended in the chunk. */
-  push(chunk: Buffer): boolean {
-    // Remembered, or each line would search the rest of the chunk for a byte that is not in it.
-    let [nextLineFeed, nextNul] = [-1, -1];
-    let hasEnded = false;
-    for (let at = 0; at < chunk.length;) {
-      if (this.#state === 'start') {
-        at = this.#readLength(chunk, at);
-        continue;
-      }
-      let end = at + this.#length - this.#seenBytes;
-      if (this.#state === 'line') {
-        if (nextLineFeed < at) nextLineFeed = find(chunk, lineFeed, at);
-        if (nextNul < at) nextNul = find(chunk, nul, at);
-        end = Math.min(nextLineFeed, nextNul);
-      }
-      if (end > chunk.length) {
-        this.#hold(chunk.subarray(at));
-        break;
-      }
-      const next = this.#state === 'line' ? end + 1 : end;
-      this.#finish(chunk.subarray(at, end));
-      hasEnded = true;
-      at = next;
-    }
+  /** Whether the sender owes the rest of a frame. At first a frame may be whole, and only wait for what follows it. */
+  get isAwaiting(): boolean {
+    return this.isInFrame && this.#waitedMs >= quietMs;
+  }
+
+  /** The silence after which `pause` is to be called. */
+  get pauseMs(): number {
+    return this.isInFrame ? Math.max(quietMs, this.#silentMs) : Infinity;
+  }
+
+  /**
+   * Answers whether a frame has ended.
+   *
+   * @param waitedMs for this chunk
+   */
+  push(chunk: Buffer, waitedMs = 0): boolean {
+    if (this.isInFrame) this.#waitedMs += waitedMs;
+    this.#silentMs = 0;
+    this.#text += chunk.toString('latin1');
+    if (this.#examinedBytes > shortFrameBytes && this.#text.length < this.#examinedBytes * 1.125) return false;
+    this.#chunk = chunk;
+    const hasEnded = this.#takeFrames();
+    this.#chunk = nothing;
     return hasEnded;
+  }
+
+  /** The sender has been silent for `pauseMs`. Answers whether a frame has ended. */
+  pause(): boolean {
+    if (!this.isInFrame) return false;
+    this.#waitedMs += this.pauseMs;
+    this.#silentMs += this.pauseMs;
+    return this.#takeFrames();
   }
 
   /**
@@ -82,67 +125,209 @@ export class SyslogFramer {
    * @param wasCut not by the sender, whose last line needs no line ending
    */
   end(wasCut = false): void {
-    if (this.isInFrame) this.#finish(nothing, wasCut);
+    this.#ending = wasCut ? 'cut' : 'closed';
+    this.#takeFrames();
+    if (this.#long !== undefined) this.#finishLong(this.#long, false);
   }
 
-  /** Answers where to go on in the chunk. */
-  #readLength(chunk: Buffer, start: number): number {
-    for (let at = start; at < chunk.length; at++) {
-      const byte = chunk[at] ?? nul;
-      const position = this.#seenBytes + at - start;
-      if (position > 0 && (at > start ? chunk[at - 1] : this.#lastByte) === space) {
-        if (byte !== lessThan && !this.#wasCounted) return this.#beginLine(start);
-        this.#state = 'counted';
-        this.#heldBytes = this.#seenBytes = 0;
-        return at;
-      }
-      if (position === 0 ? byte > zero && byte <= nine : byte >= zero && byte <= nine && position < lengthDigitsMax)
-        this.#length = this.#length * 10 + byte - zero;
-      else if (position === 0 || byte !== space) return this.#beginLine(start);
+  #takeFrames(): boolean {
+    let hasEnded = false;
+    while (this.#text !== '') {
+      const text = this.#text.slice(0, this.#windowBytes);
+      const taken = this.#long === undefined ? this.#takeFrame(text) : this.#takeRest(text, this.#long);
+      if (taken === 0) break;
+      this.#text = this.#text.slice(taken);
+      if (this.#long !== undefined) continue;
+      this.#waitedMs = 0;
+      hasEnded = true;
     }
-    this.#hold(chunk.subarray(start));
-    return chunk.length;
+    this.#examinedBytes = this.#text.length;
+    return hasEnded;
   }
 
-  #beginLine(at: number): number {
-    this.#state = 'line';
-    return at;
+  #outlook(text: string): Outlook {
+    const isFull = text.length === this.#windowBytes;
+    const hasEnded = this.#ending !== undefined;
+    return {
+      isQuiet: !isFull && (hasEnded || this.#silentMs >= quietMs),
+      isOverdue: this.#waitedMs >= overdueMs,
+      isFinal: isFull || hasEnded,
+    };
   }
 
-  #hold(bytes: Buffer): void {
-    const neededBytes = Math.min(this.#bytesMax, this.#heldBytes + bytes.length);
-    if (neededBytes > this.#held.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.min(this.#bytesMax, 2 * neededBytes));
-      this.#held.copy(larger, 0, 0, this.#heldBytes);
-      this.#held = larger;
+  #takeFrame(text: string): number {
+    if (priorityPattern.test(text)) return this.#takeBlock(text);
+    const count = countPattern.exec(text)?.[0];
+    if (count === undefined) return this.#takeLine(text, this.#counts.wasCounted);
+    const start = count.length;
+    const end = this.#counts.findEnd(text, start, parseInt(count, 10), this.#outlook(text));
+    if (end === undefined) return 0;
+    if (end === 'no count' || start === text.length)
+      return this.#takeLine(text, this.#counts.wasCounted || priorityPattern.test(text.slice(start)));
+    this.#counts.wasCounted = true;
+    const kept = this.#bytes(start, Math.min(end, text.length));
+    const missingBytes = end - start - kept.length;
+    if (end > text.length) {
+      this.#long = { kept: Buffer.from(kept), missingBytes, bytesToCome: end - text.length };
+      return text.length;
     }
-    this.#heldBytes += bytes.copy(this.#held, this.#heldBytes);
-    this.#seenBytes += bytes.length;
-    this.#lastByte = bytes.at(-1) ?? this.#lastByte;
+    const message = missingBytes === 0 ? withoutTrailer(kept) : kept;
+    if (message.length > 0) this.#onMessage(message, missingBytes, false);
+    return end;
   }
 
-  #finish(rest: Buffer, wasCut = false): void {
-    const isCounted = this.#state === 'counted';
-    let length = isCounted ? this.#length : this.#seenBytes + rest.length;
-    if (!isCounted && (rest.at(-1) ?? this.#lastByte) === carriageReturn) length -= 1;
-    let frame = rest;
-    if (this.#seenBytes > 0) {
-      this.#hold(rest);
-      frame = this.#held.subarray(0, this.#heldBytes);
+  /** @param endsAtCount the sender counts, so that no line ending may ever come */
+  #takeLine(text: string, endsAtCount: boolean): number {
+    const end = text.search(endsAtCount ? lineEndOrCountPattern : lineEndPattern);
+    if (end < 0) {
+      if (text.length === this.#windowBytes) return this.#beginLong(text);
+      return this.#ending === undefined ? 0 : this.#emit(0, text.length, this.#ending === 'cut');
     }
-    frame = frame.subarray(0, Math.min(length, this.#bytesMax));
-    const missingBytes = length - frame.length;
-    const message = isCounted && missingBytes === 0 ? withoutTrailer(frame) : frame;
-    if (length > 0) this.#wasCounted = isCounted;
-    this.#state = 'start';
-    this.#held = nothing;
-    this.#heldBytes = this.#seenBytes = this.#length = 0;
-    this.#lastByte = nul;
-    if (message.length > 0) this.#onMessage(message, missingBytes, wasCut && !isCounted);
+    this.#emit(0, end);
+    if (text.charCodeAt(end) > lineFeed) return end;
+    if (end > 1) this.#counts.wasCounted = false;
+    return end + 1;
+  }
+
+  #takeBlock(text: string): number {
+    this.#counts.wasCounted = false;
+    if (this.#wasEndedBySilence && this.#delimiter === 'unknown') this.#delimiter = 'none';
+    const end = this.#findBlockEnd(text);
+    if (end < 0) return this.#takeOpenBlock(text);
+    if (text.charCodeAt(end) === nul) {
+      this.#delimiter = 'nul';
+      return this.#emit(0, end) + 1;
+    }
+    if (this.#delimiter === 'unknown' || this.#delimiter === 'none') {
+      const starts = findMessageStarts(text.slice(0, end), end);
+      // One header in a line may be quoted. Several are messages, of which the last happens to end with a line feed.
+      if (this.#delimiter === 'none' || (starts.length > 1 && headerAt(text, 0)?.host !== undefined))
+        return this.#takeUndelimited([...starts, end]) + 1;
+    }
+    return this.#takeLines(text, end);
+  }
+
+  #findBlockEnd(text: string): number {
+    blockEndPattern.lastIndex = 0;
+    for (let match; (match = blockEndPattern.exec(text)) !== null;) {
+      const isQuoted =
+        this.#delimiter === 'nul' && match[1] !== undefined && Number(match[1]) >> 3 !== headerAt(text, 0)?.facility;
+      if (!isQuoted) return match.index;
+    }
+    const isWhole = this.#delimiter !== 'nul' && this.#outlook(text).isQuiet && text.endsWith('\n');
+    return isWhole ? text.length - 1 : -1;
+  }
+
+  #takeOpenBlock(text: string): number {
+    const { isQuiet, isOverdue, isFinal } = this.#outlook(text);
+    const isFull = text.length === this.#windowBytes;
+    if (!isFinal && !isOverdue && !(isQuiet && this.#delimiter === 'none') && !this.#isSilenceAnEnd) return 0;
+    if (this.#delimiter === 'nul' && (isFull ? /\n<\d{1,3}>/.test(text) : text.endsWith('\n'))) {
+      if (!isFinal && this.#silentMs < firstOverdueMs) return 0;
+      // The sender has gone over to line feeds.
+      this.#delimiter = 'line feed';
+      return this.#takeBlock(text);
+    }
+    const starts = findMessageStarts(text, isFull ? text.length - headerBytesMax : text.length);
+    if (starts.length > (this.#hasDelimiter ? 1 : 0)) return this.#takeUndelimited(starts);
+    const lastLineEnd = text.lastIndexOf('\n', this.#bytesMax + 1);
+    const isLate = isFinal || this.#waitedMs >= firstOverdueMs;
+    if (lastLineEnd >= 0 && isLate && (this.#delimiter === 'line feed' || this.#delimiter === 'unknown')) {
+      if (!isQuiet || this.#hasDelimiter || firstMessageEnd(text, text.length) < text.length)
+        return this.#takeLines(text, lastLineEnd);
+    }
+    if (isFull) return this.#beginLong(text);
+    if (this.#ending !== undefined) return this.#emit(0, text.length, this.#ending === 'cut');
+    if (!this.#isSilenceAnEnd) return 0;
+    this.#emit(0, text.length, this.#delimiter === 'unknown');
+    this.#wasEndedBySilence = true;
+    return text.length;
+  }
+
+  get #hasDelimiter(): boolean {
+    return this.#delimiter === 'line feed' || this.#delimiter === 'nul';
+  }
+
+  get #isSilenceAnEnd(): boolean {
+    return !this.#hasDelimiter && this.#silentMs >= (this.#delimiter === 'none' ? overdueMs : firstOverdueMs);
+  }
+
+  /** Takes the first message of a block whose last line feed is at `end`. */
+  #takeLines(text: string, end: number): number {
+    if (this.#delimiter === 'unknown') this.#delimiter = 'line feed';
+    // Lines that would be cut off are better kept as messages of their own.
+    const fittingEnd = end > this.#bytesMax ? text.lastIndexOf('\n', this.#bytesMax) : end;
+    return this.#emit(0, firstMessageEnd(text, fittingEnd)) + 1;
+  }
+
+  #takeUndelimited(ends: readonly number[]): number {
+    this.#delimiter = 'none';
+    return ends.reduce((start, end) => this.#emit(start, end), 0);
+  }
+
+  #beginLong(text: string): number {
+    this.#long = { kept: Buffer.from(this.#bytes(0, text.length)), header: headerAt(text, 0), missingBytes: 0 };
+    return this.#bytesMax;
+  }
+
+  /** Passes over what a long message has beyond the limit. */
+  #takeRest(text: string, long: LongMessage): number {
+    if (long.bytesToCome !== undefined) {
+      const taken = Math.min(long.bytesToCome, text.length);
+      long.bytesToCome -= taken;
+      if (long.bytesToCome === 0) this.#finishLong(long, false);
+      return taken;
+    }
+    const isLast = text.length < this.#windowBytes && (this.#ending !== undefined || this.#isSilenceAnEnd);
+    const lineEnd = text.search(
+      this.#delimiter === 'nul' ? /\0|\n<\d{1,3}>/ : this.#counts.wasCounted ? lineEndOrCountPattern : lineEndPattern,
+    );
+    // The last bytes stay, because they may be the beginning of a header.
+    const known = lineEnd >= 0 ? lineEnd : isLast ? text.length : Math.max(0, text.length - headerBytesMax);
+    const next = long.header === undefined || this.#hasDelimiter ? -1 : findNextMessage(text, 1, known, long.header);
+    if (next < 0 && lineEnd < 0 && !isLast) {
+      const taken = Math.max(0, known - 1);
+      long.missingBytes += taken;
+      return taken;
+    }
+    const end = next < 0 ? known : next;
+    long.missingBytes += text[end - 1] === '\r' ? end - 1 : end;
+    if (next >= 0) this.#delimiter = 'none';
+    this.#finishLong(long, end === text.length && this.#ending === 'cut');
+    return Math.max(1, end);
+  }
+
+  #finishLong({ kept, missingBytes }: LongMessage, isUnfinished: boolean): void {
+    this.#long = undefined;
+    this.#onMessage(kept, missingBytes, isUnfinished);
+  }
+
+  /** Hands out a message without the line endings behind it. Answers `end`. */
+  #emit(start: number, end: number, isUnfinished = false): number {
+    const text = this.#text;
+    let last = text.charCodeAt(end - 1) === carriageReturn ? end - 1 : end;
+    while (last > start && text.charCodeAt(last - 1) === lineFeed)
+      last -= text.charCodeAt(last - 2) === carriageReturn ? 2 : 1;
+    if (last > start)
+      this.#onMessage(this.#bytes(start, last), Math.max(0, last - start - this.#bytesMax), isUnfinished);
+    this.#wasEndedBySilence = false;
+    return end;
+  }
+
+  /** As much of `[start, end)` of the text as a message may have. */
+  #bytes(start: number, end: number): Buffer {
+    const keptEnd = Math.min(end, start + this.#bytesMax);
+    const shift = this.#chunk.length - this.#text.length;
+    if (start + shift >= 0) return this.#chunk.subarray(start + shift, keptEnd + shift);
+    return Buffer.from(this.#text.slice(start, keptEnd), 'latin1');
   }
 }
 
-function find(chunk: Buffer, byte: number, from: number): number {
-  const index = chunk.indexOf(byte, from);
-  return index < 0 ? Infinity : index;
+/** The lines before `end` belong to the first if one of them is indented, as in a stack trace. A date begins another message. */
+function firstMessageEnd(text: string, end: number): number {
+  const lineEnd = text.indexOf('\n');
+  if (lineEnd >= end) return lineEnd;
+  const dated = text.slice(0, end).search(datedLinePattern);
+  const traceEnd = dated < 0 ? end : dated;
+  return /\n[ \t]+[^\s<]/.test(text.slice(0, traceEnd)) ? traceEnd : lineEnd;
 }

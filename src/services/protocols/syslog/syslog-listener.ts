@@ -35,6 +35,7 @@ export class SyslogListener implements Listener {
   /** TCP senders wait from here on. The rest of the queue is for UDP, which cannot wait. */
   readonly #holdBytes: number;
   readonly #queueFull: LogboomError;
+  readonly #framers = new Set<SyslogFramer>();
   #udp: Socket | undefined;
   #datagrams = 0;
 
@@ -81,26 +82,36 @@ export class SyslogListener implements Listener {
 
   stop(): void {
     this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
+    // What the framers hold is counted now, while the sink still takes reports.
+    for (const framer of this.#framers) framer.end(true);
     this.#tcp.stop();
     this.#closeUdp();
   }
 
   async #serve(connection: Connection): Promise<void> {
     const queue = this.#queue;
+    const { clock } = this.#parts;
     const { peer } = connection;
     const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) =>
       queue.add({ message, missingBytes, isUnfinished, peer }),
     );
+    this.#framers.add(framer);
     try {
-      for (let chunk; (chunk = await connection.read(framer.isInFrame)) !== undefined;) {
+      for (;;) {
+        const startedMs = clock.monotonicMs();
+        const chunk = await connection.read(framer.isAwaiting, framer.pauseMs);
+        if (chunk === undefined) break;
+        // What goes beyond the pause was a stall of this process, and says nothing about the sender.
+        const waitedMs = Math.min(clock.monotonicMs() - startedMs, framer.pauseMs);
         while (queue.bytes >= this.#holdBytes) await queue.shrunk();
-        if (framer.push(chunk)) connection.restartTimeout();
+        if (chunk.length === 0 ? framer.pause() : framer.push(chunk, waitedMs)) connection.restartTimeout();
       }
     } finally {
       const wasCut = !connection.hasEndedFreely;
       // The connection keeps its place among ingest.connections while it waits, or last frames could fill the memory.
       while (framer.isInFrame && queue.bytes >= this.#holdBytes) await queue.shrunk();
       framer.end(wasCut);
+      this.#framers.delete(framer);
     }
   }
 

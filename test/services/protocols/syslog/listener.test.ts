@@ -1,4 +1,6 @@
+import { execFile, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
+import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { entryBytes, syslogFormat, writeEntry } from '../../../../src/services/protocols/syslog/format.js';
@@ -43,7 +45,7 @@ test('the header becomes labels, timestamp and attributes', () => {
 });
 
 test('what cannot be parsed is stored whole and marked', () => {
-  for (const value of [Buffer.from([0xff, 0x3c, 0xfe]), Buffer.from('Jan  1 01:00:02 h a: no priority')])
+  for (const value of [Buffer.from([0xff, 0x3c, 0xfe]), Buffer.from('h a: no priority and no time')])
     expect(decode(value)).toMatchObject({
       value,
       labels: { host: '192.0.2.1' },
@@ -168,6 +170,34 @@ test('a line that the timeout or a drain cuts off is marked, and one that its se
     ['drained', 'true'],
   ]);
 });
+
+test('the last message of a sender without delimiters is stored while its connection stays open', async () => {
+  const { sink, port } = await startListener(SyslogListener);
+  const sender = await Sender.connect(port);
+  await sender.send(framed(['a', 'b']).replaceAll('\n', ''));
+  await soon(() => sink.texts).toEqual(['a', 'b']);
+  sender.socket.end(framed(['c', 'd']).replaceAll('\n', ''));
+  await soon(() => sink.texts).toEqual(['a', 'b', 'c', 'd']);
+  expect(sink.refusals).toEqual([]);
+});
+
+test.skipIf(spawnSync('python3', ['--version']).status !== 0)(
+  "Python's tracebacks arrive over TCP as over UDP",
+  async () => {
+    const { sink, port } = await startListener(SyslogListener);
+    const program = `
+import logging, logging.handlers, socket, sys
+logging.root.addHandler(logging.handlers.SysLogHandler(('127.0.0.1', ${port}), socktype=getattr(socket, sys.argv[1])))
+try: {}['größe']
+except KeyError: logging.exception('no size')
+logging.warning('two\\nlines')`;
+    for (const kind of ['SOCK_STREAM', 'SOCK_DGRAM']) {
+      await promisify(execFile)('python3', ['-c', program, kind]);
+      await soon(() => sink.texts).toEqual([expect.stringMatching(/^no size\nTraceback.*'größe'$/s), 'two\nlines']);
+      sink.records.length = 0;
+    }
+  },
+);
 
 test('what a stop cannot store is counted', async () => {
   const { sink, port, listener } = await startListener(SyslogListener);

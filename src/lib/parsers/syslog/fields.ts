@@ -1,0 +1,33 @@
+/** The lines of the files that syslog daemons write. */
+import { fieldKey } from '../fields.js';
+import { attributesOf, parseSyslog } from '../syslog.js';
+import { absurdity } from './time.js';
+import type { FieldParser } from '../fields.js';
+import type { TimeZone } from '../time-zone.js';
+
+// The label `host` names the machine that has the file, which may collect for others.
+const [timeKey, hostKey, appKey] = [fieldKey('time'), fieldKey('hostname'), fieldKey('app')];
+const usualKeys = new Map(['level', 'facility', 'procid', 'msgid'].map((name) => [name, fieldKey(name)]));
+
+/** The field `time` is in UTC and has its year, whatever the line leaves out. */
+export function syslogFields(zone: TimeZone, now: () => number): FieldParser {
+  return (bytes, start, end, fields) => {
+    const nowMs = now();
+    const message = parseSyslog(bytes.subarray(start, end), { nowMs, zone, isFromFile: true });
+    if (message === undefined) return 'the line has no syslog header';
+    const { timeNanos, host, app } = message;
+    const absurd = absurdity(timeNanos, nowMs);
+    if (timeNanos !== undefined && absurd === undefined) fields.addText(timeKey, formatTime(timeNanos));
+    if (host !== undefined) fields.addText(hostKey, host);
+    if (app !== undefined) fields.addText(appKey, app);
+    for (const [name, value] of attributesOf(message)) fields.addText(usualKeys.get(name) ?? fieldKey(name), value);
+    if (message.header === 'none') return absurd ?? 'the line has no syslog header';
+    return absurd ?? message.doubt ?? (message.isStructuredDataInvalid ? 'the structured data is invalid' : undefined);
+  };
+}
+
+function formatTime(nanos: bigint): string {
+  const seconds = new Date(Number(nanos / 1_000_000n)).toISOString().slice(0, 19);
+  const fraction = String(nanos % 1_000_000_000n).padStart(9, '0');
+  return `${seconds}${`.${fraction}`.replace(/\.?0+$/, '')}Z`;
+}

@@ -1,0 +1,124 @@
+/**
+ * Decides where a frame of the form `COUNT SP MESSAGE` ends. A number is believed only if another frame begins where it
+ * points: some senders count characters, and a line of text can begin with a number. Text is Latin-1, a character a byte.
+ */
+
+const units = ['bytes', 'code points', 'UTF-16'] as const;
+type Unit = (typeof units)[number];
+
+/** What is known of the bytes behind the text. */
+export interface Outlook {
+  /** None are on their way, so the end of the text may be the end of a message. */
+  readonly isQuiet: boolean;
+  /** The text has waited long enough to doubt its count. */
+  readonly isOverdue: boolean;
+  /** The decision must be made without them. */
+  readonly isFinal: boolean;
+}
+
+const countPattern = /^[\r\n\0]{0,3}([1-9]\d{0,8}) /;
+const nextFramePattern = /[\r\n\0]{0,3}(?:[1-9]\d{0,8} )?<\d{1,3}>/y;
+const frameBeginningPattern = /[\r\n\0]{0,3}(?:\d{1,9} ?)?(?:<\d{0,3})?$/y;
+const trailerPattern = /[\r\n\0]{0,3}$/y;
+const priorityPattern = /<\d{1,3}>/y;
+
+/** One for each connection, because it learns how the sender counts. */
+export class OctetCounts {
+  /** Whether the frame before was counted. */
+  wasCounted = false;
+  #units: readonly Unit[] = units;
+  #hasMiscounted = false;
+
+  /**
+   * The end of the frame, which lies beyond the text if the frame is too long or broke off. Undefined while it is open.
+   *
+   * @param start of the message, behind the count
+   */
+  findEnd(text: string, start: number, count: number, outlook: Outlook): number | 'no count' | undefined {
+    const hasPriority = matchesAt(priorityPattern, text, start);
+    if (!hasPriority && !outlook.isFinal && /^(?:<\d{0,3})?$/.test(text.slice(start))) return undefined;
+    if (!hasPriority && !this.wasCounted && text[start] !== '<') return 'no count';
+    const end = this.#findEnd(text, start, count, hasPriority, outlook);
+    // From then on a count never spans a frame, so that each wrong one costs only the time to reach the next.
+    if (end === 'no count' && (hasPriority || this.wasCounted)) this.#hasMiscounted = true;
+    return end;
+  }
+
+  #findEnd(
+    text: string,
+    start: number,
+    count: number,
+    hasPriority: boolean,
+    outlook: Outlook,
+  ): number | 'no count' | undefined {
+    const end = start + count;
+    const message = text.slice(start, end);
+    if (!hasPriority && (!this.wasCounted || this.#hasMiscounted) && /[\n\0]./s.test(message)) return 'no count';
+    if (this.#hasMiscounted && /(?:[\n\0]|\d )<\d{1,3}>/.test(message)) return 'no count';
+    const spansLines = !(this.wasCounted && hasPriority) && /[\n\0](?:\d{1,9} )?<\d{1,3}>/.test(message);
+    if (end > text.length) {
+      const isText = spansLines || (!hasPriority && /[\n\0]/.test(message));
+      if (isText && (outlook.isOverdue || outlook.isFinal)) return 'no count';
+      return outlook.isFinal ? end : undefined;
+    }
+    const proven = this.#provenEnd(text, start, count, outlook);
+    if (proven === undefined) return undefined;
+    if (spansLines) return proven < 0 || matchesAt(/[\r\n\0]*</y, text, proven) ? 'no count' : proven;
+    if (!hasPriority && !this.wasCounted)
+      return end === text.length || matchesAt(/(?:\d{1,9} )?</y, text, end) ? end : 'no count';
+    if (proven >= 0) return proven;
+    // What follows has no priority, or broke off.
+    return matchesAt(/[\n\0]|.(?:[\r\n\0<]|\d{1,9}(?: |$)|$)/sy, text, end - 1) ? end : 'no count';
+  }
+
+  /** -1 when the count points at no frame in any unit. */
+  #provenEnd(text: string, start: number, count: number, outlook: Outlook): number | undefined {
+    if (this.#units.length === 1 || !/[\x80-\xff]/.test(text.slice(start, start + count))) {
+      const end = endOf(text, start, count, this.#units.length === 1 ? (this.#units[0] as Unit) : 'bytes');
+      const isEnd = endsFrame(text, end, outlook);
+      return isEnd === undefined ? undefined : isEnd ? end : -1;
+    }
+    const ends = this.#units.map((unit) => endOf(text, start, count, unit));
+    let verdicts = ends.map((end) => endsFrame(text, end, outlook));
+    // Silence at one of the ends speaks for it, but is no proof of the unit.
+    if (verdicts.includes(undefined)) return outlook.isQuiet ? ends[verdicts.indexOf(true)] : undefined;
+    if (new Set(ends.filter((_, index) => verdicts[index])).size > 1) {
+      // The last digits of a message can pass for the first of the next count. The next frame shows whose they are.
+      const next = this.#units.map(
+        (unit, index) => verdicts[index] && isCountRight(text, ends[index] as number, unit, outlook),
+      );
+      if (next[0] !== true && next.includes(undefined) && !(outlook.isQuiet && next.includes(true))) return undefined;
+      if (next[0] === true) return ends[0];
+      if (next.includes(true)) verdicts = next;
+    }
+    if (verdicts.includes(true)) this.#units = this.#units.filter((_, index) => verdicts[index]);
+    return ends[verdicts.indexOf(true)] ?? -1;
+  }
+}
+
+/** Undefined when further bytes will tell. */
+function endsFrame(text: string, at: number, { isQuiet, isFinal }: Outlook): boolean | undefined {
+  if (matchesAt(nextFramePattern, text, at) || (isQuiet && matchesAt(trailerPattern, text, at))) return true;
+  return !isFinal && (at > text.length || matchesAt(frameBeginningPattern, text, at)) ? undefined : false;
+}
+
+function isCountRight(text: string, at: number, unit: Unit, outlook: Outlook): boolean | undefined {
+  const match = countPattern.exec(text.slice(at));
+  return match !== null && endsFrame(text, endOf(text, at + match[0].length, Number(match[1]), unit), outlook);
+}
+
+function endOf(text: string, start: number, count: number, unit: Unit): number {
+  if (unit === 'bytes') return start + count;
+  let [at, left] = [start, count];
+  while (left > 0 && at < text.length) {
+    const byte = text.charCodeAt(at);
+    at += byte < 0xc0 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;
+    left -= byte >= 0xf0 && unit === 'UTF-16' ? 2 : 1;
+  }
+  return at + Math.max(0, left);
+}
+
+function matchesAt(sticky: RegExp, text: string, at: number): boolean {
+  sticky.lastIndex = at;
+  return sticky.test(text);
+}

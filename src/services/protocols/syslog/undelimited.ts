@@ -1,0 +1,45 @@
+/** Finds where a message begins when its sender puts nothing between messages, as winston-syslog does over TCP. */
+
+const headerPattern =
+  /^<(\d{1,3})>(?:(?:1 -|(?:1 )?\d{4}-\d\d-\d\dT[^ ]{8,30}|[A-Z][a-z]{2} [ \d]?\d (?:\d{4} )?\d\d:\d\d:[^ ]{2,13}) ([^ <]{1,64}))?/;
+/** No match of the pattern above is longer. */
+export const headerBytesMax = 128;
+
+export interface Header {
+  readonly facility: number;
+  /** The word after the time. Undefined when there is only a priority. */
+  readonly host: string | undefined;
+}
+
+export function headerAt(text: string, at: number): Header | undefined {
+  const match = headerPattern.exec(text.slice(at, at + headerBytesMax));
+  return match === null ? undefined : { facility: Number(match[1]) >> 3, host: match[2] };
+}
+
+/**
+ * The start of the message after the one with the header `own`, within `[from, to)`; -1 when there is none. A message may
+ * quote another, so a header behind a space or an opening mark counts only if it names the same host.
+ */
+export function findNextMessage(text: string, from: number, to: number, own: Header): number {
+  for (let at = text.indexOf('<', from); at >= 0 && at < to; at = text.indexOf('<', at + 1)) {
+    const header = headerAt(text, at);
+    if (header === undefined) continue;
+    const before = text.charAt(at - 1);
+    const isNext =
+      header.host === undefined
+        ? own.host === undefined && header.facility === own.facility && before !== ' '
+        : header.host === own.host || !/[ \t"'`=:([]/.test(before);
+    if (isNext) return at;
+  }
+  return -1;
+}
+
+/** The starts, before `to`, of the messages that follow the one with which the text begins. */
+export function findMessageStarts(text: string, to: number): number[] {
+  const starts: number[] = [];
+  for (let at = 0, own; (own = headerAt(text, at)) !== undefined; starts.push(at)) {
+    at = findNextMessage(text, at + 1, to, own);
+    if (at < 0) break;
+  }
+  return starts;
+}
