@@ -4,17 +4,15 @@ import { FormatError } from './fields.js';
 
 const common = '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent';
 const combined = `${common} "$http_referer" "$http_user_agent"`;
-const namedFormats: ReadonlyMap<string, string> = new Map(
-  Object.entries({
-    common,
-    combined,
-    // The packages and the container image of nginx.org log this one.
-    main: `${combined} "$http_x_forwarded_for"`,
-    'ingress-nginx':
-      `${combined} $request_length $request_time [$proxy_upstream_name] [$proxy_alternative_upstream_name] ` +
-      '$upstream_addr $upstream_response_length $upstream_response_time $upstream_status $req_id',
-  }),
-);
+/** They cannot be asked for by name, because each site may define its own `main`. */
+const stockFormats = [
+  common,
+  // The packages and the container image of nginx.org call this one main.
+  `${combined} "$http_x_forwarded_for"`,
+  // This is the default of ingress-nginx.
+  `${combined} $request_length $request_time [$proxy_upstream_name] [$proxy_alternative_upstream_name] ` +
+    '$upstream_addr $upstream_response_length $upstream_response_time $upstream_status $req_id',
+];
 /** The most exact first. */
 const times = [
   { field: 'msec', layout: 'unix', bytesMin: 14 },
@@ -26,7 +24,7 @@ const token = /#[^\n]*|'((?:\\.|[^\\'])*)'|"((?:\\.|[^\\"])*)"|;|[^\s;'"][^\s;]*
 const escapes: Readonly<Record<string, string>> = { t: '\t', r: '\r', n: '\n' };
 
 /**
- * @param text the name of a common format; the whole directive, with or without its first words; or the format alone, without quotes
+ * @param text `combined`; the whole directive, with or without its first words; or the format alone, without quotes
  * @throws FormatError
  */
 export function readNginxFormat(text: string): AccessLogFormat {
@@ -40,13 +38,11 @@ export function readNginxFormat(text: string): AccessLogFormat {
     throw new FormatError('the format has no $variable; write "combined", or paste the log_format of nginx.conf');
   const time = times.find(({ field }) => parts.some((part) => typeof part !== 'string' && part.name === field));
   if (text.trim() !== 'combined') return { parts, hasEscapes: escape !== 'none', time };
-  const others = [...namedFormats.values()].filter((other) => other !== combined);
-  return { parts, hasEscapes: true, time, alternatives: others.map(readNginxFormat) };
+  return { parts, hasEscapes: true, time, alternatives: stockFormats.map(readNginxFormat) };
 }
 
 function readDirective(text: string): { format: string; escape: string } {
-  const named = namedFormats.get(text);
-  if (named !== undefined) return { format: named, escape: 'default' };
+  if (text === 'combined') return { format: combined, escape: 'default' };
   const start = text.replace(/^(#[^\n]*\n\s*)*/, '');
   // A format alone may begin with a double quote too, but does not end with a semicolon behind one.
   if (!/^(log_format\s|([\w-]+\s+)?(escape=|'))/.test(start) && !start.endsWith('";'))
