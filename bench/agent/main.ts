@@ -11,10 +11,11 @@ import { startNodeProcess } from '../support/node-process.js';
 import { anonymousBytesOf, cpuSecondsOf, peakResidentBytesOf } from '../support/proc.js';
 import { collector, logboomAgent } from './agents.js';
 import { chunksOf, inputs, textSource } from './inputs.js';
+import { manyFiles } from './many-files.js';
 import type { StartAgent } from './agents.js';
 import type { Input } from './inputs.js';
 
-const cases = [...Object.keys(inputs), 'memory', 'idle'];
+const cases = [...Object.keys(inputs), 'memory', 'idle', 'files'];
 const usage = `usage: npm run bench:agent -- [${cases.join('|')}]... [--short] [--no-peer] [--peer-zstd] [--directory DIR] [--profile DIR]
 --short takes a fifth of the data and of the time. Files go under DIR; profiles of the agent's threads to --profile.`;
 
@@ -143,7 +144,9 @@ async function idle({ pid, logs, stored }: Run): Promise<Figure> {
 }
 
 const own = logboomAgent(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]);
-const peer = values['no-peer'] ? undefined : collector(values['peer-zstd'] ? 'zstd' : 'gzip');
+const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
+const isCompared = cases.some((name) => name !== 'files' && isChosen(name));
+const peer = values['no-peer'] || !isCompared ? undefined : collector(values['peer-zstd'] ? 'zstd' : 'gzip');
 
 /** Answers the ratio of Logboom's figure to the Collector's. */
 async function compare(
@@ -160,7 +163,6 @@ async function compare(
   return ours.value / theirs.value;
 }
 
-const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
 
 console.log(`Log text: ${textSource}`);
 for (const [name, input] of Object.entries<Input>(inputs)) {
@@ -170,3 +172,4 @@ for (const [name, input] of Object.entries<Input>(inputs)) {
 }
 if (isChosen('memory')) await compare('memory at 10 MB/s (limit 120 MB, goal 80 MB)', inputs.lines, memory);
 if (isChosen('idle')) await compare('1,000 idle files (limit 2 % of a core)', inputs.lines, idle);
+if (isChosen('files')) await manyFiles(own, values.directory, 10_000 * scale);
