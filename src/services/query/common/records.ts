@@ -13,6 +13,17 @@ export function labelName(key: string): string {
   return /^[a-zA-Z_]/.test(name) ? name : `_${name}`;
 }
 
+/** Records that follow each other mostly share the object of their labels, and often that of their attributes. */
+export function rememberingLast<Result>(compute: (fields: Labels) => Result): (fields: Labels) => Result {
+  let last: Labels = new Map();
+  let result = compute(last);
+  return (fields) => {
+    if (fields !== last) result = compute(fields);
+    last = fields;
+    return result;
+  };
+}
+
 /** A stored batch on its way to a worker thread. */
 export interface Batch {
   readonly firstSeq: number;
@@ -81,6 +92,8 @@ export interface Literal {
    * U+017F for `s`. It has no other letters that have a case.
    */
   readonly ignoresCase: boolean;
+  /** Where else it may be: in the decoded value; also in the values of labels and attributes; or also in their `name=value`. */
+  readonly reach?: 'decoded' | 'values' | 'pairs';
 }
 
 /** What every record that passes a pipeline has. Enough to rule records out, never to let them pass. */

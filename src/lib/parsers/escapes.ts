@@ -1,0 +1,135 @@
+/** Reads text without its escapes and colour codes. The search index has keys of the result, so a change needs a new version of it. */
+
+/** `bytes[start, end)`. */
+interface Text {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface Decoded extends Text {
+  /** The bytes before the first place and from the second on are as they were. */
+  readonly changedStart: number;
+  readonly changedEnd: number;
+  /** Decoding it again would change nothing. */
+  readonly isFinal: boolean;
+}
+
+const backslash = 0x5c;
+const escape = 0x1b;
+
+/** The character behind a backslash, and what the two stand for. */
+const shortEscapes = Object.entries({
+  '"': '"',
+  "'": "'",
+  '\\': '\\',
+  '/': '/',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+});
+const shortValues = new Uint8Array(256);
+for (const [letter, value] of shortEscapes) shortValues[letter.charCodeAt(0)] = value.charCodeAt(0);
+const hexValues = Int8Array.from({ length: 256 }, (_, byte) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
+);
+
+/** A text that has `literal` only once it is decoded has one of these as it is. */
+export function escapesHiding(literal: Uint8Array): string[] {
+  const short = shortEscapes.filter(([, value]) => literal.includes(value.charCodeAt(0)));
+  return ['\\u', '\\x', '\u001b[', ...short.map(([letter]) => `\\${letter}`)];
+}
+
+/** Tells whether ranges of the bytes may have escapes. They must ascend, so that native searches pass over the bytes once. */
+export function escapeFinder(bytes: Buffer): (start: number, end: number) => boolean {
+  let nextBackslash = bytes.indexOf(backslash);
+  let nextEscape = bytes.indexOf(escape);
+  return (start, end) => {
+    if (nextBackslash >= 0 && nextBackslash < start) nextBackslash = bytes.indexOf(backslash, start);
+    if (nextEscape >= 0 && nextEscape < start) nextEscape = bytes.indexOf(escape, start);
+    return (nextBackslash >= 0 && nextBackslash < end) || (nextEscape >= 0 && nextEscape < end);
+  };
+}
+
+/**
+ * Decodes JSON's escapes and the `\xNN` of web servers, and leaves out a terminal's control sequences. Escapes of one letter count
+ * only behind a quote, so `C:\temp` stays. Undefined when there is nothing to decode.
+ *
+ * @param roomFor gives the bytes of the result, which is never longer than the text
+ * @param origins gets, for each byte of the result, where its source begins and ends in `bytes`
+ */
+export function decodeEscapes(
+  { bytes, start, end }: Text,
+  roomFor: (bytes: number) => Buffer,
+  origins?: [start: number, end: number][],
+): Decoded | undefined {
+  const out = roomFor(end - start);
+  let length = 0;
+  let changedStart = -1;
+  let changedEnd = 0;
+  let isFinal = true;
+  let firstQuote = start;
+  for (let at = start; at < end;) {
+    const from = at;
+    const byte = bytes[at++] as number;
+    out[length++] = byte;
+    if (byte !== backslash && byte !== escape) {
+      origins?.push([from, at]);
+      continue;
+    }
+    if (changedStart < 0) changedStart = length - 1;
+    while (firstQuote < from && bytes[firstQuote] !== 0x22) firstQuote += 1;
+    if (byte === escape) {
+      const after = endOfControlSequence(bytes, from, end);
+      if (after > from) {
+        length -= 1;
+        at = after;
+      }
+    } else if (at < end) {
+      const letter = bytes[at] as number;
+      const code = letter === 0x78 ? hexAt(bytes, at + 1, 2, end) : codePointAt(bytes, from, end);
+      if (code >= 0) {
+        if (letter === 0x78 || code < 0x80) out[length - 1] = code;
+        else length += out.write(String.fromCodePoint(code), length - 1) - 1;
+        at = from + (letter === 0x78 ? 4 : code > 0xffff ? 12 : 6);
+      } else if (firstQuote < from && shortValues[letter] !== 0) {
+        out[length - 1] = shortValues[letter] as number;
+        at += 1;
+      }
+    }
+    changedEnd = length;
+    if (length > 0 && (out[length - 1] === backslash || out[length - 1] === escape)) isFinal = false;
+    while (origins !== undefined && origins.length < length) origins.push([from, at]);
+  }
+  return length === end - start ? undefined : { bytes: out, start: 0, end: length, changedStart, changedEnd, isFinal };
+}
+
+/** A sequence is ESC, `[`, bytes from 0x20 to 0x3f, and one from 0x40 to 0x7e (ECMA-48, 5.4). Answers `at` if none begins there. */
+export function endOfControlSequence(bytes: Buffer, at: number, end: number): number {
+  if (bytes[at] !== escape || bytes[at + 1] !== 0x5b) return at;
+  let last = at + 2;
+  while (last < end && (bytes[last] as number) >= 0x20 && (bytes[last] as number) < 0x40) last += 1;
+  return last < end && (bytes[last] as number) >= 0x40 && (bytes[last] as number) < 0x7f ? last + 1 : at;
+}
+
+/** Negative for anything but `\uXXXX`, and for half of a surrogate pair. */
+function codePointAt(bytes: Buffer, at: number, end: number): number {
+  const high = unitAt(bytes, at, end);
+  if (high < 0xd800 || high > 0xdfff) return high;
+  const low = unitAt(bytes, at + 6, end);
+  return high < 0xdc00 && low >= 0xdc00 && low <= 0xdfff ? 0x10000 + ((high - 0xd800) << 10) + low - 0xdc00 : -1;
+}
+
+function unitAt(bytes: Buffer, at: number, end: number): number {
+  return bytes[at] === backslash && bytes[at + 1] === 0x75 ? hexAt(bytes, at + 2, 4, end) : -1;
+}
+
+/** Negative unless all are digits. */
+function hexAt(bytes: Buffer, start: number, digits: number, end: number): number {
+  if (start + digits > end) return -1;
+  let value = 0;
+  for (let at = start; at < start + digits; at += 1) value = (value << 4) | (hexValues[bytes[at] as number] as number);
+  return value;
+}
