@@ -1,11 +1,33 @@
-/** Queries while a cluster is upgraded from a release that has no search. */
+/** Queries while a cluster is upgraded from a release that lacks search, or a part of it. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { smallSettings } from '../integration/support/small-settings.js';
 import { isSoak } from '../support/rounds.js';
 import type { Build } from './support/build.js';
+import { today } from './support/build.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
 import { hasServices, releases } from './support/releases.js';
+
+/** Node 3 runs the release and leads the stream. Of the other two, `holder` has a replica. */
+async function ledBy(
+  release: Build,
+  lines: string[],
+): Promise<{ cluster: ClusterHosts; stream: { name: string }; holder: number }> {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { replicationFactor: 2 } });
+  cluster.node(3).program = release.server;
+  await cluster.start();
+  const client = cluster.client();
+  // Node 3 must go on leading.
+  await client.cluster.setSetting('leader-return-delay-ms', '3600000');
+  const nodesOf = async (partition: number): Promise<number[]> =>
+    (await client.cluster.partitions()).find(({ id }) => id === partition)!.replicas.map(({ nodeId }) => nodeId);
+  let stream = await client.streams.create('web');
+  while (!(await nodesOf(stream.partition)).includes(3)) stream = await client.streams.create(`${stream.name}1`);
+  const holder = (await nodesOf(stream.partition)).find((id) => id !== 3)!;
+  await client.cluster.transferLeadership(stream.partition, { node: 3 });
+  await client.append(stream.name, lines);
+  return { cluster, stream, holder };
+}
 
 describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('release $version', ({ commit }) => {
   let release: Build;
@@ -14,20 +36,7 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
   }, buildTimeoutMs);
 
   test('a shard that it leads is searched in a replica of the node that was asked, or the error says to upgrade', async () => {
-    const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { replicationFactor: 2 } });
-    cluster.node(3).program = release.server;
-    await cluster.start();
-    const client = cluster.client();
-    // Node 3 must go on leading.
-    await client.cluster.setSetting('leader-return-delay-ms', '3600000');
-    const nodesOf = async (partition: number): Promise<number[]> =>
-      (await client.cluster.partitions()).find(({ id }) => id === partition)!.replicas.map(({ nodeId }) => nodeId);
-    let stream = await client.streams.create('web');
-    while (!(await nodesOf(stream.partition)).includes(3)) stream = await client.streams.create(`${stream.name}1`);
-    const holder = (await nodesOf(stream.partition)).find((id) => id !== 3)!;
-    await client.cluster.transferLeadership(stream.partition, { node: 3 });
-    await client.append(stream.name, ['line']);
-
+    const { cluster, stream, holder } = await ledBy(release, ['line']);
     for (const topics of [[], [stream.name]]) {
       const page = await cluster.node(holder).client().search.page('{}', { topics });
       expect(page).toMatchObject({ hits: [{ topic: stream.name, seq: 0 }], gaps: [] });
@@ -35,5 +44,22 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
       await expect(search.page('{}', { topics })).rejects.toThrow(/Shard 0 of topic "web1*".*node 3 .*upgraded/);
       expect((await search.page('{}', { topics, allowPartial: true })).gaps).toMatchObject([{ topic: stream.name }]);
     }
+  });
+});
+
+describe.runIf(isSoak).each(releases.filter(({ version }) => version === '0.2.0'))('release $version', ({ commit }) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
+
+  test('search looks behind escapes in a replica of today, and otherwise at the bytes', async () => {
+    const { cluster, stream, holder } = await ledBy(release, ['line', 'l\\u0069ne']);
+    const counts = [];
+    for (const id of [holder, 3 - holder, 3])
+      counts.push(
+        Number(await today.output(['search', stream.name, '-c', 'line', '--address', cluster.node(id).address])),
+      );
+    expect(counts).toEqual([2, 1, 1]);
   });
 });

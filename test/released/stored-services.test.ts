@@ -46,6 +46,15 @@ describe.each(releases.filter(hasServices))('what the services of $version store
     expect((await node.start()).replayedEntries).toBeGreaterThan(0);
     await expectOpenedWhole(node, recorded);
     expect(releasedIndex, 'the search index is used, not rebuilt').toEqual(expect.arrayContaining(indexFiles()));
+    // The released index lacks keys for this filter, which has it built again.
+    const searchWidely = async (): Promise<number> => {
+      const { hits, stats } = await node
+        .client()
+        .search.page('{} |= anywhere "a needle in round"', { topics: ['traces'] });
+      expect(hits).toHaveLength(recorded.rounds);
+      return stats.blocksSkipped;
+    };
+    await expect.poll(searchWidely).toBeGreaterThan(0);
     await expectToGoOn(node, recorded);
 
     const client = node.client();

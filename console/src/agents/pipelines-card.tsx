@@ -20,7 +20,7 @@ function summaryOf(value: unknown): string {
 }
 
 function sourceOf({ definition = {} }: Pipeline): string {
-  const type = ['containers', 'syslog', 'lumberjack'].find((each) => each in definition);
+  const type = ['containers', 'syslog', 'lumberjack', 'journald'].find((each) => each in definition);
   return type === undefined ? summaryOf(definition['files']) : `${type}: ${summaryOf(definition[type])}`;
 }
 

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Text } from '../ui/text.js';
-import { colorOfLevel, levelOf, lineOf, placeOf, sourceOf, timeMsOf, type Hit } from './hits.js';
+import { colorOfLevel, levelOf, lineOf, markedFields, placeOf, sourceOf, timeMsOf, type Hit } from './hits.js';
 
 /** As in explore.css. */
 const rowPixels = 24;
@@ -120,10 +120,10 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
           >
             <HitCells hit={hit} hasDate={hasDate} />
             <span class="source ellipsis">
-              <Text value={sourceOf(hit)} max={40} />
+              <Text value={sourceOf(hit)} max={40} mark={mark} />
             </span>
             <span class="line">
-              <Text value={oneLine(hit)} max={lineLengthMax} mark={mark} />
+              <Text value={markedFields(hit, mark) + oneLine(hit)} max={lineLengthMax} mark={mark} />
             </span>
           </div>
         ))}

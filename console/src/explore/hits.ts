@@ -106,3 +106,14 @@ export function fieldsOf(hit: Hit): FieldValue[] {
   const isError = (name: string): boolean => name === '__error__' || name === '__error_details__';
   return [...fields].slice(0, fieldsMax).map(([name, value]) => ({ name, value, isInLine: !isError(name) }));
 }
+
+/** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */
+export function markedFields(hit: Hit, mark: RegExp | undefined): string {
+  if (mark === undefined || mark.test(lineOf(hit, parsedLengthMax))) return '';
+  const pairs = Object.entries({ ...hit.labels, ...hit.attributes })
+    .filter(([name, value]) => name !== 'topic' && name !== levelField && value !== sourceOf(hit))
+    .map(([name, value]) => `${name}=${value}`)
+    .filter((pair) => mark.test(pair));
+  const text = pairs.join(' ');
+  return text === '' ? '' : `{${text.length > 120 ? `${text.slice(0, 120)}…` : text}} `;
+}

@@ -21,7 +21,7 @@ export interface Search {
 /** `{"a": 1}` and `{pid=5}` are not selectors: people paste such parts of lines. */
 const selector = String.raw`\{\s*(\}|[\w.-]+\s*(=~|!~|!?=\s*["\x60]))`;
 const logQuery = new RegExp(
-  String.raw`^(${selector}|\{\s*[\w.-]+\s*!?=[^,]*\}\s*\||\|[=~>]?\s*["\x60]|\|\s*(json|logfmt)\b)`,
+  String.raw`^(${selector}|\{\s*[\w.-]+\s*!?=[^,]*\}\s*\||\|[=~>]?\s*((anywhere|decoded)\s*)?["\x60]|\|\s*(json|logfmt)\b)`,
 );
 const metricStart = /^[-+*/\d.\s(]*[a-z_]+\s*(\(|(by|without)\s*\()/;
 
@@ -58,7 +58,7 @@ export function logQueryOf({ text, filters }: Search, parsesLines = false): stri
     return `${fromFirstToken(text).startsWith('|') ? '{}' : ''}${text}\n${piped([...ofLabels, ...stages])}`;
   }
   const words = termsOf(text).map(
-    ({ term, isExcluded }) => ` ${isExcluded ? '!~' : '|~'} ${quote(`(?i)${literal(term)}`)}`,
+    ({ term, isExcluded }) => ` ${isExcluded ? '!~' : '|~'} anywhere ${quote(`(?i)${literal(term)}`)}`,
   );
   return `{${ofLabels.join(', ')}}${words.join('')}${piped(stages)}`;
 }
@@ -70,16 +70,35 @@ export function countQueryOf(search: Search, { name, isInLine }: Field, lengthMs
   return `sum by (${name}) (count_over_time(${logQueryOf(search, isInLine)}${tolerant} [${lengthMs}ms]))`;
 }
 
+/** Matches the text also where a line has its characters as escapes. A backslash has one form, so nothing is tried twice. */
+function withEscapes(text: string): string {
+  const escapeOf = (letter: string, code: number, digits: number): string =>
+    String.raw`\\{1,2}${letter}${code.toString(16).padStart(digits, '0')}`;
+  return text.replace(/[^]/gu, (character) => {
+    if (/[\w \\]/.test(character)) return literal(character);
+    const forms = [...new Set([character, character.toLowerCase(), character.toUpperCase()])].flatMap((each) => [
+      each.replace(/[^]/g, (unit) => escapeOf('u', unit.charCodeAt(0), 4)),
+      Array.from(new TextEncoder().encode(each), (byte) => escapeOf('x', byte, 2)).join(''),
+    ]);
+    return `(?:${/["'/]/.test(character) ? String.raw`\\{0,3}` : ''}${literal(character)}|${forms.join('|')})`;
+  });
+}
+
 /** What to highlight: the words, or the texts of `|=`. Never the user's own regular expression, which could hang the page. */
 export function markOf(text: string): RegExp | undefined {
   const isWords = modeOf(text) === 'words';
   const terms = isWords
     ? termsOf(text).flatMap(({ term, isExcluded }) => (isExcluded ? [] : [term]))
-    : [...text.matchAll(/\|=\s*(?:"([^"\\]+)"|`([^`]+)`)/g)].map(([, quoted, raw = '']) => quoted ?? raw);
+    : [...text.matchAll(/\|=\s*(?:(?:anywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
+        ([, quoted, raw = '']) => quoted ?? raw,
+      );
   const longestFirst = terms.filter((term) => term.length <= 400).sort((a, b) => b.length - a.length);
   return longestFirst.length === 0
     ? undefined
-    : new RegExp(`(${longestFirst.map(literal).join('|')})`, isWords ? 'i' : '');
+    : new RegExp(
+        `(${longestFirst.map(isWords || /\|=\s*[ad]/.test(text) ? withEscapes : literal).join('|')})`,
+        isWords ? 'i' : '',
+      );
 }
 
 /** In a URL: `host=web-1`, `field.status!=200`. */

@@ -22,6 +22,9 @@ const searchExamples = `
 Prints the lines that contain PATTERN, oldest first. Before a pattern that
 begins with -, put -e. With -E the syntax is RE2's, and \\< and \\>.
 
+PATTERN is also found behind escapes such as \\u00fc, across colour codes, and in
+labels and attributes, unless you give --line-bytes.
+
 ${aboutTimes}
 
 A terminal shows where each line is, and so does -n in a pipe: web#2:4711: is
@@ -81,6 +84,7 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
     .option('-w, --word-regexp', 'only matches with no letter, digit or _ beside them')
     .option('-x, --line-regexp', 'only matches of the whole line')
     .option('-v, --invert-match', 'the lines that do not match')
+    .option('--line-bytes', 'search only the bytes of the line, as grep does')
     .option('--label <key=value>', 'only records with this label or attribute; repeatable', repeated(labelArgument))
     .addOption(new Option('-c, --count', 'print the number of lines').conflicts(withoutLines))
     .addOption(new Option('-q, --quiet', 'print nothing; only set the exit code').conflicts(withoutLines))

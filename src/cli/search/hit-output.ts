@@ -15,6 +15,8 @@ export interface HitStyle {
   /** Several topics are searched, so each line names its own. */
   readonly withTopic?: boolean | undefined;
   readonly highlight?: Matcher | undefined;
+  /** A line that has no match itself is shown with the labels and attributes that have one. */
+  readonly matchedFields?: Matcher | undefined;
 }
 
 export interface Line {
@@ -77,12 +79,17 @@ export class HitPrinter {
 
   /** As grep: `:` after the place of a match, `-` after that of a line of context. */
   #head({ hit, isContext, beginsGroup }: Line): string {
-    const { lineNumber, withTopic, timestamps, attributes } = this.#style;
+    const { lineNumber, withTopic, timestamps, attributes, matchedFields } = this.#style;
     const { palette } = this.#context;
     const mark = isContext ? '-' : ':';
     const place = lineNumber ? `${hit.topic}#${hit.shard}${mark}${hit.seq}${mark}` : withTopic ? hit.topic + mark : '';
     const time = timestamps ? `${formatTime(timeMsOf(hit))} ` : '';
-    const head = place + (this.#forTerminal ? ' ' : '') + time + (attributes ? fieldsText(hit) : '');
+    const matched = isContext ? [] : (matchedFields?.decidingFields(hit.text, hit) ?? []);
+    const fields = attributes
+      ? [hit.labels, hit.attributes, hit.parsed].flatMap((each) => Object.entries(each))
+      : matched;
+    const head =
+      place + (this.#forTerminal ? ' ' : '') + time + (attributes || fields.length > 0 ? fieldsText(fields) : '');
     return (beginsGroup ? `${palette.dim('--')}\n` : '') + (head === '' ? '' : palette.dim(head));
   }
 
@@ -107,8 +114,7 @@ export class HitPrinter {
 }
 
 /** `{key=value key="two words"} ` */
-function fieldsText({ labels, attributes, parsed }: Hit): string {
-  const fields = [labels, attributes, parsed].flatMap((each) => Object.entries(each));
+function fieldsText(fields: readonly (readonly [key: string, value: string])[]): string {
   return `{${fields.map(([key, value]) => fieldText(key, value)).join(' ')}} `;
 }
 

@@ -48,11 +48,14 @@ function oneOf(name: string, values: readonly string[], asRegexp: (value: string
 
 function lineFilter(patterns: Patterns): string {
   const { texts, isInverted } = patterns;
+  const scope = patterns.scope === undefined ? '' : `${patterns.scope} `;
   if (areSubstrings(patterns))
-    return isInverted ? texts.map((text) => ` != ${quote(text)}`).join('') : ` |= ${texts.map(quote).join(' or ')}`;
+    return isInverted
+      ? texts.map((text) => ` != ${scope}${quote(text)}`).join('')
+      : ` |= ${scope}${texts.map(quote).join(' or ')}`;
   const regexp = regexpOf(patterns);
   if (texts.includes('') && !isInverted && !patterns.isWholeWord && !patterns.isWholeLine) return '';
-  return ` ${isInverted ? '!~' : '|~'} ${quote(regexp)}`;
+  return ` ${isInverted ? '!~' : '|~'} ${scope}${quote(regexp)}`;
 }
 
 export function logQueryOf(topics: readonly string[], labels: LabelChoices, patterns: Patterns): string {

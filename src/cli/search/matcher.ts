@@ -1,4 +1,15 @@
 /** Finds the patterns in a line on this side: to highlight them, and to tell matches among the lines of a context. */
+import { isUtf8 } from 'node:buffer';
+import type { Hit } from '../../client/index.js';
+import { decodeEscapes } from '../../lib/parsers/escapes.js';
+import {
+  decodingsMax,
+  isSearched,
+  namesField,
+  someDecoded,
+  textOfField,
+} from '../../services/query/common/searched-text.js';
+import type { FieldKind } from '../../services/query/common/searched-text.js';
 import { regexpOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
@@ -7,13 +18,17 @@ export type Span = readonly [start: number, end: number];
 
 export interface Matcher {
   /** Whether the search selects this line. */
-  selects(text: string): boolean;
+  selects(text: string, fields?: Pick<Hit, FieldKind>): boolean;
+  /** The labels and attributes that have a match, if the line has none. */
+  decidingFields(text: string, fields: Pick<Hit, FieldKind>): [name: string, value: string][];
   /** Ascending, and none is empty. */
   spans(text: string): Span[];
 }
 
 /** Each search for the next match may read the rest of the line. */
 const spansMax = 200;
+/** Tracing a match back through escapes takes memory for each byte of the line. */
+const tracedLengthMax = 256 * 1024;
 
 /** Undefined when the pattern is not valid: the server says why. */
 export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefined> {
@@ -32,23 +47,59 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
     if (error instanceof RE2JSException) return undefined;
     throw error;
   }
-  return {
-    selects: (text) => regexp.matcher(text).find() !== (patterns.isInverted === true),
-    spans(text) {
-      const spans: Span[] = [];
-      const matcher = regexp.matcher(text);
-      for (let from = 0; from <= text.length && spans.length < spansMax && matcher.find(from);) {
-        let [start, end] = [matcher.start(), matcher.end()];
-        // The characters beside a word are no part of the match, and the one behind it may stand before the next word.
-        for (const { name, isStart } of edges) {
-          if (matcher.start(name) < 0) continue;
-          if (isStart) start = Math.max(start, matcher.end(name));
-          else end = Math.min(end, matcher.start(name));
-        }
-        if (start < end) spans.push([start, end]);
-        from = end > from ? end : from + ((text.codePointAt(from) ?? 0) > 0xffff ? 2 : 1);
+  const spansOf = (text: string): Span[] => {
+    const spans: Span[] = [];
+    const matcher = regexp.matcher(text);
+    for (let from = 0; from <= text.length && spans.length < spansMax && matcher.find(from);) {
+      let [start, end] = [matcher.start(), matcher.end()];
+      // The characters beside a word are no part of the match, and the one behind it may stand before the next word.
+      for (const { name, isStart } of edges) {
+        if (matcher.start(name) < 0) continue;
+        if (isStart) start = Math.max(start, matcher.end(name));
+        else end = Math.min(end, matcher.start(name));
       }
-      return spans;
-    },
+      if (start < end) spans.push([start, end]);
+      from = end > from ? end : from + ((text.codePointAt(from) ?? 0) > 0xffff ? 2 : 1);
+    }
+    return spans;
   };
+  const { scope, texts, isInverted = false } = patterns;
+  const isIn = (text: string): boolean =>
+    regexp.test(text) ||
+    (scope !== undefined &&
+      someDecoded(textOfField(text), ({ bytes, start, end }) => regexp.test(bytes.toString('utf8', start, end))));
+  const hasNames = texts.some(namesField);
+  const kinds: FieldKind[] = scope === 'anywhere' ? ['labels', 'attributes'] : [];
+  const matching = (fields?: Pick<Hit, FieldKind>): [string, string][] =>
+    kinds.flatMap((kind) =>
+      Object.entries(fields?.[kind] ?? {}).filter(
+        ([name, value]) => isSearched(kind, name) && isIn(hasNames ? `${name}=${value}` : value),
+      ),
+    );
+  return {
+    selects: (text, fields) => (isIn(text) || matching(fields).length > 0) !== isInverted,
+    decidingFields: (text, fields) => (isIn(text) ? [] : matching(fields)),
+    spans: (text) => spansThroughEscapes(text, spansOf, scope && text.length <= tracedLengthMax ? decodingsMax : 0),
+  };
+}
+
+/** The spans of the text, and the parts of it that the spans of its decoded forms come from. */
+function spansThroughEscapes(text: string, spansOf: (text: string) => Span[], decodings: number): Span[] {
+  const own = spansOf(text);
+  if (decodings === 0) return own;
+  const bytes = Buffer.from(text);
+  const origins: [number, number][] = [];
+  const form = decodeEscapes({ bytes, start: 0, end: bytes.length }, (size) => Buffer.allocUnsafe(size), origins);
+  if (form === undefined || !isUtf8(form.bytes.subarray(0, form.end))) return own;
+  const decoded = form.bytes.toString('utf8', 0, form.end);
+  const bytesBefore = (unit: number): number => Buffer.byteLength(decoded.slice(0, unit));
+  const unitsBefore = (byte = 0): number => bytes.toString('utf8', 0, byte).length;
+  const traced = spansThroughEscapes(decoded, spansOf, decodings - 1).map(([start, end]): Span => [
+    unitsBefore(origins[bytesBefore(start)]?.[0]),
+    unitsBefore(origins[bytesBefore(end) - 1]?.[1]),
+  ]);
+  const spans: Span[] = [];
+  for (const span of [...own, ...traced].sort((a, b) => a[0] - b[0]))
+    if (span[0] >= (spans.at(-1)?.[1] ?? 0)) spans.push(span);
+  return spans;
 }

@@ -1,4 +1,5 @@
 /** The patterns of `search` as one regular expression in RE2's syntax, with the meaning that grep gives them. */
+import type { FilterScope } from '../../services/query/common/syntax.js';
 import { UsageError } from '../common/failure.js';
 
 export interface Patterns {
@@ -9,6 +10,8 @@ export interface Patterns {
   readonly isWholeWord?: boolean | undefined;
   readonly isWholeLine?: boolean | undefined;
   readonly isInverted?: boolean | undefined;
+  /** Without one, only the bytes of the line are searched. */
+  readonly scope?: FilterScope | undefined;
 }
 
 /**
@@ -58,6 +61,12 @@ const tokenPattern = new RegExp(
   ].join('|'),
   'gsu',
 );
+
+/** A pattern that speaks of the beginning or the end of the line is not meant for labels and attributes. */
+export function widestScopeOf({ texts, isRegexp, isWholeLine }: Patterns): FilterScope {
+  const tokens = isRegexp ? texts.flatMap((text) => text.match(tokenPattern) ?? []) : [];
+  return isWholeLine || tokens.some((token) => ['^', '$', '\\A', '\\z'].includes(token)) ? 'decoded' : 'anywhere';
+}
 
 const isFlags = (token: string): boolean => token.startsWith('(') && token.endsWith(')');
 const opens = (token: string): boolean => token.startsWith('(') && !isFlags(token);

@@ -84,6 +84,10 @@ export class QueryRun {
     return this.#queries.at(-1) ?? '';
   }
 
+  get hasAnswer(): boolean {
+    return this.#pages.length > 0;
+  }
+
   get isIncomplete(): boolean {
     return this.#gaps.size > 0;
   }

@@ -1,4 +1,5 @@
 /** What `logboom search` does. */
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Hit } from '../../client/index.js';
 import { CommandError, NoMatch, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
@@ -9,6 +10,7 @@ import { countQueryOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicName
 import type { LabelChoices } from './logql.js';
 import { loadMatcher } from './matcher.js';
 import type { Matcher } from './matcher.js';
+import { widestScopeOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
 import { withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryRun } from './query-run.js';
@@ -21,6 +23,7 @@ export interface SearchOptions extends QueryCommandOptions {
   readonly wordRegexp?: boolean;
   readonly lineRegexp?: boolean;
   readonly invertMatch?: boolean;
+  readonly lineBytes?: boolean;
   readonly label?: readonly (readonly [key: string, value: string])[];
   readonly count?: boolean;
   readonly quiet?: boolean;
@@ -49,14 +52,35 @@ export async function runSearch(
   const patterns = patternsOf(pattern, options);
   const labels = labelChoices(options.label ?? []);
   const topics = names.some(isGlob) ? undefined : names;
-  const search = { query: logQueryOf(names, labels, patterns), names, topics, labels, patterns };
+  const searchOf = (wanted: Patterns): Search => ({
+    query: logQueryOf(names, labels, wanted),
+    names,
+    topics,
+    labels,
+    patterns: wanted,
+  });
+  const ofBytes = searchOf(patterns);
+  const preferred = options.lineBytes ? ofBytes : searchOf({ ...patterns, scope: widestScopeOf(patterns) });
   if (Math.max(...Object.values(contextLines(options))) > contextLinesMax)
     throw new UsageError(`-A, -B and -C show at most ${contextLinesMax} lines`);
   let found: number | undefined;
   await withQueryRun(io, options, async (run) => {
     const searched = topics ?? (await expandGlobs(run, names));
-    if (options.quiet) found = await findFirst(run, search);
-    else found = await (options.count ? printCounts(run, search, searched) : printMatches(run, search, options));
+    const find = (search: Search): Promise<number> => {
+      if (options.quiet) return findFirst(run, search);
+      return options.count ? printCounts(run, search, searched) : printMatches(run, search, options);
+    };
+    found = await find(preferred).catch((error: unknown) => {
+      if (preferred.query === ofBytes.query || run.hasAnswer) throw error;
+      // A page token belongs to its query, and may be from a search before the upgrade.
+      if (options.pageToken !== undefined && isLogboomError(error, 'PAGE_TOKEN_INVALID')) return find(ofBytes);
+      if (!refusesScope(error, run.lastQuery)) throw error;
+      if (!options.quiet)
+        run.context.note(
+          'a node runs an earlier release, so only the bytes of lines are searched, as with --line-bytes',
+        );
+      return find(ofBytes);
+    });
     const mayBeRegexp = !options.extendedRegexp && !options.fixedStrings && patterns.texts.some(looksLikeRegexp);
     if (found === 0 && mayBeRegexp && !options.quiet && io.stderr.isTTY === true)
       run.remark('the pattern was taken as plain text; for a regular expression, add -E');
@@ -65,6 +89,16 @@ export async function runSearch(
       throw new CommandError('INCOMPLETE', 'nothing was found, but not all records could be searched');
   });
   if (found === 0 && !options.follow) throw new NoMatch();
+}
+
+/** Release 0.2.0 stops at the word of the scope. A later node that needs such a peer names it. */
+function refusesScope(error: unknown, query: string): boolean {
+  if (!isLogboomError(error)) return false;
+  const { reason, facts } = error;
+  if (reason === 'QUERY_NOT_SUPPORTED') return 'node_id' in facts;
+  return (
+    reason === 'QUERY_INVALID' && /^(anywhere|decoded) /.test([...query].slice(Number(facts['column']) - 1).join(''))
+  );
 }
 
 /** Plain grep takes these as operators. */
@@ -166,7 +200,8 @@ async function printMatches(run: QueryRun, search: Search, options: SearchOption
   const { context } = run;
   const { before, after } = contextLines(options);
   const highlights = context.palette.isOn && context.format === 'text' && !patterns.isInverted;
-  const matcher = highlights || before + after > 0 ? await loadMatcher(patterns) : undefined;
+  const showsFields = context.io.stdout.isTTY === true && !patterns.isInverted;
+  const matcher = highlights || showsFields || before + after > 0 ? await loadMatcher(patterns) : undefined;
   let isTold = false;
   const groups = new ContextGroups({
     search: run.client.search,
@@ -182,7 +217,12 @@ async function printMatches(run: QueryRun, search: Search, options: SearchOption
     // The token that an interrupted follower prints stands behind whole pages.
     signal: options.follow ? context.output.closed : context.signal,
   });
-  const style = { ...options, withTopic: namesSeveral(names), highlight: highlights ? matcher : undefined };
+  const style = {
+    ...options,
+    withTopic: namesSeveral(names),
+    highlight: highlights ? matcher : undefined,
+    matchedFields: showsFields ? matcher : undefined,
+  };
   return printLogQuery(run, { query, topics, style, groups: before + after > 0 ? groups : undefined, isTerse: true });
 }
 
@@ -192,5 +232,5 @@ function hitTest(run: QueryRun, labels: LabelChoices, matcher: Matcher | undefin
     line.timeNanos >= (startNanos ?? line.timeNanos) &&
     (endNanos === undefined || line.timeNanos < endNanos) &&
     [...labels].every(([name, values]) => values.includes(line.labels[name] ?? line.attributes[name] ?? '')) &&
-    matcher?.selects(line.text) === true;
+    matcher?.selects(line.text, line) === true;
 }

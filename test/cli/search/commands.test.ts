@@ -35,6 +35,33 @@ const jsonOf = (result: CommandResult): Record<string, unknown>[] =>
   linesOf(result).map((line) => JSON.parse(line) as Record<string, unknown>);
 
 describe('search', () => {
+  test('finds text behind escapes and in fields, unless it is told to look at bytes', async () => {
+    const escaped = String.raw`{"é":"M\u00fcller"}`;
+    await fill('shown', [escaped, { value: 'paid', attributes: { user: 'Müller' } }, 'Müller', 'other']);
+    expect(await search('shown', '-iw', 'MÜLLER')).toEqual([escaped, 'paid', 'Müller']);
+    expect(await search('shown', '-c', 'Müller')).toEqual(['3']);
+    expect(await search('shown', '-v', 'Müller')).toEqual(['other']);
+    expect(await search('shown', 'user=Müller')).toEqual(['paid']);
+    expect(await search('shown', 'shown')).toEqual([]);
+    for (const flags of [
+      ['--line-bytes', 'Müller'],
+      ['-x', 'Müller'],
+      ['-E', '^M'],
+    ])
+      expect(await search('shown', ...flags)).toEqual(['Müller']);
+    const places = (await search('shown', '-nA1', 'Müller')).map((line) => line.slice(7, 10));
+    expect(places).toEqual([':0:', ':1:', ':2:', '-3-']);
+    const [coloured] = await search('shown', 'Müller', '--color=always');
+    expect(coloured!.replaceAll('\u001b', '').split(/(?:\[[\d;]+m)+/)).toEqual(['{"é":"', 'M\\u00fcller', '"}']);
+    expect((await run(['search', 'shown', 'Müller', '--color=never'], { terminal: true })).text).toMatch(
+      /\{user="?Müller"?\} paid/,
+    );
+    const token = jsonOf(await run(['search', 'many', 'line', '--line-bytes', '-m29', '-ojson'])).at(-1)![
+      'next_page_token'
+    ];
+    expect(await search('many', 'line', '--page-token', String(token))).toHaveLength(1);
+  });
+
   test('the CR of a CRLF is part of the line, as in grep', async () => {
     await fill('crlf', ['one x\r', 'two x']);
     expect(await search('crlf', '-w', 'x')).toEqual(['one x\r', 'two x']);
@@ -133,7 +160,7 @@ describe('search', () => {
   test('JSON has the place, the exact time, and a last line', async () => {
     expect(jsonOf(await run(['search', 'web', 'disk', '-o', 'json', '--explain']))).toMatchObject([
       { topic: 'web', shard: 0, seq: 0, timestamp_unix_nanos: String(at(0)), labels: { host_name: 'h0' } },
-      { hits: 1, end: 'all', gaps: [], explain: { queries: ['{topic="web"} |= "disk"'], shards: 1 } },
+      { hits: 1, end: 'all', gaps: [], explain: { queries: ['{topic="web"} |= anywhere "disk"'], shards: 1 } },
     ]);
   });
 

@@ -40,9 +40,12 @@ test.each([
 });
 
 test.each([
-  ['a.b "c d" -e -"f g"', String.raw`{} |~ "(?i)a\\.b" |~ "(?i)c d" !~ "(?i)e" !~ "(?i)f g"`],
-  ['-1 --flag', '{} |~ "(?i)-1" |~ "(?i)--flag"'],
-  ['"status":500', String.raw`{} |~ "(?i)\"status\":500"`],
+  [
+    'a.b "c d" -e -"f g"',
+    String.raw`{} |~ anywhere "(?i)a\\.b" |~ anywhere "(?i)c d" !~ anywhere "(?i)e" !~ anywhere "(?i)f g"`,
+  ],
+  ['-1 --flag', '{} |~ anywhere "(?i)-1" |~ anywhere "(?i)--flag"'],
+  ['"status":500', String.raw`{} |~ anywhere "(?i)\"status\":500"`],
 ])('the words %j become %s', (text, query) => {
   expect(logQueryOf({ text, filters: [] })).toBe(query);
 });
@@ -105,4 +108,13 @@ test('zooming out ends at all time, by valid ranges', () => {
     expect(isValidRange(range)).toBe(true);
   }
   expect(range.from).toBe('all');
+});
+
+test.each([
+  ['MÜLLER', String.raw`M\u00fcller`],
+  ['müller', String.raw`M\xC3\xBCller`],
+  ['a/😀', String.raw`a\/\ud83d\ude00`],
+  ['|= anywhere "ü"', String.raw`\\u00fc`],
+])('%s highlights %s', (text, written) => {
+  expect(`<${written}>`.split(markOf(text)!)).toEqual(['<', written, '>']);
 });

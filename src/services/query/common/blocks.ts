@@ -19,6 +19,8 @@ export interface Block extends Span {
   readonly storedBytes: number;
   /** After decompression. */
   readonly contentBytes: number;
+  /** Its filter has the keys of decoded values and of the text of fields, which those of release 0.2.0 lack. */
+  readonly hasWideKeys: boolean;
   /** Of all its records; undefined when it has too many label sets to list. */
   sources(): readonly SourceCount[] | undefined;
   mayHaveAttribute(name: string): boolean;

@@ -30,12 +30,16 @@ export interface Extraction {
 export type LabelAssignment =
   { readonly name: string; readonly from: string } | { readonly name: string; readonly template: string };
 
+/** Widens a line filter to the line without its escapes, or to that and the record's labels and attributes. */
+export type FilterScope = 'decoded' | 'anywhere';
+
 export type StageKind =
   /** `values` are the alternatives of `|= "a" or "b"`. A negated filter passes lines that match none of them. */
   | {
       readonly type: 'line-filter';
       readonly kind: 'text' | 'regexp' | 'pattern';
       readonly isNegated: boolean;
+      readonly scope?: FilterScope;
       readonly values: readonly string[];
     }
   | { readonly type: 'json'; readonly extractions: readonly Extraction[] }

@@ -77,11 +77,13 @@ export class RoutedSearches {
         return await this.#searchAt(route, partition, call);
       } catch (error) {
         signal.throwIfAborted();
-        const isOfNode = isUnreachable(error) || isUnknownMethod(error) || isLogboomError(error, 'QUEUE_FULL');
+        // This node has compiled the query, so a node that cannot is of an earlier release.
+        const isOlder = isUnknownMethod(error) || isLogboomError(error, 'QUERY_INVALID');
+        const isOfNode = isUnreachable(error) || isOlder || isLogboomError(error, 'QUEUE_FULL');
         if (!isOfNode) throw error;
-        // A replica here that is a little behind catches up, which a node that knows no search never does.
-        const mayCatchUp = isUnknownMethod(error) && this.#parts.services.hasReplica(partition);
-        if (!mayCatchUp && !this.#local.holds(shard)) throw isUnknownMethod(error) ? tooOld(route) : error;
+        // A replica here that is a little behind catches up, which an older node never does.
+        const mayCatchUp = isOlder && this.#parts.services.hasReplica(partition);
+        if (!mayCatchUp && !this.#local.holds(shard)) throw isOlder ? tooOld(route, error) : error;
       }
     } else if (route === undefined && !this.#local.holds(shard)) throw leaders.notLeader(partition);
     return this.#local.search(shard, search, call);
@@ -119,7 +121,12 @@ export class RoutedSearches {
   }
 }
 
-function tooOld({ nodeId, address }: RemoteNode): LogboomError {
+function tooOld({ nodeId, address }: RemoteNode, refusal: unknown): LogboomError {
+  if (!isUnknownMethod(refusal)) {
+    const problem = `Node ${nodeId} (${address}) runs a release that cannot read this query.`;
+    const advice = 'Until it is upgraded, search the bytes of lines: |= "text".';
+    return new LogboomError('QUERY_NOT_SUPPORTED', `${problem} ${advice}`, { facts: { node_id: nodeId } });
+  }
   const message = `its leader, node ${nodeId} (${address}), runs a release without search and is yet to be upgraded`;
   return new LogboomError('UNIMPLEMENTED', message);
 }

@@ -1,18 +1,22 @@
 /** What the index keeps of a block, made from its batches in a worker thread. */
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { escapeFinder, type Decoded } from '../../../lib/parsers/escapes.js';
 import type { Span } from '../common/blocks.js';
 import type { Batch, Labels, SourceCount } from '../common/records.js';
+import { someDecoded, textOfField, type Text } from '../common/searched-text.js';
 import type { BatchReader } from '../records/batch-reader.js';
 import { buildFilter, noFilter, type Filter } from './filter.js';
 import { KeySet, viewOf } from './keys.js';
 import { looksRandom } from './looks-random.js';
-import { addNewGrams, beginBatch } from './repeats.js';
+import { addNewGrams, beginBatch, windowReachBytes } from './repeats.js';
 
 export interface BlockFacts extends Span {
   readonly storedBytes: number;
   readonly contentBytes: number;
   /** It may have U+212A or U+017F, which match `k` and `s` when case is ignored, and have other grams. */
   readonly hasFoldingLetters: boolean;
+  /** As in `Block`. */
+  readonly hasWideKeys: boolean;
 }
 
 /** Undefined stands for too many to list. */
@@ -57,7 +61,14 @@ export function describeBlock(
     for (const batch of batches) collector.add(reader, batch);
   } catch (error) {
     if (!isLogboomError(error) || error.reason !== 'DATA_CORRUPT') throw error;
-    const content = { ...sizes, ...anyTime, hasFoldingLetters: true, summary: noSummary, filter: noFilter };
+    const content = {
+      ...sizes,
+      ...anyTime,
+      hasFoldingLetters: true,
+      hasWideKeys: true,
+      summary: noSummary,
+      filter: noFilter,
+    };
     return { content, damage: error.message };
   }
   return { content: { ...sizes, ...collector.finish(sizes.storedBytes) } };
@@ -77,6 +88,10 @@ class Collector {
   #hasFoldingLetters = false;
   /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
   #hasRandomData = false;
+  /** The value that each field had last, whose keys are there already. */
+  readonly #lastValues = new Map<string, string>();
+  #viewed: Buffer = Buffer.alloc(0);
+  #view = viewOf(this.#viewed);
 
   constructor(contentBytes: number) {
     this.#keys = new KeySet(contentBytes < 2 ** 16 ? 2 ** 10 : 2 ** 16);
@@ -88,6 +103,7 @@ class Collector {
     const view = viewOf(bytes);
     this.#hasFoldingLetters ||= foldingLetters.some((letter) => bytes.includes(letter));
     this.#hasRandomData ||= looksRandom(bytes);
+    const mayHaveEscapes = escapeFinder(bytes);
     beginBatch(bytes.length);
     let labels: Labels | undefined;
     let attributes: Labels | undefined;
@@ -103,6 +119,7 @@ class Collector {
       if (timeNanos < source.minNanos) source.minNanos = timeNanos;
       if (timeNanos > source.maxNanos) source.maxNanos = timeNanos;
       if (!this.#hasRandomData) addNewGrams(this.#keys, view, reader.start, reader.end);
+      if (!this.#hasRandomData && mayHaveEscapes(reader.start, reader.end)) someDecoded(reader, this.#addDecoded);
       if (reader.attributes() === attributes) continue;
       attributes = reader.attributes();
       this.#addAttributes(attributes);
@@ -115,6 +132,7 @@ class Collector {
     return {
       ...timesOf(this.#others ? [...sources, this.#others] : sources),
       hasFoldingLetters: this.#hasFoldingLetters,
+      hasWideKeys: true,
       summary: {
         sources: this.#others ? undefined : sources,
         attributeNames: this.#attributeNames.size > attributeNamesMax ? undefined : [...this.#attributeNames],
@@ -124,7 +142,7 @@ class Collector {
   }
 
   #sourceOf(labels: Labels, timeNanos: bigint): Counted {
-    for (const [name, value] of labels) this.#keys.addField(name, value);
+    for (const [name, value] of labels) this.#addField(name, value);
     const fresh = { labels, records: 0, bytes: 0, minNanos: timeNanos, maxNanos: timeNanos };
     const key = this.#others ? '' : keyOfLabels(labels);
     let source = this.#others ?? this.#sources.get(key);
@@ -137,9 +155,39 @@ class Collector {
     return source;
   }
 
+  #addField(name: string, value: string): void {
+    if (this.#lastValues.get(name) === value) return;
+    if (this.#lastValues.size > attributeNamesMax) this.#lastValues.clear();
+    this.#lastValues.set(name, value);
+    this.#keys.addField(name, value);
+    const text = textOfField(value, name);
+    this.#addGrams(text);
+    if (value.includes('\\') || value.includes('\u001b')) someDecoded(text, this.#addDecoded);
+  }
+
+  /** Only windows that touch a change have new keys. It answers false, to be given the next form too. */
+  readonly #addDecoded = (form: Decoded): boolean => {
+    const { bytes } = form;
+    const start = Math.max(form.start, form.changedStart - windowReachBytes);
+    const end = Math.min(form.end, form.changedEnd + windowReachBytes);
+    this.#addGrams({ bytes, start, end });
+    for (let at = start + 1; at < end; at += 1) {
+      // These are the last two bytes of each of the `foldingLetters`.
+      if ((bytes[at] === 0xaa && bytes[at - 1] === 0x84) || (bytes[at] === 0xbf && bytes[at - 1] === 0xc5))
+        this.#hasFoldingLetters = true;
+    }
+    return false;
+  };
+
+  #addGrams({ bytes, start, end }: Text): void {
+    if (bytes !== this.#viewed) this.#view = viewOf(bytes);
+    this.#viewed = bytes;
+    this.#keys.addGrams(this.#view, start, end);
+  }
+
   #addAttributes(attributes: Labels): void {
     for (const [name, value] of attributes) {
-      this.#keys.addField(name, value);
+      this.#addField(name, value);
       if (this.#attributeNames.size <= attributeNamesMax) this.#attributeNames.add(name);
     }
   }

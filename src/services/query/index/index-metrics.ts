@@ -35,7 +35,10 @@ export class IndexMetrics {
       'logboom_index_rounds_total',
       'Completed indexer passes over all streams. Two passes after an append, the indexer has caught up with it.',
     );
-    this.rebuilds = metrics.counter('logboom_index_rebuilds_total', 'Search index files found missing or corrupt.');
+    this.rebuilds = metrics.counter(
+      'logboom_index_rebuilds_total',
+      'Search index files found outdated, missing or corrupt.',
+    );
     this.failures = metrics.counter(
       'logboom_index_failures_total',
       'Times that the search index of a stream could not be extended, as on a full disk.',

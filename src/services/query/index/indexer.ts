@@ -102,7 +102,7 @@ export class Indexer implements BlockIndex {
       onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
       onDiscarded: ({ path }) => {
         this.#metrics.rebuilds.add(1);
-        this.#warn('search index file missing or corrupt; rebuilding it', { path });
+        this.#warn('search index file outdated, missing or corrupt; rebuilding it', { path });
       },
     };
     const pauseMs = (): number => (this.#busy.size > 0 ? Math.min(busyPauseMs, indexIntervalMs) : indexIntervalMs);

@@ -6,6 +6,8 @@ import type { KeySet } from './keys.js';
 
 /** All that decides whether a gram is sampled. */
 const windowBytes = 16;
+/** A window that has a given byte reaches so far to each side of it. */
+export const windowReachBytes = windowBytes - 1;
 /** A shorter repeat saves less than it costs to begin sampling anew. */
 const repeatBytesMin = 28;
 const stepBytes = 8;

@@ -7,7 +7,7 @@ import type { Block, Segment } from '../common/blocks.js';
 import type { Requirements, SourceCount } from '../common/records.js';
 import { noSummary, type BlockContent, type BlockFacts, type Summary } from './block-content.js';
 import { mayHold, stripeCount, stripeOf, type FilterShape } from './filter.js';
-import { needlesOf } from './needles.js';
+import { needlesOf, needsWideKeys } from './needles.js';
 import { formatVersion } from './segment-name.js';
 import { decodeSummaries, encodeSummaries, msgpack } from './summaries.js';
 
@@ -29,6 +29,7 @@ type StoredBlock = [
   hasFoldingLetters: boolean,
   stripeBytes: number,
   probes: number,
+  hasWideKeys?: boolean,
 ];
 type Directory = [name: string, blocks: StoredBlock[], summariesBytes: number, checksums: number[]];
 
@@ -63,7 +64,18 @@ export function encodeSegment(name: string, blocks: readonly BlockContent[]): Bu
 function storedBlockOf(block: BlockContent): StoredBlock {
   const { fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters } = block;
   const { stripeBytes, probes } = block.filter;
-  return [fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters, stripeBytes, probes];
+  return [
+    fromSeq,
+    toSeq,
+    minNanos,
+    maxNanos,
+    storedBytes,
+    contentBytes,
+    hasFoldingLetters,
+    stripeBytes,
+    probes,
+    block.hasWideKeys,
+  ];
 }
 
 /** All of the file, to be written anew with more blocks; undefined when it is gone or damaged. */
@@ -159,6 +171,7 @@ class FiledBlock implements Block, BlockFacts {
   readonly storedBytes: number;
   readonly contentBytes: number;
   readonly hasFoldingLetters: boolean;
+  readonly hasWideKeys: boolean;
   readonly shape: FilterShape;
   /** Within each stripe of the file. */
   readonly stripeStart: number;
@@ -171,12 +184,13 @@ class FiledBlock implements Block, BlockFacts {
     this.stripeStart = stripeStart;
     [this.fromSeq, this.toSeq, this.minNanos, this.maxNanos, this.storedBytes, this.contentBytes] = stored;
     this.hasFoldingLetters = stored[6];
+    this.hasWideKeys = stored[9] ?? false;
     this.shape = { stripeBytes: stored[7], probes: stored[8] };
   }
 
   get facts(): BlockFacts {
-    const { fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters } = this;
-    return { fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters };
+    const { fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters, hasWideKeys } = this;
+    return { fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters, hasWideKeys };
   }
 
   sources(): readonly SourceCount[] | undefined {
@@ -188,7 +202,7 @@ class FiledBlock implements Block, BlockFacts {
   }
 
   mayMeet(requirements: Requirements): boolean {
-    if (this.shape.stripeBytes === 0) return true;
+    if (this.shape.stripeBytes === 0 || (!this.hasWideKeys && needsWideKeys(requirements))) return true;
     const needles = needlesOf(requirements, this.hasFoldingLetters);
     return needles.every((group) => group.some((keys) => this.#mayHoldAll(keys)));
   }

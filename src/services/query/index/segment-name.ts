@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Segment } from '../common/blocks.js';
 
-/** Changes with anything in docs/formats/search-index.md, and with what is taken for a record's labels, attributes or time. */
+/** Changes with whatever an earlier release would misread, and with what is taken for a record's labels, attributes or time. */
 export const formatVersion = 1;
 
 const namePattern = /^(\d+)_(\d+)_(\d+)_(-?\d+)_(-?\d+)_[0-9a-f]{16}\.seg$/;

@@ -3,6 +3,7 @@ import { invalidQuery } from '../common/errors.js';
 import type {
   Comparison,
   Extraction,
+  FilterScope,
   LabelAssignment,
   LabelFilter,
   LogQuery,
@@ -19,6 +20,11 @@ export function logQuery(query: string, node: Node): LogQuery {
   if (ip) {
     const problem = 'ip() is not supported. Match addresses as text or with a regular expression.';
     throw invalidQuery(query, ip.token.position, problem, 'QUERY_NOT_SUPPORTED');
+  }
+  for (const { token } of all(node, 'Matcher').flatMap((each) => all(each, 'String'))) {
+    if (token.kind !== 'string' || token.scope === undefined) continue;
+    const problem = `${token.scope} belongs to a line filter, and this compares a label. Remove the word.`;
+    throw invalidQuery(query, token.position, problem);
   }
   return {
     type: 'log',
@@ -42,17 +48,18 @@ function matcher(node: Node): Matcher {
 }
 
 function lineFilters(node: Node): Stage[] {
-  const filters: { operator: string; position: number; values: string[] }[] = [];
+  const filters: { operator: string; position: number; values: string[]; scope?: FilterScope }[] = [];
   for (const part of all(node, 'Filter', 'String')) {
-    if (part.name === 'String') filters.at(-1)?.values.push(stringOf(part));
+    const filter = filters.at(-1);
+    if (filter && part.token.kind === 'string' && part.token.scope) filter.scope = part.token.scope;
+    if (part.name === 'String') filter?.values.push(stringOf(part));
     else filters.push({ operator: part.token.text, position: part.token.position, values: [] });
   }
-  return filters.map(({ operator, position, values }) => ({
+  return filters.map(({ operator, ...rest }) => ({
     type: 'line-filter',
     kind: operator.endsWith('=') ? 'text' : operator.endsWith('~') ? 'regexp' : 'pattern',
     isNegated: operator.startsWith('!'),
-    values,
-    position,
+    ...rest,
   }));
 }
 

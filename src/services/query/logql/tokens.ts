@@ -1,13 +1,14 @@
 /** Cuts a query into tokens, reads their values, and enforces the limits of its size. */
 import { isUtf8 } from 'node:buffer';
 import { invalidQuery } from '../common/errors.js';
+import type { FilterScope } from '../common/syntax.js';
 
 /** They bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
 export type Token = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word' | 'symbol' }
-  | { readonly kind: 'string'; readonly value: string }
+  | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope }
   | { readonly kind: 'number' | 'bytes'; readonly value: number }
   | { readonly kind: 'duration'; readonly value: bigint }
 );
@@ -54,10 +55,19 @@ export function tokenize(query: string): Token[] {
       const problem = `The query has more than ${limits.operators} operators, pipes and commas.`;
       throw invalidQuery(query, position, `${problem} Write a long list as one regular expression.`);
     }
-    tokens.push(token);
+    const scope = token.kind === 'string' ? takeScope(tokens) : undefined;
+    tokens.push(token.kind === 'string' && scope ? { ...token, scope } : token);
     position += token.text.length;
   }
   return tokens;
+}
+
+/** Loki's grammar lacks the word in `|= anywhere "text"`, so it becomes a part of the string's token. */
+function takeScope(tokens: Token[]): FilterScope | undefined {
+  const word = tokens.at(-1)?.text.toLowerCase();
+  if ((word !== 'anywhere' && word !== 'decoded') || !/^[|!][=~>]$/.test(tokens.at(-2)?.text ?? '')) return undefined;
+  tokens.pop();
+  return word;
 }
 
 function matchAt(pattern: RegExp, query: string, position: number): string | undefined {

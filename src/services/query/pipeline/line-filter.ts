@@ -1,5 +1,8 @@
 /** `|= "text"`, `|~ "regexp"`, `|> "pattern"` and their negations. */
-import type { Literal } from '../common/records.js';
+import type { Labels, Literal } from '../common/records.js';
+import { rememberingLast } from '../common/records.js';
+import type { FieldKind } from '../common/searched-text.js';
+import { isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
 import type { Line } from './needle.js';
 import { literalOf, Needle } from './needle.js';
@@ -16,10 +19,12 @@ export interface LineTest {
   readonly matchesEverything: boolean;
 }
 
-export function compileLineFilter({ kind, values, isNegated }: LineFilter, place: Place, input: View): CompiledStage {
+export function compileLineFilter(filter: LineFilter, place: Place, input: View): CompiledStage {
+  const { kind, values, isNegated, scope } = filter;
   const tests = values.map((value) => compileTest(kind, value, place));
   if (tests.some((test) => test.matchesEverything))
     return { enter: () => !isNegated, judge: () => (isNegated ? 'none' : 'all') };
+  if (scope !== undefined) return compileWideFilter(filter, tests, input);
   return {
     enter() {
       const line = input.line();
@@ -28,6 +33,36 @@ export function compileLineFilter({ kind, values, isNegated }: LineFilter, place
     },
     judge: () => 'some',
     literals: isNegated ? [] : requiredByAny(tests),
+  };
+}
+
+/** `|= decoded "text"` and `|= anywhere "text"`. Labels and attributes are the stored ones, which the index knows. */
+function compileWideFilter(
+  { values, isNegated, scope }: LineFilter,
+  tests: readonly LineTest[],
+  input: View,
+): CompiledStage {
+  const reach: Literal['reach'] = scope === 'decoded' ? scope : values.some(namesField) ? 'pairs' : 'values';
+  const isInBytes = (text: Line): boolean => {
+    for (const test of tests) if (test.testLine(text)) return true;
+    return false;
+  };
+  const isIn = (text: Line): boolean => isInBytes(text) || someDecoded(text, isInBytes);
+  const testOf = (kind: FieldKind): ((fields: Labels) => boolean) =>
+    rememberingLast((fields) => {
+      for (const [name, value] of fields)
+        if (isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
+      return false;
+    });
+  const [isInLabels, isInAttributes] = [testOf('labels'), testOf('attributes')];
+  return {
+    enter() {
+      if (isIn(input.line())) return !isNegated;
+      const record = input.record();
+      return (scope === 'anywhere' && (isInLabels(record.labels) || isInAttributes(record.attributes()))) !== isNegated;
+    },
+    judge: () => 'some',
+    literals: isNegated ? [] : requiredByAny(tests).map((group) => group.map((literal) => ({ ...literal, reach }))),
   };
 }
 

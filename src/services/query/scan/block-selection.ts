@@ -2,6 +2,7 @@
 import type { Block, Segment, Span } from '../common/blocks.js';
 import type { Labels, SeqRange, SourceCount, TimeRange } from '../common/records.js';
 import { timesOf } from '../index/block-content.js';
+import { needsWideKeys } from '../index/needles.js';
 import { goalOf } from './goal.js';
 import type { Goal, Subject } from './goal.js';
 import { isBehind, overlap, recordsIn, touches } from './spans.js';
@@ -40,7 +41,10 @@ export function selectBlocks(
   const unreadable: number[] = [];
   const work = { blocksSkipped: 0, blocksCounted: 0, recordsDone: 0 };
   input.segments.forEach((segment, index) => {
-    const read = readSegment(segment);
+    const filed = readSegment(segment);
+    // A file of release 0.2.0 serves until a search needs more of it. Then it is built again, as a damaged one is.
+    const isOutdated = needsWideKeys(goal.pipeline.requirements) && filed?.some((block) => !block.hasWideKeys);
+    const read = isOutdated ? undefined : filed;
     if (read === undefined) unreadable.push(index);
     const isWhole = recordsIn(overlap(segment, range)) === recordsIn(segment);
     if (read !== undefined && isWhole && countsWhole(read, goal)) {

@@ -57,6 +57,9 @@ export class Candidates {
     if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.stored.end) {
       this.#place = this.#finder.find(reader.stored.end);
     }
-    return this.#place >= 0 && reader.nextFrom(this.#place, this.#range.fromSeq) && reader.seq < this.#range.toSeq;
+    if (this.#place < 0 || !reader.nextFrom(this.#place, this.#range.fromSeq)) return false;
+    // A place before the record may be in a label set, which any later record may have.
+    if (this.#finder?.looksAtLabels && this.#place < reader.stored.tagStart) this.#finder = undefined;
+    return reader.seq < this.#range.toSeq;
   }
 }

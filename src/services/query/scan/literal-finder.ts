@@ -1,10 +1,12 @@
 /** Finds where one of some literals may stand. It never misses a match; the pipeline decides whether a place is one. */
+import { escapesHiding } from '../../../lib/parsers/escapes.js';
 import type { Literal } from '../common/records.js';
 import { distanceMax, findProbe } from './byte-probe.js';
 import type { Probe } from './byte-probe.js';
 
 /** Setting this bit makes an ASCII letter lower case. What else it makes equal only adds places. */
 const caseBit = 0x20;
+const backslash = 0x5c;
 /** What `k` and `s` also match when case is ignored. */
 const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 
@@ -18,28 +20,31 @@ interface Needle extends Probe {
 export class LiteralFinder {
   /** Of the shortest literal, as far as it is looked for. */
   readonly length: number;
-  readonly #needles: readonly Needle[];
+  /** A place in a label set stands for all records that have the set. */
+  readonly looksAtLabels: boolean;
+  readonly #all: readonly Needle[];
+  /** Those that need no backslash. One look for it spares most batches a pass for each escape. */
+  readonly #plain: readonly Needle[];
+  #needles: readonly Needle[] = [];
   readonly #hasOtherCases: boolean;
   #bytes: Buffer = Buffer.alloc(0);
 
   constructor(literals: readonly Literal[]) {
-    this.#needles = literals.map(({ bytes, ignoresCase }) => {
-      const fold = ignoresCase ? caseBit : 0;
-      const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1), (byte) => byte | fold);
-      const last = Math.max(0, start.length - 1);
-      const middle = last >> 1;
-      const probed = [start[0] ?? 0, start[middle] ?? 0, start[last] ?? 0] as const;
-      return { fold, bytes: probed, distances: [middle, last], start, place: -1 };
-    });
-    this.length = this.#needles.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
-    this.#hasOtherCases = this.#needles.some(
-      ({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)),
+    const own = literals.map((literal) => needleOf(literal.reach === 'pairs' ? withoutName(literal) : literal));
+    const escapes = [...new Set(literals.flatMap(({ bytes, reach }) => (reach ? escapesHiding(bytes) : [])))].map(
+      (escape) => needleOf({ bytes: Buffer.from(escape), ignoresCase: false }),
     );
+    this.#all = [...own, ...escapes];
+    this.#plain = [...own, ...escapes.filter(({ start }) => start[0] !== backslash)];
+    this.looksAtLabels = literals.some(({ reach }) => reach === 'values' || reach === 'pairs');
+    this.length = own.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
+    this.#hasOtherCases = own.some(({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)));
   }
 
   /** False if `find` could miss a match in these bytes. */
   open(bytes: Buffer): boolean {
     this.#bytes = bytes;
+    this.#needles = this.#all.length > this.#plain.length && bytes.includes(backslash) ? this.#all : this.#plain;
     for (const needle of this.#needles) needle.place = -1;
     return this.length > 0 && !(this.#hasOtherCases && otherCases.some((letter) => bytes.includes(letter)));
   }
@@ -54,6 +59,21 @@ export class LiteralFinder {
     }
     return first < bytes.length ? first : -1;
   }
+}
+
+function needleOf({ bytes, ignoresCase }: Literal): Needle {
+  const fold = ignoresCase ? caseBit : 0;
+  const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1), (byte) => byte | fold);
+  const last = Math.max(0, start.length - 1);
+  const middle = last >> 1;
+  const probed = [start[0] ?? 0, start[middle] ?? 0, start[last] ?? 0] as const;
+  return { fold, bytes: probed, distances: [middle, last], start, place: -1 };
+}
+
+/** A batch has the name of a field apart from its value, and in another spelling. */
+function withoutName(literal: Literal): Literal {
+  const [name = ''] = /^\w*(?:=|$)/.exec(Buffer.from(literal.bytes).toString('latin1')) ?? [];
+  return { ...literal, bytes: literal.bytes.subarray(name.length) };
 }
 
 function placeOf(needle: Needle, bytes: Buffer, from: number): number {

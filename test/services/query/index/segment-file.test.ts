@@ -65,7 +65,22 @@ describe('a segment file', () => {
     const hex = readFileSync(segment.path)
       .toString('hex')
       .replaceAll(/.{128}/g, '$&\n');
-    await expect(`${basename(segment.path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v1.txt');
+    await expect(`${basename(segment.path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v1-wide.txt');
+  });
+
+  it('of release 0.2.0 rules out bytes of lines, and nothing else, also after a merge', async () => {
+    const [name, ...hex] = readFileSync(`${import.meta.dirname}/golden/segment-v1.txt`, 'utf8').split('\n');
+    const folder = await temporaryDirectory();
+    const segment = parseSegmentName(folder, name!)!;
+    writeFileSync(segment.path, Buffer.from(hex.join(''), 'hex'));
+    const id = Buffer.from('4bf92f3577b34da6');
+    const inField = { literals: [[{ bytes: id, ignoresCase: false, reach: 'values' as const }]], fields: [] };
+    const merged = await writeSegment(folder, [[{ value: 'later' }]], [segment]);
+    for (const [block] of [readSegment(segment)!, merged.blocks]) {
+      const asked = [containing('7f3a9c1e5b2d4f60'), containing(id), inField];
+      expect(asked.map((each) => block!.mayMeet(each))).toEqual([true, false, true]);
+    }
+    expect(merged.blocks.at(-1)!.mayMeet(inField)).toBe(false);
   });
 
   it('has the same bytes whether its blocks came at once or one by one', async () => {

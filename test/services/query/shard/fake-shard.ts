@@ -121,6 +121,7 @@ export class FakeShard implements LocalShard, BlockIndex {
       // So that a task takes a few blocks, as with real ones.
       contentBytes: 2 ** 20,
       sources: () => (hasSources ? sources : undefined),
+      hasWideKeys: true,
       mayHaveAttribute: (name) => lines.some(({ attributes }) => attributes?.[name] !== undefined),
       mayMeet: ({ literals }) =>
         literals.every((group) =>

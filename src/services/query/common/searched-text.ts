@@ -1,0 +1,66 @@
+/** The texts of a record that `decoded` and `anywhere` look at. Filters, the index and the command line must agree on them. */
+import { decodeEscapes, type Decoded } from '../../../lib/parsers/escapes.js';
+import type { RecordView } from './records.js';
+import { topicLabel } from './records.js';
+
+export type Text = Pick<RecordView, 'bytes' | 'start' | 'end'>;
+
+/** A line of JSON is often a string in another, so it is decoded twice. */
+export const decodingsMax = 2;
+
+/** Logboom and shippers add these themselves. A search for `error` must not find every line of error.log. */
+const unsearched = {
+  labels: new Set([topicLabel, 'file', 'filename', 'stream', 'facility']),
+  attributes: new Set([
+    'detected_level',
+    'parse_error',
+    'cut_bytes',
+    'severity_number',
+    'observed_time_unix_nano',
+    'facility',
+  ]),
+};
+
+export type FieldKind = keyof typeof unsearched;
+
+export const isSearched = (kind: FieldKind, name: string): boolean => !unsearched[kind].has(name);
+
+/** Such a pattern is compared with `name=value`. Any other sees only values, or `host` would find every record that has one. */
+export const namesField = (pattern: string): boolean => /\w=/.test(pattern);
+
+function makeRoom(): (bytes: number) => Buffer {
+  const usual = Buffer.allocUnsafe(64 * 1024);
+  return (bytes) => (bytes <= usual.length ? usual : Buffer.allocUnsafe(bytes));
+}
+
+const decodingRooms = Array.from({ length: decodingsMax }, makeRoom);
+const fieldRoom = makeRoom();
+
+/** Whether `test` holds for a decoded form of the text. A form lasts only for the call of `test`. */
+export function someDecoded(text: Text, test: (form: Decoded) => boolean): boolean {
+  let form: Decoded | undefined;
+  for (const room of decodingRooms) {
+    form = decodeEscapes(form ?? text, room);
+    if (form === undefined) return false;
+    if (test(form)) return true;
+    if (form.isFinal) break;
+  }
+  return false;
+}
+
+/** The value, or with a name `name=value`. It lasts until the next call. */
+export function textOfField(value: string, name?: string): Text {
+  const bytes = fieldRoom(3 * (value.length + (name?.length ?? 0)) + 1);
+  const start = name === undefined ? 0 : write(bytes, write(bytes, 0, name), '=');
+  return { bytes, start: 0, end: write(bytes, start, value) };
+}
+
+/** For short ASCII, a loop costs less than the call of `Buffer.write`. */
+function write(bytes: Buffer, start: number, text: string): number {
+  for (let at = 0; at < text.length; at += 1) {
+    const unit = text.charCodeAt(at);
+    if (unit >= 0x80 || text.length > 48) return start + bytes.write(text, start);
+    bytes[start + at] = unit;
+  }
+  return start + text.length;
+}
