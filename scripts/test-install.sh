@@ -24,6 +24,9 @@ try_package() {
   port=$(node -e "const s = net.createServer().listen(0, '127.0.0.1', () => (console.log(String(s.address().port)), s.close()))")
   node_modules/.bin/logboom server --port "$port" --http-port 0 --data-dir data --partitions 1 >server.log 2>&1 &
   server=$!
+  # On a busy machine the server takes longer to start than the client retries.
+  local deadline=$((SECONDS + 120))
+  until (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || ((SECONDS > deadline)); do sleep 0.2; done
   node --input-type=module - "$port" <<'JS' || { cat server.log && false; }
 import assert from 'node:assert/strict';
 import { LogboomClient } from 'logboom';
