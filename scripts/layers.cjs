@@ -74,6 +74,7 @@ const areas = {
       'config',
       'auth',
       'cluster',
+      'parsers',
       'pipelines/central.ts',
     ],
     restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],

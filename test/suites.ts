@@ -39,34 +39,40 @@ export const onlyInSoak = [
 
 /** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
 export const quickExamples = [
-  'integration/node/large-log',
   'integration/snapshots/append-to-bootstrap',
   'integration/third-party/curl',
-  'released/stored-data',
+  'released/stored-node',
 ];
 
-/** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over five seconds. */
+/** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
   'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,sql/sql}',
   'client/{consume/consumer,routing/routing}',
-  'cluster-sim/simulation',
+  'cluster-sim/{shrink,simulation}',
+  'collect/agent/{central/central-pipelines,delivery/real-server}',
+  'contracts/{disks,object-stores}',
   'core/object-store/file',
   'core/partition/archive/{snapshot-failures,snapshots}',
-  'core/partition/{consensus/storage-faults,install/peer-snapshots}',
+  'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
+  'core/partition/{apply/store-failures,replica/crashes}',
   'core/snapshot/faults',
   'core/state-store/leveldb/leveldb-power-loss',
   'core/transport/faults',
+  'core/wal/damage',
   'lib/own-logs/log-file',
-  'node/{node-lifecycle,node-limits,repository-findings}',
+  'lib/zstd/server-zstd',
+  'node/{many-partitions,node-lifecycle,node-limits,repository-findings}',
+  'server/api/{admin/diagnose-without-node-ca,agents/simulated-cluster}',
   'server/api/{local-api,streams/checkpoints,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
-  'services/export/{archive/pagination,exporter}',
-  'services/groups/{lag-metrics,node}',
+  'services/export/{archive/formats,archive/pagination,exporter,methods}',
+  'services/groups/{lag-metrics,members,node}',
   'services/protocols/kafka/{access,groups/membership,records/fetch,records/produce}',
-  'services/protocols/postgres/queries',
-  'services/protocols/{grpc/goaway,loki/grafana}',
+  'services/protocols/postgres/{connections,queries}',
+  'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,otlp/server}',
+  'services/query/{fan-out/fan-out,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer}',
-  'services/sql/{against-duckdb,archive,guard,limits}',
+  'services/sql/{against-duckdb,archive,guard,limits,tables}',
   'tooling/{layers,lint}',
   '{console,integration,kubernetes,released}/**',
 ];

@@ -1,4 +1,4 @@
-/** Lets a release write the data directories and the repository that stored-data.test.ts opens. */
+/** Lets a release write the data directories and the repository that stored-node.test.ts and stored-cluster.test.ts open. */
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -1,0 +1,69 @@
+/** Unpacks what a release stored, and checks it in today's build. pin/fixtures.pin.ts makes the fixtures. */
+import { readFileSync } from 'node:fs';
+import { expect } from 'vitest';
+import type { LogboomClient } from '../../../src/client/index.js';
+import type { ClusterHosts } from '../../integration/support/cluster-hosts.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { extractArchive } from './archive.js';
+import { lineOf, readContents, recordsOf, streamPartitions, type Recorded } from './contents.js';
+import { pinnedFile, type Release } from './releases.js';
+
+export const recordedIn = (release: Release, name: string): Recorded =>
+  JSON.parse(readFileSync(pinnedFile(release, `${name}.json`), 'utf8')) as Recorded;
+
+export function extract(release: Release, name: string, directory = temporaryDirectory()): string {
+  extractArchive(pinnedFile(release, `${name}.bin`), directory);
+  return directory;
+}
+
+export async function expectOpenedWhole(
+  cluster: ClusterHosts,
+  client: LogboomClient,
+  recorded: Recorded,
+): Promise<void> {
+  // Later builds may tell more fields of a stream. Lists must be equal in length.
+  expect(await readContents(client)).toMatchObject(recorded.streams);
+  expect((await client.cluster.describe()).clusterId).toBe(recorded.clusterId);
+  const { members, settings } = await client.cluster.membership();
+  expect(members).toHaveLength(cluster.hosts.length);
+  expect(Object.fromEntries(settings.map(({ name, value }) => [name, String(value)]))).toMatchObject(recorded.settings);
+
+  for (const [index, node] of cluster.hosts.entries()) {
+    // A read with a bound is answered by the replica of the node that is asked.
+    const own = node.client();
+    for (const { info, records } of recorded.streams) {
+      const { appliedLsn } = await client.readPage(info.name, { limit: 1 });
+      expect((await recordsOf(own, info.name, { minLsn: appliedLsn })).map(lineOf)).toEqual(records);
+    }
+    for (const partition of [0, ...streamPartitions]) {
+      expect((await client.cluster.verifyPartition(partition, { node: index + 1 })).damaged).toEqual([]);
+    }
+    // A replica that gave up its files and fetched a snapshot would serve the same records.
+    expect((await node.metrics()).sum('logboom_bootstraps_total')).toBe(0);
+    expect(node.process.logLines.filter(({ level }) => level === 'error')).toEqual([]);
+  }
+}
+
+/** Readers, producers and writers continue where they were. */
+export async function expectToGoOn(client: LogboomClient, { streams, pageToken }: Recorded): Promise<void> {
+  const [next] = await client.readPage(pageToken.stream, { pageToken: pageToken.token, limit: 1 });
+  expect(next?.seq).toBe(pageToken.seq);
+
+  for (const { info, producers } of streams) {
+    const { name, fencingToken } = info;
+    let { nextSeq } = info;
+    if (fencingToken !== '') {
+      const stale = client.append(name, ['refused'], { fencingToken: 'first' });
+      await expect(stale).rejects.toMatchObject({ reason: 'FENCING_TOKEN_MISMATCH' });
+    }
+    for (const [id, { epoch, nextRecordNumber }] of Object.entries(producers)) {
+      const append = (firstRecordNumber: number): Promise<unknown> =>
+        client.append(name, ['of a producer'], { producer: { id, epoch, firstRecordNumber } });
+      await expect(append(nextRecordNumber + 1)).rejects.toMatchObject({ reason: 'PRODUCER_GAP' });
+      expect(await append(nextRecordNumber)).toMatchObject({ firstSeq: nextSeq++, repeated: false });
+    }
+    await client.append(name, ['after the upgrade'], { fencingToken, expectedNextSeq: nextSeq });
+    const [appended] = await client.readPage(name, { fromSeq: nextSeq });
+    expect(appended?.text).toBe('after the upgrade');
+  }
+}
