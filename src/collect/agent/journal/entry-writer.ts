@@ -1,6 +1,7 @@
 /** Makes a record of an entry. Its MESSAGE goes through the pipeline's parser, and the other fields join what that finds. */
 import { StringDecoder } from 'node:string_decoder';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
+import { levelOfLine } from '../../../lib/parsers/level-of-line.js';
 import { severityNames } from '../../../lib/parsers/syslog.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
@@ -18,7 +19,6 @@ const labelSetsMax = 1000;
 /** However long a message is, it leaves the fields this share of a record. */
 const fieldShare = 1 / 8;
 const noMessage: JournalField = { name: 'MESSAGE', value: Buffer.alloc(0), cutBytes: 0 };
-const levels = severityNames.map((level): JournalField => ({ name: 'level', value: Buffer.from(level), cutBytes: 0 }));
 
 export class EntryWriter {
   readonly limits: RecordLimits;
@@ -93,10 +93,18 @@ function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined
   return micros === undefined ? undefined : BigInt(micros) * 1000n;
 }
 
+/** journald gives `info` to all that a service prints, so there a level that the line states is the better one. */
+function levelOf(entry: JournalEntry, message: Buffer): string | undefined {
+  const given = severityNames[priorityOf(entry) ?? severityNames.length];
+  if (given !== 'info' || textOf(entry, '_TRANSPORT') !== 'stdout') return given;
+  const stated = levelOfLine(message, 0, message.length, given);
+  return stated === 'warn' ? 'warning' : stated;
+}
+
 /** They have different names, and values in UTF-8. A name of the journal has no dot, so the suffixes hide no other field. */
 function attributesOf(entry: JournalEntry, message: JournalField): JournalField[] {
-  const level = levels[priorityOf(entry) ?? levels.length];
-  const attributes = level ? [level] : [];
+  const level = levelOf(entry, message.value);
+  const attributes: JournalField[] = level ? [{ name: 'level', value: Buffer.from(level), cutBytes: 0 }] : [];
   const counts = new Map<string, number>();
   for (const field of entry) {
     const count = (counts.get(field.name) ?? 0) + 1;

@@ -99,6 +99,17 @@ test("systemd's message has the unit that it tells of, and the time when it was 
   expect(record.timeNanos).toBe(1700000000000001000n);
 });
 
+test.each([
+  ['stdout', '6', '{"level":50,"msg":"failed"}', 'error'],
+  ['stdout', '6', 'level=warn msg=slow', 'warning'],
+  ['stdout', '6', 'finished without an error', 'info'],
+  ['stdout', '3', 'level=info', 'error'],
+  ['journal', '6', 'level=error', 'info'],
+])('by %s with priority %s, %s has the level %s', async (transport, priority, message, level) => {
+  const { attributes } = await recordOf({ _TRANSPORT: transport, PRIORITY: priority, MESSAGE: message });
+  expect(attributes['level']).toBe(level);
+});
+
 test("a parser's level and time win, and its fields hide none of the journal's", async () => {
   const parsing = { parser: 'logfmt', time: 'at' };
   const record = await recordOf(
