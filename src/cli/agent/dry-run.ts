@@ -9,6 +9,7 @@ import type { Labels, Loss } from '../../collect/agent/common/source.js';
 import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import type { PrintedRecord } from '../../collect/agent/delivery/dry-run.js';
 import { dryRun, overSamples } from '../../collect/agent/dry-run.js';
+import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
 import { asData, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
@@ -18,6 +19,8 @@ import type { CommandIo } from '../common/io.js';
 import { fieldText } from '../output/record-output.js';
 import { configurationOf, kindOf, withAgentHint } from './flags.js';
 import type { AgentFlags } from './flags.js';
+
+const hintedRecordsMax = 1000;
 
 export async function printDryRun(io: CommandIo, names: readonly string[], command: Command): Promise<void> {
   const flags = command.opts<AgentFlags>();
@@ -61,6 +64,7 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
   const { palette, output, signal } = context;
   const isJson = context.format === 'json';
   const totals = { records: 0, losses: 0 };
+  const hints = new Set<string>();
   let text = '';
   let heading = '';
   const flush = async (): Promise<void> => {
@@ -74,6 +78,8 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
     {
       record(record) {
         totals.records += 1;
+        if (!isJson && totals.records <= hintedRecordsMax)
+          for (const hint of hintsFor(record, settings)) hints.add(hint);
         const labels = pipes.named(record.labels);
         if (isJson) return void (text += jsonLine(recordJson({ ...record, labels })));
         const source = `${record.topic} {${Object.entries(labels)
@@ -100,9 +106,22 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
   await flush();
   if (output.closed.aborted) return;
   if (signal.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the input was not read to its end');
+  for (const hint of hints) context.note(hint);
   const forLedger = totals.losses > 0 ? `, ${totals.losses} for the loss ledger` : '';
   context.note(`${plural(totals.records, 'record')}${forLedger}; nothing was stored`);
   if (problems.length > 0) throw new CommandError('SOURCE_UNREADABLE', problems.slice(0, 10).join('; '));
+}
+
+function* hintsFor({ topic, value, timeNanos }: PrintedRecord, { pipelines }: AgentSettings): Generator<string> {
+  const saysNothing = pipelines.some(({ topic: own, time }) => own === topic && !time?.mode && !time?.field);
+  if (
+    saysNothing &&
+    timeNanos === undefined &&
+    new EventTimeFinder({ nowMs: Date.now() }).findInLine(value, 0, value.length)
+  )
+    yield 'the lines have times of their own; to search by them, give --time auto, or "time: auto" in the pipeline or for the topic';
+  const list = /^\{\s*"(records|events|value)":\s*\[\s*\{/i.exec(value.toString('latin1', 0, 100))?.[1];
+  if (list !== undefined) yield `for a record of each event in "${list}", give --records-field ${list}`;
 }
 
 function recordJson({ topic, labels, value, attributes, timeNanos }: PrintedRecord): object {

@@ -8,6 +8,7 @@ import { readSettings } from '../../collect/agent/config/settings.js';
 import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import { Field, FieldError } from '../../server/pipelines/field.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { CommonOptions } from '../common/context.js';
@@ -26,6 +27,9 @@ export interface AgentFlags extends CommonOptions {
   readonly encoding?: string;
   readonly parser?: string;
   readonly multiline?: string;
+  readonly recordsField?: string;
+  readonly time?: string;
+  readonly timeZone?: string;
   readonly containers?: boolean;
   readonly journald?: boolean;
   readonly journaldDirectory?: string;
@@ -49,6 +53,7 @@ const flagNames: Readonly<Record<string, string>> = {
   bandwidth: '--max-bandwidth',
   level: '--log-level',
   file: '--log-file',
+  zone: '--time-zone',
   paths: 'a glob',
   journald: '--journald-directory',
   tls: '--tls-cert, --tls-key',
@@ -95,9 +100,14 @@ export function configurationOf(
 function flagOf({ path: steps }: FieldError): string {
   const keys = steps.filter((step) => typeof step === 'string');
   const isSection = (key: string): boolean => ['pipelines', 'files', 'limits', 'containers', 'log'].includes(key);
-  const key = keys.find((each) => !isSection(each)) ?? 'parser';
-  const flag = flagNames[key] ?? `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+  const inner = keys[0] === 'pipelines' ? keys.find((each) => each === 'zone' || each === 'recordsField') : undefined;
+  const key = inner ?? keys.find((each) => !isSection(each)) ?? 'parser';
+  const flag = flagNamed(key);
   return key === 'labels' ? [flag, ...keys.slice(1)].join(' ') : flag;
+}
+
+function flagNamed(key: string): string {
+  return flagNames[key] ?? `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
 function homeOf(env: CommandIo['env']): string {
@@ -122,15 +132,17 @@ function labelsOf(given: readonly string[]): object {
 }
 
 function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string | undefined): object[] {
-  const { exclude, encoding, parser, containers = false, journald = false } = flags;
+  const { exclude, encoding, containers = false, journald = false } = flags;
   if (globs.length === 0) {
     const forFiles = [
       'exclude',
       'encoding',
-      ...(containers || journald ? [] : (['topic', 'parser', 'multiline'] as const)),
+      ...(containers || journald
+        ? []
+        : (['topic', 'parser', 'multiline', 'recordsField', 'time', 'timeZone'] as const)),
     ] as const;
     const unused = forFiles.find((name) => flags[name] !== undefined);
-    if (unused) throw new UsageError(`--${unused} needs files: give a glob, such as '/var/log/app/*.log'`);
+    if (unused) throw new UsageError(`${flagNamed(unused)} needs files: give a glob, such as '/var/log/app/*.log'`);
     if (!containers && !journald) return [];
   }
   const meant = topic === undefined ? nearestName(globs[0] ?? '', ['status', 'list']) : undefined;
@@ -139,15 +151,28 @@ function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string 
     throw new UsageError(
       `${globs[0] ?? (containers ? '--containers' : '--journald')} needs a topic: give --topic NAME`,
     );
-  const multiline = multilineOf(flags.multiline);
+  const parsing = { parser: parserOf(flags), multiline: multilineOf(flags.multiline), time: timeOf(flags) };
   const files = { paths: globs.map(globOf), exclude, encoding };
   return [
-    ...(globs.length > 0 ? [{ name: 'files', topic, files, parser, multiline }] : []),
-    ...(containers ? [{ name: 'containers', topic, containers: 'all', parser, multiline }] : []),
-    ...(journald
-      ? [{ name: 'journald', topic, journald: { directory: flags.journaldDirectory }, parser, multiline }]
-      : []),
+    ...(globs.length > 0 ? [{ name: 'files', topic, files, ...parsing }] : []),
+    ...(containers ? [{ name: 'containers', topic, containers: 'all', ...parsing }] : []),
+    ...(journald ? [{ name: 'journald', topic, journald: { directory: flags.journaldDirectory }, ...parsing }] : []),
   ];
+}
+
+function parserOf({ parser, recordsField }: AgentFlags): string | object | undefined {
+  if (recordsField === undefined) return parser;
+  if (parser === undefined || parser.toLowerCase() === 'json') return { json: { recordsField } };
+  throw new UsageError(`--records-field is for JSON, and cannot be used with --parser ${parser}`);
+}
+
+/** A mistyped mode must not pass for the name of a field, so only a pipeline can name one. */
+function timeOf({ time: mode, timeZone: zone }: AgentFlags): object | undefined {
+  if (mode !== undefined && ![...timeModes, 'none'].includes(mode.toLowerCase()))
+    throw new UsageError(
+      `--time: "${mode}" is not ${timeModes.join(', ')} or none; a pipeline in --config can name a field`,
+    );
+  return (mode ?? zone) === undefined ? undefined : { mode, zone };
 }
 
 /** A mistyped preset is a valid pattern too, which would join a whole file into one record. */

@@ -10,6 +10,8 @@ export interface LineConsumer {
   readonly isFull: boolean;
   /** When this throws, the position stays before the line. */
   take(line: LineReader, record: GenerationRecord): void;
+  /** Told of the file that the next lines come from. */
+  onFile?(file: LogFile): void;
   /** Told of each chunk, before its lines. */
   onChunk?(bytes: number): void;
 }

@@ -1,4 +1,5 @@
 import { ContentError } from '../../lib/content/content-error.js';
+import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import type { Loss } from './events.js';
 import type { Generation } from './generation.js';
 import type { LogFile } from './log-file.js';
@@ -7,6 +8,8 @@ import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
 import type { Tracker } from './tracker.js';
 
 export interface ReadingOptions extends ReaderOptions {
+  /** A file that is no text goes to `onDamage`. */
+  readonly refusesNotText?: boolean;
   /** How long a rotated file must be left alone before its end ends a line. */
   readonly halfLineMs: number;
   /** Whether the end of a file ends a line, although no newer file has replaced it. */
@@ -35,6 +38,23 @@ export class Reading {
   /** Frees the memory of its reader. The next read begins at its position. */
   forget(generation: Generation): void {
     this.#readers.delete(generation);
+  }
+
+  /** Why a live file is not read, also if an earlier run has refused it. */
+  async refusal(tracker: Tracker): Promise<string | undefined> {
+    for (const { record, entry, file } of tracker.generations) {
+      if (!entry?.isLive || record.position.offset > 0 || record.finishedStamp === undefined || record.isHistory)
+        continue;
+      const kind = file && (await this.#describeNotText(file));
+      if (kind) return `${record.path} ${kind}`;
+    }
+    return undefined;
+  }
+
+  async #describeNotText(file: LogFile): Promise<string | undefined> {
+    if (!this.#options.refusesNotText) return undefined;
+    const head = await (file.isOpaque ? file.bytesBefore(notTextHeadBytes, notTextHeadBytes) : file.head());
+    return describeNotText(head, this.#options.encoding);
   }
 
   /** `waiting`: newer files wait for the last line of a rotated one. */
@@ -68,6 +88,9 @@ export class Reading {
     let reader = this.#readers.get(generation);
     this.#readers.delete(generation);
     try {
+      const kind = startOffset === 0 ? await this.#describeNotText(file) : undefined;
+      if (kind !== undefined) throw new ContentError('FORMAT_UNSUPPORTED', kind);
+      consumer.onFile?.(file);
       if (reader?.file !== file) reader = await GenerationReader.open(file, record, this.#options);
       if (!reader) return 'stale';
       const outcome = await reader.read(consumer, endsLine);

@@ -10,6 +10,8 @@ export interface LineReaderOptions {
   readonly binary?: boolean | undefined;
   /** A long run of NULs, as a power loss leaves it, ends a line and is passed over. */
   readonly skipsHoles?: boolean | undefined;
+  /** A longer line is not cut, but comes in pieces of about this size, each with its own `offset`. */
+  readonly pieceBytes?: number | undefined;
 }
 
 /** Where reading resumes. */
@@ -47,6 +49,8 @@ export class LineReader {
   end = 0;
   /** The size of the current line if it is over the limit, otherwise 0. Such a line is cut, before a character of UTF-8. */
   oversizeBytes = 0;
+  /** The current line is a piece, and more of its line follows. */
+  isPartial = false;
   warning: LineWarning | undefined;
   /** The number of the current line, from 1, counted from where this reader began. */
   lineNumber = 0;
@@ -119,11 +123,13 @@ export class LineReader {
   }
 
   #open(head: Buffer): { splitter: LineSplitter; markBytes: number } {
-    const { lineBytesMax, encoding, binary, skipsHoles } = this.#options;
+    const { lineBytesMax, encoding, binary, skipsHoles, pieceBytes } = this.#options;
     const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
     const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
-    this.#splitter = new LineSplitter(encodedBytesMax, lineFeedOf(name), skipsHoles);
+    // A piece has whole code units, and stays within the limit at twice its size and three bytes of UTF-8 for each.
+    const evenPieceBytes = pieceBytes && Math.max(2, Math.min(pieceBytes, lineBytesMax / 6) & ~1);
+    this.#splitter = new LineSplitter(encodedBytesMax, lineFeedOf(name), skipsHoles, evenPieceBytes);
     return { splitter: this.#splitter, markBytes };
   }
 
@@ -133,7 +139,8 @@ export class LineReader {
     this.end = splitter.end;
     this.oversizeBytes = splitter.oversizeBytes;
     this.warning = undefined;
-    this.lineNumber += 1;
+    if (!this.isPartial) this.lineNumber += 1;
+    this.isPartial = splitter.isPartial;
     if (this.#decoder) this.#convert(this.#decoder);
     if (this.oversizeBytes > 0) this.#cut();
     if (this.lineNumber === 1 && this.#beganAtStart && !this.#options.binary)

@@ -24,6 +24,9 @@ export class LineSplitter {
   consumedBytes = 0;
   /** The NULs that were passed over before the line. */
   holeBytes = 0;
+  /** The line is a piece of a longer one, and more of that follows. */
+  isPartial = false;
+  readonly #pieceBytes: number;
   readonly #skipsHoles: boolean;
   /** Where the next hole of the chunk begins, or the chunk's length. */
   #holeAt = 0;
@@ -41,8 +44,10 @@ export class LineSplitter {
   /**
    * @param lineFeed one byte, or the two of UTF-16
    * @param skipsHoles a long run of NULs ends a line too, and belongs to none
+   * @param pieceBytes a longer line comes in pieces of up to twice this size
    */
-  constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n'), skipsHoles = false) {
+  constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n'), skipsHoles = false, pieceBytes = Infinity) {
+    this.#pieceBytes = pieceBytes;
     this.#skipsHoles = skipsHoles;
     this.#lineBytesMax = lineBytesMax;
     this.#lineFeed = lineFeed;
@@ -80,13 +85,15 @@ export class LineSplitter {
     if (from >= chunk.length) return false;
     const found = this.#lineFeed.length === 1 ? chunk.indexOf(10, from) : this.#findWideLineFeed(from);
     const hasLineFeed = found >= 0 && found < this.#holeAt;
-    const end = hasLineFeed ? found : this.#holeAt;
+    const lineEnd = hasLineFeed ? found : this.#holeAt;
+    const end = this.#partBytes + lineEnd - from > this.#pieceBytes ? this.#pieceEnd(from, lineEnd) : lineEnd;
+    this.isPartial = end < lineEnd;
     if (end === chunk.length) {
       this.#keep(chunk.subarray(from));
       this.#position = chunk.length;
       return false;
     }
-    const lineFeedBytes = hasLineFeed ? this.#lineFeed.length : 0;
+    const lineFeedBytes = hasLineFeed && !this.isPartial ? this.#lineFeed.length : 0;
     this.#position = end + lineFeedBytes;
     this.consumedBytes += lineFeedBytes;
     if (this.#partBytes === 0) this.#take(chunk, from, end - from);
@@ -100,10 +107,22 @@ export class LineSplitter {
   /** At the end of the input: what follows the last LF; false when nothing does. */
   finish(): boolean {
     if (this.incompleteBytes === 0) return false;
+    this.isPartial = false;
     this.#keep(this.#halfUnit);
     this.#halfUnit = noBytes;
     this.#takeParts();
     return true;
+  }
+
+  /** Each piece is decoded by itself, so it ends before a character such as a space or a comma, which is part of no other. */
+  #pieceEnd(from: number, lineEnd: number): number {
+    const unitBytes = this.#lineFeed.length;
+    const low = this.#lineFeed.indexOf(10);
+    const least = from + this.#pieceBytes - this.#partBytes;
+    const last = Math.min(lineEnd, least + this.#pieceBytes);
+    for (let at = Math.max(from, least); at < last; at += unitBytes)
+      if ((this.#chunk[at + low] as number) < 0x30 && (unitBytes === 1 || this.#chunk[at + 1 - low] === 0)) return at;
+    return last;
   }
 
   /** At an odd position the same two bytes are halves of two other characters. */

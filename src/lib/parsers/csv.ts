@@ -37,6 +37,22 @@ export function splitCsv(
   return undefined;
 }
 
+/** As `splitCsv`, for formats in which a quote is text. */
+export function splitUnquoted(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  delimiter: number,
+  keys: readonly FieldKey[],
+  fields: Fields,
+): void {
+  for (let at = start, cell = 0; at <= end; at += 1, cell += 1) {
+    const cellStart = at;
+    while (at < end && bytes[at] !== delimiter) at += 1;
+    fields.add(keys[cell] ?? unnamed, bytes, cellStart, at);
+  }
+}
+
 /** Whether a line ends within a quoted cell, so that the row goes on in the next. @param isInQuotes at its start */
 export function endsInQuotes(
   bytes: Buffer,

@@ -10,6 +10,10 @@ export interface JsonEventsOptions {
   readonly eventBytesMax: number;
   /** The key of the wrapper's list, with dots if it is nested. An object without it is an event itself. */
   readonly recordsField?: string | undefined;
+  /** A blank line outside lists and objects is given as text. */
+  readonly keepsBlankLines?: boolean;
+  /** While it answers true, the sink gets nothing and input is held. The caller then uses `catchUp` before it gives more. */
+  readonly isFull?: () => boolean;
 }
 
 /**
@@ -32,6 +36,7 @@ export interface JsonEventsState {
   mode: 'between' | 'object' | 'closed' | 'text';
   /** How many of the held bytes were read. */
   readBytes: number;
+  isBehind: boolean;
   cutBytes: number;
   /** How many objects of a wrapper are open around the current list; -1 outside a list. */
   listDepth: number;
@@ -74,6 +79,8 @@ const broken = 'not a JSON object: it is broken or incomplete';
 const tooLarge = 'the JSON object is larger than a record; if it wraps a list of events, name the records field';
 
 export class JsonEvents {
+  /** The problem of the lines of an object that is too large. */
+  static readonly tooLarge: string = tooLarge;
   readonly #options: JsonEventsOptions;
   readonly #sink: JsonEventSink;
   #state = initialState();
@@ -99,10 +106,15 @@ export class JsonEvents {
     return this.#end === this.#start && mode === 'between' && beginsLine && listDepth < 0 && brokenIndentation < 0;
   }
 
+  /** It has stopped because the sink was full. */
+  get isBehind(): boolean {
+    return this.#state.isBehind;
+  }
+
   /** Takes the next bytes of UTF-8, which may end anywhere. */
   push(bytes: Buffer, start = 0, end: number = bytes.length): void {
     this.#append(bytes, start, end);
-    this.#run();
+    this.catchUp();
   }
 
   /** Takes a line, or the rest of one, that comes without its line feed. */
@@ -114,9 +126,10 @@ export class JsonEvents {
   /** Gives all that is held, at the end of the input or after a long silence. An open list may still go on. */
   flush(): void {
     if (this.heldBytes > 0 && this.#bytes[this.#end - 1] !== lineFeed) this.push(lineEnd);
-    while (this.heldBytes > 0) {
+    else this.catchUp();
+    while (this.heldBytes > 0 && !this.isBehind) {
       this.#giveUp(broken);
-      this.#run();
+      this.catchUp();
     }
   }
 
@@ -142,9 +155,12 @@ export class JsonEvents {
     this.#end += bytes.copy(this.#bytes, this.#end, start, end);
   }
 
-  #run(): void {
+  /** Reads what is held, as far as the sink has room. */
+  catchUp(): void {
     const state = this.#state;
     for (let goesOn = true; goesOn;) {
+      state.isBehind = this.heldBytes > 0 && this.#options.isFull?.() === true;
+      if (state.isBehind) return;
       if (state.mode === 'between') goesOn = this.#readBetween();
       else if (state.mode === 'object') goesOn = this.#readObject();
       else if (state.mode === 'closed') goesOn = this.#readBehindObject();
@@ -165,7 +181,10 @@ export class JsonEvents {
     const at = this.#skipBlanks(this.#start);
     const byte = this.#byteAt(at);
     if (byte < 0) return false;
-    if (byte === lineFeed) return this.#passTo(at + 1);
+    if (byte === lineFeed) {
+      if (this.#options.keepsBlankLines && state.beginsLine && state.listDepth < 0) this.#give(at, notAnObject);
+      return this.#passTo(at + 1);
+    }
     // A byte order mark may begin any line, since files are joined with cat.
     if (byte === 0xef && this.#byteAt(at + 1) !== lineFeed && at + 3 > this.#end) return false;
     if (byte === 0xef && this.#byteAt(at + 1) === 0xbb && this.#byteAt(at + 2) === 0xbf)
@@ -401,6 +420,7 @@ function initialState(): JsonEventsState {
   return {
     mode: 'between',
     readBytes: 0,
+    isBehind: false,
     cutBytes: 0,
     listDepth: -1,
     beginsLine: true,

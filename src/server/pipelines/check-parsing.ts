@@ -30,6 +30,7 @@ interface CompiledParsing {
   /** Undefined also for CSV, whose parser depends on the file, and for a module. */
   readonly parser: FieldParser | undefined;
   readonly time: CompiledTime | undefined;
+  readonly zone: TimeZone;
 }
 
 interface CompiledParser {
@@ -54,10 +55,21 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
       ['multiline'],
       'cannot be used with CSV, which joins the lines of a quoted cell itself; remove it',
     );
-  if (time !== undefined && parser === undefined)
+  if (multiline !== undefined && parser?.type === 'json' && parser.recordsField !== undefined)
+    throw new FieldError(
+      ['multiline'],
+      'cannot be used with a records field, since the parser joins lines itself; remove it',
+    );
+  if (time?.field !== undefined && parser === undefined)
     throw new FieldError(['time'], 'a line has no fields without a parser; add one');
   const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser, time?.zone));
-  return { rule: multiline && compileRule(multiline), parser: compiled.parser, time: compileTime(time, compiled) };
+  const zone = zoneNamed(time?.zone);
+  return {
+    zone,
+    rule: multiline && compileRule(multiline),
+    parser: compiled.parser,
+    time: compileTime(time, compiled, zone),
+  };
 }
 
 function compileRule({ preset, start }: Multiline): LineRule {
@@ -104,12 +116,16 @@ function checkCsv({ columns, delimiter }: Parser & { type: 'csv' }): void {
   }
 }
 
-function compileTime(given: EventTime | undefined, { names, time: own }: CompiledParser): CompiledTime | undefined {
-  const field = (given ?? own)?.field;
+function compileTime(
+  given: EventTime | undefined,
+  { names, time: own }: CompiledParser,
+  zone: TimeZone,
+): CompiledTime | undefined {
+  const field = given?.field ?? own?.field;
   if (field === undefined) return undefined;
   if (names?.includes(field) === false)
     throw new FieldError(['time', 'field'], `the parser has no field "${field}"; it has ${names.join(', ')}`);
-  const context = { zone: zoneNamed(given?.zone), nowMs: Date.now };
+  const context = { zone, nowMs: Date.now };
   if (given?.layout !== undefined)
     return { field, read: at(['time', 'layout'], () => timeReader(given.layout, context)) };
   try {
@@ -117,7 +133,7 @@ function compileTime(given: EventTime | undefined, { names, time: own }: Compile
   } catch (error) {
     // Apache can log a part of a time, such as the hour alone. The line is parsed all the same.
     if (!(error instanceof FormatError)) throw error;
-    return given && { field, read: timeReader(undefined, context) };
+    return given?.field === undefined ? undefined : { field, read: timeReader(undefined, context) };
   }
 }
 

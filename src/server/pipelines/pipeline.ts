@@ -1,4 +1,5 @@
 /** A pipeline, as it is after validation: a source, how its lines become records, and a topic. */
+import type { TimeMode } from '../../lib/parsers/event-time/finder.js';
 
 export interface PipelineSpec {
   readonly name: string;
@@ -81,7 +82,9 @@ export interface Multiline {
 }
 
 export type Parser =
-  | { readonly type: 'json' | 'logfmt' | 'syslog' }
+  /** `recordsField` is the key of the list of events in a wrapper. */
+  | { readonly type: 'json'; readonly recordsField?: string | undefined }
+  | { readonly type: 'logfmt' | 'syslog' }
   | { readonly type: 'csv'; readonly columns?: readonly string[] | undefined; readonly delimiter?: string | undefined }
   | { readonly type: 'regex'; readonly pattern: string }
   /** The text of `log_format` or `LogFormat`, or the name of a format that the program ships with. */
@@ -90,7 +93,9 @@ export type Parser =
   | { readonly type: 'module'; readonly path: string };
 
 export interface EventTime {
-  readonly field: string;
+  /** Without a mode and a field, the format's own time or the topic's setting applies. */
+  readonly mode?: TimeMode | 'none' | undefined;
+  readonly field?: string | undefined;
   /** As for strptime, or the name of a common layout. Without one, the layout is recognised. */
   readonly layout?: string | undefined;
   /** For times that name no zone. */

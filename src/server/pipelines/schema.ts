@@ -1,4 +1,5 @@
 /** The written form of pipelines (docs/send/agent.md): from plain data to `Pipeline`. */
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
 import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
@@ -15,6 +16,8 @@ const pipelineHints = {
   groups: 'it is for `logboom pipeline apply`; an agent names its "group" at the top of its file',
   stream: 'did you mean topic?',
   format: 'did you mean parser?',
+  timeZone: 'write time: {mode: auto, zone: ZONE}',
+  recordsField: 'write parser: {json: {recordsField: NAME}}',
   timestamp: 'did you mean time?',
 };
 
@@ -69,12 +72,15 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
   if (pipeline.topic.startsWith('logboom.')) topic?.refuseValue('begins with "logboom.", as only system topics do');
   if (type === 'journald') {
     multiline?.refuse('is for files and containers; each entry of the journal is one record');
+    if (pipeline.parser?.type === 'json' && pipeline.parser.recordsField !== undefined)
+      parser?.refuse('a records field is for files and containers; each entry of the journal is one record');
     if (pipeline.parser?.type === 'csv' && !pipeline.parser.columns)
       parser?.refuse('the journal has no header row; name the columns, as in {csv: {columns: [level, text]}}');
   }
   if ('listen' in pipeline.source)
     (multiline ?? parser ?? time)?.refuse(`is for files and containers; ${type} brings its own records and fields`);
-  if (!parser) time?.refuse('needs a "parser", which finds the field');
+  if (!parser && pipeline.time?.field !== undefined)
+    time?.refuse('needs a "parser", which finds the field; or write "time: auto"');
   try {
     checkParsing(pipeline);
   } catch (error) {
@@ -110,7 +116,10 @@ function readParser(field: Field, place: LocalPlace | undefined): Parser {
   if (type === undefined || second !== undefined) field.refuse(`needs exactly one parser; ${hint}`);
   const options = given?.[type]?.value === null ? undefined : given?.[type];
   switch (type) {
-    case 'json':
+    case 'json': {
+      const recordsField = options?.fields(['recordsField']).recordsField?.line();
+      return recordsField === undefined ? { type } : { type, recordsField };
+    }
     case 'logfmt':
     case 'syslog':
       if (options && !(options.isMap && options.entries().length === 0))
@@ -137,15 +146,19 @@ function readParser(field: Field, place: LocalPlace | undefined): Parser {
   }
 }
 
-function readTime(field: Field): EventTime {
-  const given = field.isMap
-    ? field.fields(['field', 'layout', 'zone'], { format: 'did you mean layout?', timezone: 'did you mean zone?' })
-    : { field };
-  return {
-    field: (given.field ?? field.refuse('needs "field", the name of the parsed field that has the time')).line(),
-    layout: given.layout?.text(),
-    zone: given.zone?.line(),
-  };
+const modes = [...timeModes, 'none'] as const;
+
+/** `auto`, the name of a field, or `{mode, field, layout, zone}`. */
+function readTime(time: Field): EventTime {
+  const hints = { format: 'did you mean layout?', timezone: 'did you mean zone?' };
+  const isMode = modes.some((word) => word === time.value);
+  const { mode, field, layout, zone } = time.isMap
+    ? time.fields(['mode', 'field', 'layout', 'zone'], hints)
+    : { mode: isMode ? time : undefined, field: isMode ? undefined : time };
+  if (!field && (layout || !(mode ?? zone)))
+    time.refuse('needs "field", the name of the parsed field that has the time');
+  if (mode?.word(modes) === 'none') field?.refuse('cannot be used with the mode none; remove one of them');
+  return { mode: mode?.word(modes), field: field?.line(), layout: layout?.text(), zone: zone?.line() };
 }
 
 /** The same text for pipelines that are the same, however they were written. */

@@ -101,7 +101,7 @@ spec:
                   description: 'json, logfmt, csv, nginx, apache, syslog, or one with options, such as {regex: PATTERN}.'
                   x-kubernetes-preserve-unknown-fields: true
                 time:
-                  description: 'The parsed field that has the event time, or {field, layout, zone}.'
+                  description: 'auto, the parsed field that has the event time, or {mode, field, layout, zone}.'
                   x-kubernetes-preserve-unknown-fields: true
             status:
               type: object

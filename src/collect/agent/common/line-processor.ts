@@ -9,6 +9,8 @@ export interface Line {
   readonly offset: number;
   /** Its size before it was cut, or 0. */
   readonly oversizeBytes: number;
+  /** It is a piece of a line, of which more follows. */
+  readonly isPartial?: boolean;
   readonly warning: string | undefined;
 }
 
@@ -18,8 +20,15 @@ export interface LineProcessor {
   beginFile(): void;
   /** It lacks a CSV file's header. If the next line is not the first of its file, `readHeader` should come before it. */
   readonly needsHeader: boolean;
-  /** Takes the first lines of the current file, as far as it needs them, and makes no records of them. */
-  readHeader(lines: Iterable<Line>): void;
+  /** Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them. */
+  readHeader(lines: Iterable<Line>, endOffset?: number): void;
+  /** A longer line should come in pieces, because it may hold many records. Undefined when it takes no pieces. */
+  readonly pieceBytes: number | undefined;
+  /** A line or a flush had more records than the output took. `catchUp` must write them before the source goes on or ends. */
+  readonly isBehind: boolean;
+  catchUp(out: RecordOutput): void;
+  /** Takes the modification time of the current file, for dates without a year. */
+  setWrittenMs(writtenMs: number): void;
   /** A CR at the end of the line is dropped. */
   push(line: Line, out: RecordOutput): void;
   /** How long the source must be silent before `flush` is due; undefined while it would write nothing but at the end. */

@@ -14,10 +14,17 @@ export interface RecordLimits {
   readonly attributeBytes: number;
 }
 
+/** A topic's setting for event times. It is the same object for as long as it does not change. */
+export interface TopicTime {
+  readonly time?: string | undefined;
+  readonly timeZone?: string | undefined;
+}
+
 /** Takes records. It copies the bytes at once. */
 export interface RecordOutput {
   /** The turn is over. The few records that the current line completes are still taken. */
   readonly isFull: boolean;
+  readonly topicTime?: TopicTime | undefined;
   /** Labels are told apart by identity first: keep the object for as long as they stay the same. */
   write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void;
   /** Adds an attribute to the record that `write` is called for next. The value is UTF-8. */

@@ -95,6 +95,7 @@ export class FileSource implements AgentSource {
   #hasBacklog = false;
   #turnBytes = turnBytes;
   #isClosed = false;
+  #refusal: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   #lineAtMs = performance.now();
   #goneAtMs: number | undefined;
@@ -174,16 +175,18 @@ export class FileSource implements AgentSource {
   restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
     return this.#follower.use(() => {
       const { path, pipeline, labels, format, encoding, resources } = this.#options;
+      const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
       const reading = new Reading({
         lineBytesMax: limits.recordBytes,
         encoding,
+        pieceBytes: processor.pieceBytes,
+        refusesNotText: format === 'plain',
         skipsHoles: true,
         leavesTrail: true,
         halfLineMs: resources.timings.halfLineMs,
         isComplete: (generation, file) => this.#isAtRest || this.#lineFeedWaitMs(generation, file) <= 0,
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
-      const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
       const writer = new CheckpointWriter(saved);
       this.#run = { processor, reading, writer, saved: filesOf(saved, path), mayNeedHeader: true };
       this.stored(saved);
@@ -221,7 +224,7 @@ export class FileSource implements AgentSource {
   }
 
   status(): SourceStatus {
-    const { unreadBytes, problem } = this.#follower;
+    const { unreadBytes, problem = this.#refusal } = this.#follower;
     return { pipeline: this.#options.pipeline.name, labels: this.#options.labels, unreadBytes, problem };
   }
 
@@ -255,10 +258,13 @@ export class FileSource implements AgentSource {
     if (run.mayNeedHeader) await this.#readHeader(run);
 
     const consumer = new ProcessorFeed(processor, out, labels, this.#turnBytes);
-    const outcome = await run.reading.readAll(tracker, consumer);
+    processor.catchUp(out);
+    const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
+    const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
+    this.#refusal = await run.reading.refusal(tracker);
     if (consumer.hasTaken) this.#lineAtMs = performance.now();
     // The reader may be gone by the next turn, which must then get further into a very long line.
-    this.#turnBytes = outcome === 'full' && !consumer.hasTaken ? 2 * this.#turnBytes : turnBytes;
+    this.#turnBytes = outcome === 'full' && !consumer.hasTaken && !out.isFull ? 2 * this.#turnBytes : turnBytes;
     for (const loss of follower.losses.take()) out.loss({ ...loss, labels });
     if (outcome === 'stale') follower.notice();
     const hasMore =
@@ -277,7 +283,8 @@ export class FileSource implements AgentSource {
       const mayTimeOut = isDrained || this.#options.format !== 'plain';
       if (this.#isAtRest) processor.flush(out, true);
       else if (mayTimeOut && this.#silenceMs(processor) <= 0) processor.flush(out, false);
-      if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
+      if (processor.isBehind) this.#hasEnded = false;
+      else if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
       waitMs = Math.min(
         mayTimeOut ? this.#silenceMs(processor) : Infinity,
         await this.#renewTrail(),
@@ -293,7 +300,7 @@ export class FileSource implements AgentSource {
     if (this.#hasEnded) return 'ended';
     if (waitMs < Infinity && !this.#isClosed)
       this.#timer = setTimeout(() => this.#handle?.wake(), Math.max(waitMs, resources.timings.gatherMs));
-    return hasMore ? 'more' : 'idle';
+    return hasMore || processor.isBehind ? 'more' : 'idle';
   }
 
   /** A known log goes to its positions without waiting for a turn, so that it holds, and shows as unread, only what is. */
@@ -322,7 +329,10 @@ export class FileSource implements AgentSource {
     const [first] = this.#follower.tracker.readable();
     if (!run.processor.needsHeader || !first?.file || first.record.position.offset === 0) return;
     // The reader reports a damaged file when it gets there.
-    run.processor.readHeader(await firstLines(first.file, this.#options.encoding).catch(() => []));
+    run.processor.readHeader(
+      await firstLines(first.file, this.#options.encoding).catch(() => []),
+      first.record.position.offset,
+    );
   }
 
   async #reportAbandoned(): Promise<void> {
@@ -427,6 +437,10 @@ class ProcessorFeed implements LineConsumer {
 
   get isFull(): boolean {
     return this.#out.isFull || this.#bytesLeft <= 0;
+  }
+
+  onFile({ facts }: LogFile): void {
+    this.#processor.setWrittenMs(Number(facts.modifiedNs / 1_000_000n));
   }
 
   onChunk(bytes: number): void {

@@ -1,9 +1,27 @@
-/** The rows of CSV files: finds delimiter and header, and joins the lines of a row that has line breaks in quotes. */
+/**
+ * The rows of CSV files: finds delimiter and header, and joins the lines of a row that has line breaks in quotes. A line that may be a
+ * header waits for the next one, and is stored unless the two show that it is.
+ */
 import { plural } from '../../../lib/base/format.js';
-import { csvDelimiters, endsInQuotes, splitCsv } from '../../../lib/parsers/csv.js';
-import { fieldKey, Fields, skipBlanks } from '../../../lib/parsers/fields.js';
+import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/csv.js';
+import { hasAt, indexOfByte, skipBlanks } from '../../../lib/parsers/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/fields.js';
 import type { RecordOutput } from '../common/source.js';
+import {
+  areAlike,
+  areUsualNames,
+  bestSplit,
+  cellsOf,
+  declaredColumns,
+  hasValues,
+  keysOf,
+  mayBeNames,
+  showsHeader,
+  usualShare,
+  valuesBelowWords,
+  widthOf,
+} from './csv-header.js';
+import type { Cells } from './csv-header.js';
 import { HeldEntry } from './entry.js';
 import type { Entry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
@@ -15,31 +33,47 @@ export interface CsvOptions {
 }
 
 /** A writer's buffer may end within a row. A stray quote must not hold back the rows after it forever. */
-const openQuoteMs = 10_000;
+const heldMs = 10_000;
 /** The header is in every checkpoint of its source. */
 const headerBytesMax = 64 * 1024;
+const [tab, space, quote, hash] = [0x09, 0x20, 0x22, 0x23];
+const byteOrderMark = Buffer.from('\ufeff');
 
 /** The bits of the phase. */
 const awaitsHeader = 1;
 /** The header has one name, so it may be a title above the real one. */
 const mayBeTitle = 2;
-/** The open row is of the file before. */
+/** What is held is of the file before. */
 const fileHasEnded = 4;
+/** The first held entry is the candidate. */
+const hasCandidate = 8;
+/** A row has shown the header to be one, which its names alone do not. */
+const isShown = 16;
+/** Nothing speaks for the header but its place, so the rows are marked. */
+const isGuess = 32;
+/** A line `sep=;` has given the delimiter. */
+const hasSeparator = 64;
+/** The file began with a row, and has had no header since. */
+const lacksHeader = 128;
 
-/** For rows that are examined, and not written. */
-const cells = new Fields();
+const mayBeRow = 'the line is taken for the header, but may be a row; name the columns';
 
 export class CsvRows implements Joiner {
   readonly #writer: RecordWriter;
   readonly #options: CsvOptions;
   readonly #isContainer: boolean;
   readonly #row = new HeldEntry();
+  /** A line that may be a header. */
+  readonly #candidate = new HeldEntry();
   #phase = 0;
   #delimiters: readonly number[];
   #keys: readonly FieldKey[] | undefined;
   /** As it was written. */
   #header: Buffer | undefined;
-  /** Columns up to the last that has a name. Spreadsheets fill rows up with empty cells. */
+  #names: readonly string[] = [];
+  #hasUsualNames = false;
+  /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
+  #isDeclared = false;
   #namedCount: number;
   /** The header has a space behind each delimiter, so one in a row is no part of its cell. */
   #isSpaced = false;
@@ -54,24 +88,28 @@ export class CsvRows implements Joiner {
   }
 
   get flushAfterMs(): number | undefined {
-    return this.#row.isOpen ? openQuoteMs : undefined;
+    return this.#isHolding() ? heldMs : undefined;
   }
 
   get needsHeader(): boolean {
-    return !this.#row.isOpen && (this.#keys === undefined || (this.#phase & mayBeTitle) !== 0);
+    return !this.#isHolding() && (this.#keys === undefined || (this.#phase & mayBeTitle) !== 0);
   }
 
   beginFile(): void {
     // A runtime rotates its files at any line, and the program in the container does not know of it.
     if (this.#isContainer && this.#keys !== undefined && this.#delimiters.length === 1) return;
-    this.#phase = awaitsHeader | (this.#row.isOpen && !this.#isContainer ? fileHasEnded : 0);
+    if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
+    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess));
   }
 
   push(line: Entry, out: RecordOutput): void {
     const row = this.#row;
-    if (row.isOpen && (this.#phase & fileHasEnded || !row.canTakeLine(line, this.#writer.joinedBytesMax)))
+    if (this.#phase & fileHasEnded || (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)))
       this.flush(out);
-    const delimiters = this.#phase & (awaitsHeader | mayBeTitle) ? this.#possibleDelimiters() : this.#delimiters;
+    // Files are joined with cat, each with its mark.
+    if (!row.isOpen && hasAt(line.buffer, line.start, line.end, byteOrderMark)) line.start += byteOrderMark.length;
+    if (!row.isOpen && (this.#isDeclared || isComment(line))) return this.#take(line, out);
+    const delimiters = this.#isAtTop() ? this.#possibleDelimiters() : this.#delimiters;
     const goesOn = line.cutBytes === 0 && endsInQuotes(line.buffer, line.start, line.end, delimiters, row.isOpen);
     if (row.isOpen) row.appendLine(line);
     else if (goesOn) row.hold(line);
@@ -82,128 +120,270 @@ export class CsvRows implements Joiner {
   }
 
   flush(out: RecordOutput): void {
-    if (!this.#row.isOpen) return;
-    this.#row.problem ??= 'not CSV: a quote is not closed';
-    this.#writer.write(this.#row, undefined, out);
-    this.#row.close();
-    this.#phase &= ~fileHasEnded;
+    const hasEnded = (this.#phase & fileHasEnded) !== 0;
+    if (this.#candidate.isOpen) this.#settle(undefined, out);
+    if (this.#row.isOpen) {
+      this.#row.problem ??= 'not CSV: a quote is not closed';
+      this.#writer.write(this.#row, undefined, out);
+      this.#row.close();
+    }
+    if (hasEnded) this.beginFile();
   }
 
   /** The memory is the delimiter, 0 while it is not known, and the header. */
   save(): JoinerState {
     const delimiter = Buffer.of(this.#delimiters.length === 1 ? (this.#delimiters[0] as number) : 0);
     const memory = this.#header === undefined ? delimiter : Buffer.concat([delimiter, this.#header]);
-    return { held: this.#row.isOpen ? [this.#row] : [], phase: this.#phase, memory };
+    const held = [this.#candidate, this.#row].filter(({ isOpen }) => isOpen);
+    return { held, phase: this.#phase | (this.#candidate.isOpen ? hasCandidate : 0), memory };
   }
 
-  restore({ held: [row], phase, memory }: JoinerState): void {
+  restore({ held, phase, memory }: JoinerState): void {
+    const [candidate, row] = phase & hasCandidate ? held : [undefined, ...held];
+    if (candidate !== undefined) this.#candidate.hold(candidate);
     if (row !== undefined) this.#row.hold(row);
-    this.#phase = phase;
+    this.#phase = phase & ~hasCandidate;
     const delimiter = memory?.[0];
     if (!delimiter) return;
     this.#delimiters = [delimiter];
-    if (memory.length > 1) this.#setHeader(memory.subarray(1), delimiter);
+    if (memory.length === 1) return;
+    this.#setHeader(memory.subarray(1), delimiter);
+    // Version 0.2.0 took rows, and other directives than that of the fields, for headers.
+    const isWrong = !mayBeNames(this.#names) || isOtherDirective(memory.subarray(1));
+    if (isWrong && !this.#isDeclared && this.#options.columns === undefined) this.#forgetHeader();
   }
 
   readonly #parse: FieldParser = (bytes, start, end, fields) => {
     const keys = this.#keys;
-    if (keys === undefined) return "the file's header was not read; name the columns";
-    let problem = splitCsv(bytes, start, end, this.#delimiters[0] as number, keys, this.#isSpaced, fields);
+    if (keys === undefined)
+      return `${this.#phase & lacksHeader ? 'no header comes before the line' : "the file's header was not read"}; name the columns`;
+    const delimiter = this.#delimiters[0] as number;
+    // CloudFront has spaces between its names and tabs between its cells. Neither it nor Zeek knows quotes.
+    const hasTabs = this.#isDeclared && delimiter <= space && indexOfByte(bytes, tab, start, end) >= 0;
+    let problem: string | undefined;
+    if (hasTabs) splitUnquoted(bytes, start, end, tab, keys, fields);
+    else problem = splitCsv(bytes, start, end, delimiter, keys, this.#isSpaced, fields);
     while (fields.count > this.#namedCount && fields.starts[fields.count - 1] === fields.ends[fields.count - 1])
       fields.count -= 1;
     if (fields.count < this.#namedCount || fields.count > keys.length)
       problem ??= `the row has ${plural(fields.count, 'cell')} for ${plural(keys.length, 'column')}`;
-    if (problem === undefined) return undefined;
+    if (problem === undefined)
+      return this.#phase & isGuess ? 'the names of the fields are a guess; name the columns' : undefined;
     fields.clear();
     return `not CSV: ${problem}`;
   };
 
   #take(row: Entry, out: RecordOutput): void {
     const { buffer, start, end } = row;
+    const isPlain =
+      row.cutBytes === 0 &&
+      row.problem === undefined &&
+      end - start <= headerBytesMax &&
+      skipBlanks(buffer, start, end) < end;
+    if (this.#candidate.isOpen) this.#settle(isPlain && !isComment(row) ? textOf(row) : undefined, out);
+    const isSettled = (this.#phase & ~isShown) === 0 && this.#delimiters.length === 1 && this.#isHeaderSure();
     const header = this.#header;
-    const isWhole = row.cutBytes === 0 && row.problem === undefined;
     // A program that starts again writes its header again.
-    if (isWhole && header?.length === end - start && header.compare(buffer, start, end) === 0) {
-      this.#phase &= ~awaitsHeader;
-      return;
+    const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
+    if (isRepeated && !this.#isDeclared) {
+      this.#phase &= ~(awaitsHeader | hasSeparator);
+      if (this.#isHeaderSure()) return;
+      row.problem = mayBeRow;
+    } else if (isPlain && (!isSettled || buffer[start] === hash || !hasNumber(row, this.#delimiters[0] as number))) {
+      const kind = this.#examine(row);
+      if (kind === 'header') return;
+      if (kind === 'candidate') return this.#candidate.hold(row);
+      if (kind === 'title') return this.#writer.write(row, undefined, out);
     }
-    const mayBeHeader = this.#phase !== 0 || (this.#delimiters.length > 1 && this.#keys !== undefined);
-    if (!mayBeHeader || !isWhole || end - start > headerBytesMax || skipBlanks(buffer, start, end) === end)
-      return this.#writer.write(row, this.#parse, out);
-    const kind = this.#examine(buffer.subarray(start, end));
-    if (kind === 'doubtful') row.problem = 'the line is taken for the header, but may be a row; name the columns';
-    if (kind !== 'header') this.#writer.write(row, kind === 'row' ? this.#parse : undefined, out);
+    this.#writer.write(row, this.#parse, out);
   }
 
-  /** Classifies a line at the top of a file. Only one that surely is the header is no record. */
-  #examine(line: Buffer): 'header' | 'doubtful' | 'title' | 'row' {
+  #examine(row: Entry): 'header' | 'candidate' | 'title' | 'row' {
+    const line = textOf(row);
+    if (this.#readDirective(line)) return 'title';
     const { columns } = this.#options;
-    const { delimiter, names } = this.#split(line);
-    const filled = names.filter((name) => name !== '');
-    const known = this.#keys?.map(({ text }) => text) ?? [];
-    if (
-      filled.length === 0 ||
-      (this.#phase & awaitsHeader && /^(#.* |sep=.$)/.test(line.toString()) && filled.length < 2)
-    )
+    const isAtTop = this.#isAtTop();
+    if (columns !== undefined && !isAtTop && this.#delimiters.length === 1) return 'row';
+    const split = bestSplit(line, this.#possibleDelimiters(), columns?.length);
+    const { cells } = split;
+    const filledCount = cells.filter((cell) => cell !== '').length;
+    if (isAtTop && (filledCount === 0 || (line[0] === hash && filledCount < 2) || isOtherDirective(line)))
       return 'title';
-    if (columns !== undefined) {
-      if (names.length < columns.length) return 'row';
-      this.#delimiters = [delimiter];
-      this.#phase = 0;
-      if (!columns.every(({ text }, index) => text.toLowerCase() === names[index]?.toLowerCase())) return 'row';
-      this.#setHeader(line, delimiter);
-      return 'header';
+    if (columns !== undefined) return this.#examineForColumns(line, split, columns);
+    if (isComment(row) && (isAtTop ? hasValues(cells) : !hasNumber(row, split.delimiter))) return 'title';
+    const own = this.#keys === undefined ? [] : cellsOf(line, this.#delimiters[0] as number);
+    const fits = this.#fits(own);
+    if (mayBeNames(cells) && !(fits && hasValues(own))) {
+      if (filledCount > 1 && this.#mayBeHeader(cells, fits)) return 'candidate';
+      if (filledCount < 2 && this.#phase & awaitsHeader && !fits) {
+        this.#setHeader(line, split.delimiter);
+        this.#phase = mayBeTitle | (this.#phase & hasSeparator);
+        return 'title';
+      }
     }
-    const isFirst = (this.#phase & awaitsHeader) !== 0;
-    const hasValues = filled.some((name) => /^[-+]?\d[\d\s.,:/TZ+-]*$/.test(name));
-    const fitsKnown = names.length === known.length && delimiter === this.#delimiters[0];
-    // After copytruncate a program goes on without a new header.
-    if (isFirst ? fitsKnown && hasValues : filled.length < 2 || hasValues) {
-      if (hasValues) this.#phase = 0;
-      return 'row';
-    }
-    const isUnlikeKnown = 2 * filled.filter((name) => known.includes(name)).length < filled.length;
-    this.#setHeader(line, delimiter);
-    this.#phase = filled.length < 2 ? mayBeTitle : 0;
-    // What seemed to be a title may have been the header of a single column, and this line a row of it.
-    if (filled.length < 2 || !isFirst) return 'title';
-    return hasValues || (fitsKnown && isUnlikeKnown) ? 'doubtful' : 'header';
+    if (this.#phase & mayBeTitle) {
+      if (filledCount > 2) this.#forgetHeader();
+    } else if (fits) {
+      // After copytruncate a program goes on without a new header.
+      this.#phase &= ~awaitsHeader;
+      if (!this.#isHeaderSure() && showsHeader(this.#names, own)) this.#phase = isShown;
+    } else if (this.#phase & awaitsHeader && this.#keys === undefined) this.#forgetHeader();
+    return 'row';
   }
 
-  /** At the delimiter that gives as many cells as there are named columns, or else the most. */
-  #split(line: Buffer): { delimiter: number; names: string[] } {
-    const splits = this.#possibleDelimiters().map((delimiter) => ({ delimiter, names: namesOf(line, delimiter) }));
-    const fitting = splits.find(({ names }) => names.length === this.#options.columns?.length);
-    return fitting ?? splits.reduce((best, split) => (split.names.length > best.names.length ? split : best));
+  #examineForColumns(line: Buffer, { cells, delimiter }: Cells, columns: readonly FieldKey[]): 'header' | 'row' {
+    if (cells.length < columns.length || this.#isDeclared) return 'row';
+    if (delimiter !== this.#delimiters[0]) this.#forgetHeader();
+    this.#delimiters = [delimiter];
+    this.#phase = 0;
+    if (!columns.every(({ text }, index) => text.toLowerCase() === cells[index]?.toLowerCase())) return 'row';
+    this.#setHeader(line, delimiter);
+    return 'header';
+  }
+
+  #readDirective(line: Buffer): boolean {
+    if (line[0] === hash) {
+      const declared = declaredColumns(line);
+      if (declared === undefined) return this.#isDeclared;
+      this.#setHeader(line, this.#options.delimiter ?? declared.delimiter);
+      this.#phase = 0;
+      return true;
+    }
+    const separator = line.length < 8 ? /^"?sep=([\t !#-~])"?$/i.exec(line.toString())?.[1] : undefined;
+    if (separator === undefined) return false;
+    this.#forgetHeader();
+    this.#delimiters = [this.#options.delimiter ?? separator.charCodeAt(0)];
+    this.#phase = awaitsHeader | hasSeparator;
+    return true;
+  }
+
+  #mayBeHeader(cells: readonly string[], fits: boolean): boolean {
+    if (this.#phase & (awaitsHeader | mayBeTitle)) return true;
+    if (hasValues(cells) || this.#isDeclared) return false;
+    if (this.#keys === undefined) return (this.#phase & lacksHeader) !== 0;
+    return !fits || this.#sharesNames(cells) || (areUsualNames(cells) && cells.some((cell) => cell.length > 1));
+  }
+
+  /** Decides what the candidate is. @param next the line after it, if one has come that may be a row */
+  #settle(next: Buffer | undefined, out: RecordOutput): void {
+    const candidate = this.#candidate;
+    const line = textOf(candidate);
+    const { cells, delimiter } = bestSplit(line, this.#possibleDelimiters());
+    const row = next === undefined || next.equals(line) ? [] : cellsOf(next, delimiter);
+    const isShownByRow = showsHeader(cells, row);
+    const isUsual = areUsualNames(cells);
+    const isKnown = this.#sharesNames(cells);
+    const followsTitle = (this.#phase & mayBeTitle) !== 0;
+    const fits = !followsTitle && delimiter === this.#delimiters[0] && this.#fits(cells);
+    const isFirst = (this.#phase & (awaitsHeader | mayBeTitle)) !== 0;
+    const isHeader = isFirst
+      ? isShownByRow ||
+        isUsual ||
+        isKnown ||
+        !(areAlike(cells, row) || (fits && valuesBelowWords(cells, row).length === 0))
+      : isShownByRow || isKnown || (isUsual && (!this.#isHeaderSure() || (!fits && row.length === cells.length)));
+
+    if (isFirst && !isShownByRow && !fits && this.#isTitle(cells, next)) this.#writer.write(candidate, undefined, out);
+    else if (isHeader) {
+      const isSure = isShownByRow || (isUsual && !areAlike(cells, row));
+      const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || isUsual);
+      this.#setHeader(line, delimiter);
+      const isLikely =
+        isKnown ||
+        valuesBelowWords(cells, row).length > 0 ||
+        (hasValues(cells) ? widthOf(cells) > 2 && !/^\d+$/.test(row[0] ?? '') : usualShare(cells) > 0);
+      this.#phase = isUsual ? 0 : isShownByRow ? isShown : isLikely ? 0 : isGuess;
+      if (!isSure || !mayReplace) candidate.problem = mayBeRow;
+      // What seemed to be a title may have been the header of a single column, and this line a row of it.
+      if (followsTitle || candidate.problem !== undefined) this.#writer.write(candidate, undefined, out);
+    } else {
+      if (isFirst && !fits) this.#forgetHeader();
+      this.#phase &= ~awaitsHeader;
+      this.#writer.write(candidate, this.#parse, out);
+    }
+    candidate.close();
+  }
+
+  /** Whether the next line is a better header than the candidate. */
+  #isTitle(cells: readonly string[], next: Buffer | undefined): boolean {
+    if (areUsualNames(cells)) return false;
+    if (isComment(this.#candidate)) return true;
+    const below = next === undefined ? [] : bestSplit(next, this.#possibleDelimiters()).cells;
+    return areUsualNames(below) || (widthOf(below) > widthOf(cells) && !hasValues(below));
+  }
+
+  #sharesNames(cells: readonly string[]): boolean {
+    const names = new Set(this.#names.map((name) => name.toLowerCase()));
+    const count = new Set(cells.filter((cell) => cell !== '' && names.has(cell.toLowerCase()))).size;
+    return this.#isHeaderSure() && count > 1 && 2 * count >= Math.min(widthOf(cells), this.#namedCount);
+  }
+
+  #fits(cells: readonly string[]): boolean {
+    return this.#keys !== undefined && cells.length >= this.#namedCount && widthOf(cells) <= this.#keys.length;
+  }
+
+  #isHeaderSure(): boolean {
+    return (
+      this.#hasUsualNames || this.#isDeclared || (this.#phase & isShown) !== 0 || this.#options.columns !== undefined
+    );
+  }
+
+  #isAtTop(): boolean {
+    return (this.#phase & (awaitsHeader | mayBeTitle | lacksHeader)) !== 0;
+  }
+
+  #isHolding(): boolean {
+    return this.#row.isOpen || this.#candidate.isOpen;
   }
 
   #setHeader(line: Buffer, delimiter: number): void {
+    const declared = declaredColumns(line);
+    const names = declared?.cells ?? cellsOf(line, delimiter);
+    const [, ...others] = line.toString().split(String.fromCharCode(delimiter));
     this.#header = Buffer.from(line);
     this.#delimiters = [delimiter];
-    const names = namesOf(line, delimiter);
-    const [, ...others] = line.toString().split(String.fromCharCode(delimiter));
+    this.#names = names;
+    this.#hasUsualNames = areUsualNames(names);
+    this.#isDeclared = declared !== undefined;
     this.#keys = this.#options.columns ?? keysOf(names);
-    this.#namedCount = this.#options.columns?.length ?? names.findLastIndex((name) => name !== '') + 1;
+    this.#namedCount = this.#options.columns?.length ?? widthOf(names);
     this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
   }
 
+  #forgetHeader(): void {
+    this.#header = undefined;
+    this.#names = [];
+    this.#keys = this.#options.columns;
+    this.#hasUsualNames = this.#isDeclared = this.#isSpaced = false;
+    this.#phase = lacksHeader | (this.#phase & (hasSeparator | fileHasEnded));
+  }
+
   #possibleDelimiters(): readonly number[] {
+    if (this.#phase & hasSeparator) return this.#delimiters;
     return this.#options.delimiter === undefined ? csvDelimiters : [this.#options.delimiter];
   }
 }
 
-function namesOf(line: Buffer, delimiter: number): string[] {
-  cells.clear();
-  if (splitCsv(line, 0, line.length, delimiter, [], false, cells) !== undefined) return [line.toString()];
-  return Array.from({ length: cells.count }, (_, index) => cells.text(index).trim());
+function textOf({ buffer, start, end }: Entry): Buffer {
+  return buffer.subarray(start, end);
 }
 
-/** A column without a name is `column_3`, and one whose name is taken `name_3`. */
-function keysOf(names: readonly string[]): FieldKey[] {
-  const taken = new Set<string>();
-  return names.map((name, index) => {
-    const unique = name === '' || taken.has(name) ? `${name || 'column'}_${index + 1}` : name;
-    taken.add(unique);
-    return fieldKey(unique);
-  });
+/** A row may begin with `#` too, as in `#12` or `#general`. */
+function isComment({ buffer, start, end }: Entry): boolean {
+  return end - start > 1 && buffer[start] === hash && (buffer[start + 1] === space || buffer[start + 1] === hash);
+}
+
+/** Those of the W3C format and of Zeek that come before the fields. */
+function isOtherDirective(line: Buffer): boolean {
+  return /^#([A-Z][\w -]*:|(set_separator|empty_field|unset_field|path|open)\t[^\t]*$)/.test(line.toString());
+}
+
+/** Whether a cell begins with a digit, which tells most rows from a header within a few bytes. */
+function hasNumber({ buffer, start, end }: Entry, delimiter: number): boolean {
+  for (let at = start, before = delimiter; at < end; at += 1) {
+    const byte = buffer[at] as number;
+    if (before === delimiter && byte >= 0x30 && byte <= 0x39) return true;
+    if (byte === delimiter || (byte !== quote && byte !== space)) before = byte;
+  }
+  return false;
 }

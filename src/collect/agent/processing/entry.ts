@@ -14,6 +14,8 @@ export class Entry {
   offset = 0;
   /** How much is missing at its end. */
   cutBytes = 0;
+  /** As that of Line. */
+  isPartial = false;
   /** The container runtime's, of its first line. */
   timeNanos: bigint | undefined = undefined;
   /** Why it cannot be parsed. */

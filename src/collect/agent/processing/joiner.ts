@@ -8,6 +8,8 @@ export interface Joiner {
   /** As that of LineProcessor. */
   readonly flushAfterMs: number | undefined;
   readonly needsHeader?: boolean;
+  readonly isBehind?: boolean;
+  catchUp?(out: RecordOutput): void;
   beginFile?(): void;
   push(line: Entry, out: RecordOutput): void;
   flush(out: RecordOutput): void;

@@ -4,9 +4,10 @@ import type { FieldParser } from '../../../lib/parsers/fields.js';
 import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { RecordOutput } from '../common/source.js';
 import { Entry, HeldEntry } from './entry.js';
+import { EventTimes } from './event-times.js';
+import type { TimePlan } from './event-times.js';
 import type { Joiner } from './joiner.js';
 import { RecordWriter } from './record-writer.js';
-import type { TimeFinder } from './record-writer.js';
 import { decodeState, encodeState } from './state.js';
 import type { OutputState, ProcessorState } from './state.js';
 
@@ -15,7 +16,9 @@ export interface Plan {
   /** As in ProcessorState. */
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
-  readonly findTime: TimeFinder | undefined;
+  readonly time: TimePlan;
+  /** As that of LineProcessor. */
+  readonly pieceBytes: number | undefined;
   joiner(writer: RecordWriter, isContainer: boolean): Joiner;
 }
 
@@ -57,7 +60,7 @@ export class Processor implements LineProcessor {
     for (const own of isContainer
       ? [labels, { ...labels, stream: 'stdout' }, { ...labels, stream: 'stderr' }]
       : [labels]) {
-      const writer = new RecordWriter(own, limits, plan.findTime);
+      const writer = new RecordWriter(own, limits, new EventTimes(plan.time));
       const joiner = plan.joiner(writer, isContainer);
       this.#outputs.push({ writer, joiner, partial: new HeldEntry(), timeNanos: undefined });
     }
@@ -69,18 +72,41 @@ export class Processor implements LineProcessor {
     return this.#outputs.find(({ joiner }) => joiner.flushAfterMs !== undefined)?.joiner.flushAfterMs;
   }
 
+  get pieceBytes(): number | undefined {
+    return this.#options.format === 'plain' ? this.#plan.pieceBytes : undefined;
+  }
+
+  get isBehind(): boolean {
+    return this.#outputs.some(({ joiner }) => joiner.isBehind);
+  }
+
+  catchUp(out: RecordOutput): void {
+    if (!this.isBehind) return;
+    this.#hasChanged = true;
+    for (const { joiner } of this.#outputs) joiner.catchUp?.(out);
+  }
+
+  setWrittenMs(writtenMs: number): void {
+    for (const { writer } of this.#outputs) writer.times.writtenMs = writtenMs;
+  }
+
   get needsHeader(): boolean {
     return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
   }
 
-  readHeader(lines: Iterable<Line>): void {
-    const { joiner } = this.#outputs[0] as Output;
-    this.beginFile();
-    for (const line of lines) {
-      joiner.push(this.#plainEntry(line), nowhere);
-      if (!this.needsHeader) break;
-    }
-    joiner.flush(nowhere);
+  readHeader(lines: Iterable<Line>, endOffset = Infinity): void {
+    const { labels, limits } = this.#options;
+    // A joiner of its own keeps the times of these lines from being continued.
+    const reader = this.#plan.joiner(new RecordWriter(labels, limits, new EventTimes(this.#plan.time)), false);
+    reader.beginFile?.();
+    for (const line of lines) if (line.offset <= endOffset) reader.push(this.#plainEntry(line), nowhere);
+    reader.flush(nowhere);
+    const output = this.#outputs[0] as Output;
+    const joiner = this.#plan.joiner(output.writer, false);
+    const state = reader.save();
+    if (state !== undefined) joiner.restore(state);
+    this.#outputs[0] = { ...output, joiner };
+    this.#hasChanged = true;
   }
 
   beginFile(): void {
@@ -115,18 +141,19 @@ export class Processor implements LineProcessor {
     if (!this.#hasChanged || this.#writeForeign !== undefined) return this.#state;
     this.#hasChanged = false;
     const outputs: OutputState[] = [];
-    for (const [stream, { joiner, partial, timeNanos }] of this.#outputs.entries()) {
+    for (const [stream, { writer, joiner, partial, timeNanos }] of this.#outputs.entries()) {
       const saved = joiner.save();
-      if (saved === undefined && !partial.isOpen) continue;
+      const times = writer.times.save();
+      if (saved === undefined && times === undefined && !partial.isOpen) continue;
       const time = saved?.held.length ? timeNanos : undefined;
-      outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved });
+      outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved, times });
     }
     const state = outputs.length === 0 ? undefined : encodeState({ configuration: this.#plan.configuration, outputs });
     if (state === undefined || this.#state?.equals(state) !== true) this.#state = state;
     return this.#state;
   }
 
-  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning }: Line): Entry {
+  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: Line): Entry {
     const entry = this.#line;
     entry.buffer = buffer;
     entry.start = start;
@@ -135,7 +162,8 @@ export class Processor implements LineProcessor {
     entry.cutBytes = oversizeBytes > 0 ? Math.max(1, oversizeBytes - (end - start)) : 0;
     entry.timeNanos = undefined;
     entry.problem = warning === undefined ? undefined : (warnings[warning] ?? warning);
-    entry.dropCarriageReturn();
+    entry.isPartial = isPartial;
+    if (!isPartial) entry.dropCarriageReturn();
     return entry;
   }
 
@@ -170,7 +198,7 @@ export class Processor implements LineProcessor {
 
   #restore(bytes: Buffer): void {
     const { labels, limits } = this.#options;
-    const { configuration, parser, findTime } = this.#plan;
+    const { configuration, parser, time } = this.#plan;
     const steps: ((out: RecordOutput) => void)[] = [];
     let state: ProcessorState = { configuration, outputs: [] };
     try {
@@ -179,9 +207,10 @@ export class Processor implements LineProcessor {
       const detail = `the unfinished record in the checkpoint cannot be read: ${(error as Error).message}`;
       steps.push((out) => out.loss({ labels, cause: 'damaged', bytes: bytes.length, detail }));
     }
-    for (const { stream, timeNanos, partial, joiner } of state.outputs) {
+    for (const { stream, timeNanos, partial, joiner, times } of state.outputs) {
       // The lines of a plain file and those of a container never share an output.
       const output = (stream === 0) === (this.#options.format === 'plain') ? this.#outputs[stream] : undefined;
+      output?.writer.times.restore(times);
       const foreign: Entry[] = [];
       if (joiner !== undefined && output !== undefined && state.configuration === configuration)
         output.joiner.restore(joiner);
@@ -189,7 +218,7 @@ export class Processor implements LineProcessor {
       if (output !== undefined) output.timeNanos = timeNanos;
       if (partial !== undefined && output !== undefined) output.partial.hold(partial);
       else if (partial !== undefined) foreign.push(partial);
-      const writer = output?.writer ?? new RecordWriter(labels, limits, findTime);
+      const writer = output?.writer ?? new RecordWriter(labels, limits, new EventTimes(time));
       for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
     }
     this.#state = bytes;

@@ -4,9 +4,7 @@ import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/fiel
 import type { FieldKey, FieldParser } from '../../../lib/parsers/fields.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
 import type { Entry } from './entry.js';
-
-/** The event time in nanoseconds, or why there is none. */
-export type TimeFinder = (fields: Fields) => bigint | string;
+import type { EventTimes } from './event-times.js';
 
 const problemKey = 'parse_error';
 const cutKey = 'cut_bytes';
@@ -23,14 +21,18 @@ const fields = new Fields();
 export class RecordWriter {
   readonly #labels: Labels;
   readonly #limits: RecordLimits;
-  readonly #findTime: TimeFinder | undefined;
+  readonly times: EventTimes;
   /** The names that no field may have, as a query spells them. */
   #taken: ReadonlySet<string> | undefined;
 
-  constructor(labels: Labels, limits: RecordLimits, findTime: TimeFinder | undefined) {
+  constructor(labels: Labels, limits: RecordLimits, times: EventTimes) {
     this.#labels = labels;
     this.#limits = limits;
-    this.#findTime = findTime;
+    this.times = times;
+  }
+
+  get recordBytesMax(): number {
+    return this.#limits.recordBytes;
   }
 
   /** How large lines that are joined may get. */
@@ -42,18 +44,28 @@ export class RecordWriter {
   write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
     const { buffer, start, end } = entry;
     if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
-    let { problem, timeNanos } = entry;
-    if (problem === undefined && (parser === undefined || skipBlanks(buffer, start, end) === end))
-      return out.write(this.#labels, buffer, start, end, timeNanos);
+    const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
+    if (!isParsed && entry.problem === undefined && !this.times.isActive(out.topicTime))
+      return out.write(this.#labels, buffer, start, end, entry.timeNanos);
     fields.clear();
-    if (problem === undefined && parser !== undefined) {
-      problem = parser(buffer, start, end, fields);
-      const time = this.#findTime?.(fields);
-      if (typeof time === 'string') problem ??= time;
-      else timeNanos = time ?? timeNanos;
-      const invalid = this.#mendFields();
-      problem ??= invalid;
-    }
+    this.#writeWithFields(entry, isParsed, isParsed ? parser(buffer, start, end, fields) : entry.problem, out);
+  }
+
+  /** Writes nothing, and answers false, unless the parser takes the entry as it is. */
+  writeIfParsed(entry: Entry, parser: FieldParser, out: RecordOutput): boolean {
+    const { buffer, start, end } = entry;
+    fields.clear();
+    if (end - start > this.#limits.recordBytes || parser(buffer, start, end, fields) !== undefined) return false;
+    this.#writeWithFields(entry, true, undefined, out);
+    return true;
+  }
+
+  #writeWithFields(entry: Entry, isParsed: boolean, parseProblem: string | undefined, out: RecordOutput): void {
+    const { buffer, start, end } = entry;
+    const time = this.times.isActive(out.topicTime) ? this.times.find(entry, isParsed ? fields : undefined) : undefined;
+    const timeNanos = typeof time === 'bigint' ? time : entry.timeNanos;
+    const invalid = this.#mendFields();
+    let problem = parseProblem ?? (typeof time === 'string' ? time : invalid);
     let mark = problem === undefined ? undefined : markOf(problem);
     const excess = this.#excess(end - start, mark);
     if (excess !== undefined && fields.count > 0) {
@@ -85,7 +97,10 @@ export class RecordWriter {
   }
 
   /** It is not parsed: its last field would be wrong without a sign. */
-  #writeCut({ buffer, start, end, cutBytes, timeNanos, offset }: Entry, out: RecordOutput): void {
+  #writeCut(entry: Entry, out: RecordOutput): void {
+    const { buffer, start, end, cutBytes, offset } = entry;
+    const time = this.times.isActive(out.topicTime) ? this.times.find(entry, undefined) : undefined;
+    const timeNanos = typeof time === 'bigint' ? time : entry.timeNanos;
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const isMarked = attributes > 0 && Math.min(attributeBytes, recordBytes) >= cutMarkBytes;
     const kept = characterStart(buffer, start, Math.min(end, start + recordBytes - (isMarked ? cutMarkBytes : 0)));

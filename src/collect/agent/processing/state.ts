@@ -1,18 +1,19 @@
 /**
  * What a processor holds back, as it is in a checkpoint. Numbers are varints, and `bytes` is a length and so many bytes.
  *
- *     state  = version(1) configuration *output
- *     output = stream(0 none, 1 stdout, 2 stderr) time  count(0, 1) *entry  phase memory(bytes) count *entry
+ *     state  = version(1, 2) configuration *output
+ *     output = stream(0 none, 1 stdout, 2 stderr) time  count(0, 1) *entry  phase memory(bytes) count *entry  [times(bytes)]
  *     entry  = offset cutBytes time problem(bytes) text(bytes)
  *     time   = bytes: none, or nanoseconds as a signed 64-bit integer, little-endian
  *
- * The first entries of an output are its partial line, the others are those of its joiner.
+ * The first entries of an output are its partial line, the others are those of its joiner. Only version 2 has `times`, as JSON. A state
+ * without any is written as version 1, which release 0.2.0 can read.
  */
 import { readVarint, varintBytes, writeVarint } from '../../../lib/base/varint.js';
 import { Entry } from './entry.js';
 import type { JoinerState } from './joiner.js';
 
-const version = 1;
+const latestVersion = 2;
 const noBytes: Buffer = Buffer.alloc(0);
 
 export interface OutputState {
@@ -21,6 +22,8 @@ export interface OutputState {
   readonly timeNanos: bigint | undefined;
   readonly partial: Entry | undefined;
   readonly joiner: JoinerState | undefined;
+  /** What the search for event times remembers. */
+  readonly times: Buffer | undefined;
 }
 
 export interface ProcessorState {
@@ -30,6 +33,7 @@ export interface ProcessorState {
 }
 
 export function encodeState({ configuration, outputs }: ProcessorState): Buffer {
+  const version = outputs.some(({ times }) => times !== undefined) ? 2 : 1;
   const parts: (number | Buffer)[] = [version, configuration];
   const addEntries = (entries: readonly Entry[]): void => {
     parts.push(entries.length);
@@ -38,11 +42,12 @@ export function encodeState({ configuration, outputs }: ProcessorState): Buffer 
       parts.push(offset, cutBytes, bytesOfTime(timeNanos), problemBytes, buffer.subarray(start, end));
     }
   };
-  for (const { stream, timeNanos, partial, joiner } of outputs) {
+  for (const { stream, timeNanos, partial, joiner, times } of outputs) {
     parts.push(stream, bytesOfTime(timeNanos));
     addEntries(partial === undefined ? [] : [partial]);
     parts.push(joiner?.phase ?? 0, joiner?.memory ?? noBytes);
     addEntries(joiner?.held ?? []);
+    if (version > 1) parts.push(times ?? noBytes);
   }
   let size = 0;
   for (const part of parts)
@@ -84,7 +89,8 @@ export function decodeState(state: Buffer): ProcessorState {
     return list;
   };
   const found = number();
-  if (found !== version) throw new Error(`it has version ${found}, and this agent reads version ${version}`);
+  if (found < 1 || found > latestVersion)
+    throw new Error(`it has version ${found}, and this agent reads up to version ${latestVersion}`);
   const configuration = number();
   const outputs: OutputState[] = [];
   while (at < state.length) {
@@ -92,8 +98,10 @@ export function decodeState(state: Buffer): ProcessorState {
     if (stream > 2) throw new Error(`it names the output ${stream}`);
     const timeNanos = bytes()?.readBigInt64LE();
     const [partial] = entries();
-    outputs.push({ stream, timeNanos, partial, joiner: { phase: number(), memory: bytes(), held: entries() } });
+    const joiner = { phase: number(), memory: bytes(), held: entries() };
+    outputs.push({ stream, timeNanos, partial, joiner, times: found > 1 ? bytes() : undefined });
   }
+  if (outputs.length === 0) throw new Error('it ends too early');
   return { configuration, outputs };
 }
 

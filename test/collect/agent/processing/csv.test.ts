@@ -50,7 +50,57 @@ test.each([
     ],
   ],
   ['a header that may be a row', ['a,b', 'c,d\n1,2'], [marked('may be a row'), { c: '1', d: '2' }]],
-  ['a file without a header', ['1,2\n3,4'], [marked('name the columns'), { 1: '3', 2: '4' }]],
+  ['a file without a header', ['1,2\n3,4'], [marked('name the columns'), marked('name the columns')]],
+  [
+    'rows that begin with a date',
+    ['3/14/2026 6:00:00 AM,ERROR\n3/14/2026 6:00:09 AM,INFO'],
+    [marked('no header'), marked('no header')],
+  ],
+  [
+    'rows of words',
+    ['left,stopped\nright,started\nleft,stopped'],
+    [marked('may be a row'), { left: 'right', stopped: 'started', ...marked('a guess') }, marked('may be a row')],
+  ],
+  [
+    'a first row that lacks its number',
+    ['left,n/a\nright,5'],
+    [marked('may be a row'), { left: 'right', 'n/a': '5', ...marked('a guess') }],
+  ],
+  ['usual names above words', ['user,action\nroot,login'], [{ user: 'root', action: 'login' }]],
+  ['unusual names above values', ['Zeit;Pumpe\n06:00;links\nZeit;Pumpe'], [{ Zeit: '06:00', Pumpe: 'links' }]],
+  ['a title with a comma', ['Pumps, north\nid,text\n1,x'], [{}, { id: '1', text: 'x' }]],
+  ['a title with a date', ['Exported,2026-03-14\n\nid,text\n1,x'], [marked('no header'), {}, { id: '1', text: 'x' }]],
+  ['comments', ['# pumps,"all\nid,text\n# paused, again\n#1,x'], [{}, {}, { id: '#1', text: 'x' }]],
+  ['a stated delimiter', ['sep=;\nid;x,y,z\n1;2'], [{}, { id: '1', 'x,y,z': '2' }]],
+  [
+    'a header that changes',
+    ['id,text\n1,x\ntext,id\ny,2\nid,text,bar\n3,z,4'],
+    [
+      { id: '1', text: 'x' },
+      { id: '2', text: 'y' },
+      { id: '3', text: 'z', bar: '4' },
+    ],
+  ],
+  [
+    'words among numbers',
+    ['id,text\n1,x\nsum,none\n2,y'],
+    [
+      { id: '1', text: 'x' },
+      { id: 'sum', text: 'none' },
+      { id: '2', text: 'y' },
+    ],
+  ],
+  [
+    'IIS',
+    ['#Software: IIS, 10\n#Fields: c-ip cs(Agent) \n::1 A;B,C\n#Version: 1.0\n#Fields: s-port c-ip\n80 ::1'],
+    [{}, {}, { 'c-ip': '::1', 'cs(Agent)': 'A;B,C' }, {}, {}, { 's-port': '80', 'c-ip': '::1' }],
+  ],
+  ['CloudFront', ['#Fields: c-ip x-edge\n::1\tA B'], [{}, { 'c-ip': '::1', 'x-edge': 'A B' }]],
+  [
+    'Zeek',
+    ['#separator \\x09\n#set_separator\t,\n#fields\tts\turi\n#types\ttime\tstring\n1.5\t"x\n#close\t2026'],
+    [{}, {}, {}, {}, { ts: '1.5', uri: '"x' }, {}],
+  ],
   [
     'a repeated header',
     ['a,b\n1,2\na,b\n3,4'],
@@ -112,4 +162,16 @@ test('a header is not read again over an open row, which would lose it', async (
   const processor = (await loadProcessor(csv))(defaults);
   push(processor, linesOf('1,"x')[0]!, new Collected());
   expect(processor.needsHeader).toBe(false);
+});
+
+test.each([
+  ['pump,bar\nleft,1\nright,2', 'Ada1wZIFAAAAAAkscHVtcCxiYXIA', { pump: 'right', bar: '2' }],
+  ['#Fields: pump bar\nleft;x 1:30\nright 2', 'Ada1wZIFAAAAAAw7bGVmdDt4IDE6MzAA', { pump: 'right', bar: '2' }],
+  ['6:00 AM,left\n6:01 AM,right', 'Ada1wZIFAAAAAA0sNjowMCBBTSxsZWZ0AA==', marked('no header')],
+])('the state of 0.2.0 before the last line of %j', async (text, state, fields) => {
+  const processor = (await loadProcessor(csv))({ ...defaults, state: Buffer.from(state, 'base64') });
+  const [lines, out] = [linesOf(text), new Collected()];
+  if (processor.needsHeader) processor.readHeader(lines, lines.at(-2)!.offset);
+  push(processor, lines.at(-1)!, out);
+  expect(out.fields).toEqual([fields]);
 });

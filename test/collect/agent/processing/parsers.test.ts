@@ -63,12 +63,12 @@ test.each([
   ['200 bytes of attributes', { a: 'x'.repeat(200) }, { attributeBytes: 200 }],
   ['1000 bytes', { a: 'x'.repeat(600) }, { recordBytes: 1000 }],
 ])('fields beyond %s are left out, and the line stays', async (limit, object, own) => {
-  const line = JSON.stringify({ ...object, t: 1 });
+  const line = JSON.stringify({ ...object, t: 1e9 });
   const { records, losses } = await processed({ ...json, time: { field: 't' } }, line, {
     limits: { ...limits, ...own },
   });
   expect(records).toEqual([
-    { labels: { host: 'a' }, text: line, fields: marked(`can have ${limit}`), timeNanos: 1_000_000_000n },
+    { labels: { host: 'a' }, text: line, fields: marked(`can have ${limit}`), timeNanos: 10n ** 18n },
   ]);
   expect(losses).toMatchObject([{ cause: 'unparsed' }]);
 });
@@ -122,10 +122,10 @@ describe('a module', () => {
   ])('%s: %s', async (name, code) => {
     const parsing = moduleOf(
       name,
-      code.replace('F', '(line) => ({ line, a: { n: 2n }, at: new Date(5), none: undefined })'),
+      code.replace('F', '(line) => ({ line, a: { n: 2n }, at: new Date(1e12 + 5), none: undefined })'),
     );
     expect((await processed({ ...parsing, time: { field: 'at' } }, 'é')).records).toMatchObject([
-      { fields: { line: 'é', 'a.n': '2', at: '1970-01-01T00:00:00.005Z' }, timeNanos: 5_000_000n },
+      { fields: { line: 'é', 'a.n': '2', at: '2001-09-09T01:46:40.005Z' }, timeNanos: 10n ** 18n + 5_000_000n },
     ]);
   });
 

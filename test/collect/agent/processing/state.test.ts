@@ -27,6 +27,12 @@ const kinds: [string, Parsing, string[]][] = [
   ],
   ['pattern', { multiline: { start: '^[I{]', timeoutMs }, parser: { type: 'json' } }, ['{"a":', '1}']],
   ['csv', { parser: { type: 'csv' } }, ['a,b', 'a;c', '1,2', '3;4', '1,"x', 'y"', '"a', 'b",c']],
+  [
+    'headers',
+    { parser: { type: 'csv' } },
+    ['p,q', 'id,text', 'text,id', '1,2', '1 2', 'sep=;', 'p;q', '#Fields: p q', '# p, q'],
+  ],
+  ['json', { parser: { type: 'json' } }, ['{', ' "a": 1', '}', '[', ']', '{"a":1},', '{"a":', '{"a":2}']],
   ['named columns', { parser: { type: 'csv', columns: ['a', 'b'] } }, ['a,b', '1,2', '3;4', '1;"x', 'y"']],
 ];
 const small = { ...limits, recordBytes: 600 };

@@ -1,0 +1,110 @@
+/** Nothing in CSV marks a header, so these functions weigh what speaks for one and against it. */
+import { splitCsv } from '../../../lib/parsers/csv.js';
+import { fieldKey, Fields } from '../../../lib/parsers/fields.js';
+import type { FieldKey } from '../../../lib/parsers/fields.js';
+
+export interface Cells {
+  readonly delimiter: number;
+  readonly cells: readonly string[];
+}
+
+const usualNames: ReadonlySet<string> = new Set(
+  `action address age amount app application bytes category city class code comment component count country date datetime description
+  detail details duration email event file host hostname id ip key kind label level logger message method module msg name note number
+  path pid port price priority qty quantity reason result role service severity size source state status subject text thread time timestamp title
+  ts type uri url user username value version`.split(/\s+/),
+);
+/** A number, a date, a time of day, an address, a path or an id. */
+const value =
+  /^[-+$€£#]?\d[\d\s.,:/TZ+%-]*$|\d:\d\d|^\d+[-/. ]\w+[-/. ]\d|^[a-z]{3,9} \d\d?,? \d{4}|^\/\w|:\/\/|\w@\w+\.|^[\da-f]{8}-/i;
+/** A row has these in place of a number or a time. */
+const placeholder = /^(|\W+|n\/?a|nan|null|nil|none|never|unknown|missing|pending|timeout|failed|error|true|false)$/i;
+const level = /^(DEBUG|INFO|WARN|WARNING|ERROR|FATAL)$/;
+
+const split = new Fields();
+
+export function cellsOf(line: Buffer, delimiter: number): string[] {
+  split.clear();
+  if (splitCsv(line, 0, line.length, delimiter, [], false, split) !== undefined) return [line.toString()];
+  return Array.from({ length: split.count }, (_, index) => split.text(index).trim());
+}
+
+/** Splits at the delimiter that gives `count` cells, or else the most. */
+export function bestSplit(line: Buffer, delimiters: readonly number[], count?: number): Cells {
+  const splits = delimiters.map((delimiter) => ({ delimiter, cells: cellsOf(line, delimiter) }));
+  const fitting = splits.find(({ cells }) => cells.length === count);
+  return fitting ?? splits.reduce((best, next) => (next.cells.length > best.cells.length ? next : best));
+}
+
+/** The columns that a line `#Fields:` of the W3C format or `#fields` of Zeek declares. */
+export function declaredColumns(line: Buffer): Cells | undefined {
+  const [, separator, list] = /^#fields(: *|[\t,;|])(.*\S)/i.exec(line.toString()) ?? [];
+  if (separator === undefined || list === undefined) return undefined;
+  const delimiter = !separator.startsWith(':') ? separator : list.includes(',') ? ',' : ' ';
+  const cells = list.trim().split(delimiter === ' ' ? /\s+/ : delimiter);
+  return { delimiter: delimiter.charCodeAt(0), cells: cells.map((name) => name.trim()) };
+}
+
+/** Spreadsheets fill rows up with empty cells, which do not count. */
+export function widthOf(cells: readonly string[]): number {
+  return cells.findLastIndex((cell) => cell !== '') + 1;
+}
+
+const isValue = (cell: string): boolean => value.test(cell.slice(0, 100));
+
+export function hasValues(cells: readonly string[]): boolean {
+  return cells.some(isValue);
+}
+
+/** A table may have years or percentiles for columns, as in `country,2024,2025`. */
+export function mayBeNames(cells: readonly string[]): boolean {
+  const values = cells.filter(isValue);
+  if (values.length === 0) return true;
+  if (isValue(cells[0] as string) || values.some((cell) => cell.includes(':'))) return false;
+  return usualShare(cells.filter((cell) => !isValue(cell))) > 0.5 || values.every((cell) => /^(19|20)\d\d$/.test(cell));
+}
+
+/** The share of the cells that are usual names of columns, such as `userId` or `x`. */
+export function usualShare(cells: readonly string[]): number {
+  const isUsual = (cell: string): boolean =>
+    /^[a-z]$/.test(cell) ||
+    usualNames.has((cell.split(/[_.@#\ufeff]|(?<=[a-z]) ?(?=[A-Z])/).at(-1) as string).toLowerCase());
+  return cells.filter(isUsual).length / Math.max(1, widthOf(cells));
+}
+
+export function areUsualNames(cells: readonly string[]): boolean {
+  return usualShare(cells) > 0.5 && !hasValues(cells) && !cells.some((cell) => level.test(cell));
+}
+
+/** Two rows often agree in a column, which a header and a row hardly do. */
+export function areAlike(first: readonly string[], second: readonly string[]): boolean {
+  return first.some(
+    (cell, index) =>
+      (cell.length > 1 && cell === second[index]) || (level.test(cell) && level.test(second[index] ?? '')),
+  );
+}
+
+/** The values that a row has where the line above it has words. */
+export function valuesBelowWords(names: readonly string[], row: readonly string[]): string[] {
+  if (hasValues(names) || widthOf(row) > names.length || row.length < widthOf(names)) return [];
+  return row.filter(
+    (cell, index) => isValue(cell) && !placeholder.test(names[index] ?? '') && !/^\d/.test(names[index] ?? ''),
+  );
+}
+
+/** One value alone shows little unless it is a time, since a column may have `localhost` above `10.0.0.1`. */
+export function showsHeader(names: readonly string[], row: readonly string[]): boolean {
+  const [first, second] = valuesBelowWords(names, row);
+  if (first === undefined || second !== undefined) return second !== undefined;
+  return !areAlike(names, row) && (/\d:\d\d\b|^\d{4}-\d\d-/.test(first) || usualShare(names) >= 1 / 3);
+}
+
+/** A column without a name is `column_3`, and one whose name is taken `name_3`. */
+export function keysOf(names: readonly string[]): FieldKey[] {
+  const taken = new Set<string>();
+  return names.map((name, index) => {
+    const unique = name === '' || taken.has(name) ? `${name || 'column'}_${index + 1}` : name;
+    taken.add(unique);
+    return fieldKey(unique);
+  });
+}

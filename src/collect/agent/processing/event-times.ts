@@ -1,0 +1,161 @@
+/** The event times of the records of one output: from the field that the pipeline names, or wherever they are found. */
+import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
+import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
+import type { FieldKey, Fields } from '../../../lib/parsers/fields.js';
+import type { TimeZone } from '../../../lib/parsers/time-zone.js';
+import type { CompiledTime } from '../../../server/pipelines/check-parsing.js';
+import type { EventTime } from '../../../server/pipelines/pipeline.js';
+import type { TopicTime } from '../common/source.js';
+import type { Entry } from './entry.js';
+
+/** What the sources of a pipeline share. */
+export interface TimePlan {
+  readonly given: EventTime | undefined;
+  /** The finder knows JSON and logfmt itself, but not the fields of other parsers. */
+  readonly looksAtFields: boolean;
+  inZone(topicZone: string | undefined): { readonly zone: TimeZone; readonly named: CompiledTime | undefined };
+}
+
+/** Nanoseconds, or what is wrong with the time, or undefined for a record that has none. */
+type Found = bigint | string | undefined;
+
+const shownTimeLengthMax = 60;
+const simplified = (name: string): string => name.toLowerCase().replaceAll(/[^a-z]/g, '');
+const timeNames = timeKeys.map(simplified);
+const ranks = new WeakMap<FieldKey, number>();
+
+export class EventTimes {
+  /** When the current file was last written. */
+  writtenMs: number | undefined;
+  readonly #plan: TimePlan;
+  #topic: TopicTime | undefined;
+  #named: CompiledTime | undefined;
+  #finder: EventTimeFinder | undefined;
+  /** It waits for the finder, which may come only with the topic's setting. */
+  #restored: Buffer | undefined;
+
+  constructor(plan: TimePlan) {
+    this.#plan = plan;
+    this.#configure(undefined);
+  }
+
+  /** Whether `find` may answer anything. */
+  isActive(topic: TopicTime | undefined): boolean {
+    if (topic !== this.#topic) this.#configure(topic);
+    return this.#finder !== undefined;
+  }
+
+  /** @param fields undefined for text that is not parsed */
+  find({ buffer, start, end, timeNanos }: Entry, fields: Fields | undefined): Found {
+    const finder = this.#finder as EventTimeFinder;
+    const { given, looksAtFields } = this.#plan;
+    finder.nowMs = Date.now();
+    finder.writtenMs = this.writtenMs;
+    if (this.#restored !== undefined) this.#remember(finder, this.#restored);
+    if (this.#named !== undefined) {
+      const found = fields && this.#readNamed(finder, this.#named, fields);
+      if (given?.mode === undefined) return found;
+      if (typeof found === 'bigint') finder.previous = found;
+      if (fields?.count) return found;
+    }
+    // The topic's setting is for records that come without a time.
+    if (given?.mode === undefined && timeNanos !== undefined) return undefined;
+    const found = looksAtFields && fields !== undefined ? this.#findInFields(finder, fields) : undefined;
+    return found ?? (finder.findInLine(buffer, start, end) ? finder.nanos : finder.problem);
+  }
+
+  save(): Buffer | undefined {
+    if (this.#restored !== undefined || this.#finder === undefined) return this.#restored;
+    const { memory, previous } = this.#finder;
+    const isContinued = previous !== undefined && (this.#named === undefined || this.#plan.given?.mode !== undefined);
+    if (!isContinued && memory.orders.length === 0) return undefined;
+    return Buffer.from(JSON.stringify({ ...memory, foundMs: isContinued ? 0 : undefined }));
+  }
+
+  restore(saved: Buffer | undefined): void {
+    this.#restored = saved;
+  }
+
+  /** However long the agent was away, the next line may be the rest of a stack trace. */
+  #remember(finder: EventTimeFinder, saved: Buffer): void {
+    const memory = JSON.parse(saved.toString()) as EventTimeMemory;
+    finder.memory = { ...memory, foundMs: memory.foundMs === undefined ? undefined : finder.nowMs };
+    this.#restored = undefined;
+  }
+
+  #configure(topic: TopicTime | undefined): void {
+    const wanted = this.#plan.given?.mode ?? topic?.time;
+    const mode = timeModes.find((known) => known === wanted);
+    const { zone, named } = this.#plan.inZone(topic?.timeZone);
+    const saved = this.save();
+    this.#topic = topic;
+    this.#named = named;
+    this.#finder =
+      wanted !== 'none' && (mode ?? named) ? new EventTimeFinder({ zone, mode, nowMs: Date.now() }) : undefined;
+    this.#restored = this.#finder && saved;
+  }
+
+  #readNamed(finder: EventTimeFinder, { field, read }: CompiledTime, fields: Fields): Found {
+    const index = fields.indexOf(field);
+    if (index < 0) return readText(finder, objectAt(field, fields)) ?? `there is no field "${field}" for the time`;
+    const layout = this.#plan.given?.layout;
+    const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
+    // Whoever spells out a calendar's layout may mean any year.
+    const absurdity = nanos === undefined || layout?.includes('%Y') ? undefined : absurdTime(nanos, finder.nowMs);
+    if (nanos !== undefined && absurdity === undefined) return nanos;
+    const found = layout === undefined ? readText(finder, this.#timeText(fields, index)) : undefined;
+    const shown = JSON.stringify(fields.text(index).slice(0, shownTimeLengthMax));
+    const cause = layout === undefined ? finder.problem : absurdity;
+    return found ?? `the field "${field}" is not a time in the expected layout: ${shown}${cause ? `; ${cause}` : ''}`;
+  }
+
+  #findInFields(finder: EventTimeFinder, fields: Fields): Found {
+    const rankAt = (index: number): number => rankOf(fields.keys[index] as FieldKey);
+    const indexes: number[] = [];
+    for (let index = 0; index < fields.count; index += 1) if (rankAt(index) >= 0) indexes.push(index);
+    let problem: string | undefined;
+    for (const index of indexes.sort((left, right) => rankAt(left) - rankAt(right))) {
+      const text = this.#timeText(fields, index);
+      const nanos = readText(finder, text);
+      if (nanos !== undefined) return nanos;
+      const name = (fields.keys[index] as FieldKey).text;
+      if (/time|date|^ts$/i.test(name)) problem ??= `field ${name}: ${finder.problem}`;
+      // The date alone would hide that its time of day is wrong.
+      if (text.includes(':')) break;
+    }
+    if (problem !== undefined) finder.previous = undefined;
+    return problem;
+  }
+
+  /** A time of day gets the field `date` before it. The W3C format, which has such fields as `cs-method`, is in UTC. */
+  #timeText(fields: Fields, index: number): string {
+    const text = fields.text(index);
+    if (!/^\d\d?:\d\d/.test(text)) return text;
+    const names = fields.keys.slice(0, fields.count).map((key) => key.text.toLowerCase());
+    if (!names.includes('date')) return text;
+    const isUtc = this.#plan.given?.zone === undefined && names.some((name) => /^(cs|sc|c|s)-/.test(name));
+    return `${fields.text(names.indexOf('date'))} ${text}${isUtc ? 'Z' : ''}`;
+  }
+}
+
+function readText(finder: EventTimeFinder, text: string): bigint | undefined {
+  const bytes = Buffer.from(text);
+  return finder.readValue(bytes, 0, bytes.length) ? finder.nanos : undefined;
+}
+
+/** Puts a time such as `{"$date": ...}` together again, which the parser has flattened. */
+function objectAt(field: string, fields: Fields): string {
+  const members = fields.keys
+    .slice(0, fields.count)
+    .flatMap(({ text }, index) =>
+      text.startsWith(`${field}.`) ? [[text.slice(text.lastIndexOf('.') + 1), fields.text(index)]] : [],
+    );
+  return JSON.stringify(Object.fromEntries(members));
+}
+
+/** -1 for a name that is not that of a time. */
+function rankOf(key: FieldKey): number {
+  let rank = ranks.get(key);
+  if (rank === undefined) ranks.set(key, (rank = timeNames.indexOf(simplified(key.text))));
+  return rank;
+}

@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import type { TopicTime } from '../../../../src/collect/agent/common/source.js';
+import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
+import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
+import { Collected, defaults, linesOf, nanosOf, push } from './support.js';
+
+const six = nanosOf('2021-03-04T06:00:00Z');
+const marked = (text: string): unknown => expect.stringContaining(text);
+const berlin = { mode: 'auto', zone: 'Europe/Berlin' };
+const topic = { time: 'auto', timeZone: 'Europe/Berlin' };
+
+test.each<[object, string, unknown[], TopicTime?]>([
+  [{}, '2021-03-04T06:00:00Z up', [undefined]],
+  [{ time: berlin }, 'banner\n2021-03-04 07:00:00 failed\n\tat A.b', [undefined, six, six]],
+  [{ time: berlin }, 'Mar  4 07:00:00 gate sshd: up', [six]],
+  [{ time: berlin }, '04/03/2021 07:00:00 up', [marked('ambiguous')]],
+  [{ time: berlin }, '28/02/2021 07:00:00 a\n04/03/2021 07:00:00 b', [nanosOf('2021-02-28T06:00:00Z'), six]],
+  [{ time: 'auto', parser: 'json' }, '{"ts":1614837600}\n{"ts":0}\n{"a":1}', [six, marked('1980'), undefined]],
+  [{ time: 'auto', parser: 'csv' }, 'id,Event Time\n1,1614837600\n2,soon', [six, marked('soon')]],
+  [{ parser: 'csv' }, '#Fields: date time c-ip\n2021-03-04 06:00:00 ::1', [undefined, six], topic],
+  [
+    { time: 't', parser: 'json' },
+    '{"t":{"$date":"2021-03-04T06:00:00Z"}}\n{"t":"/Date(1614837600000)/"}\n{"t":12}',
+    [six, six, marked('1980')],
+  ],
+  [{ time: { ...berlin, mode: 'mdy', field: 'at' }, parser: 'logfmt' }, 'at="3/4/2021 7:00:00 AM"', [six]],
+  [{}, '2021-03-04 07:00:00 failed\n\tat A.b', [six, six], topic],
+  [{ time: { zone: 'UTC' } }, '2021-03-04 06:00:00 up', [six], topic],
+  [{ time: 'at', parser: 'json' }, '{"ts":1,"at":"2021-03-04 07:00:00"}', [six], topic],
+  [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
+])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
+  const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));
+  const out = Object.assign(new Collected(), { topicTime });
+  let processor = create(defaults);
+  processor.beginFile();
+  for (const line of linesOf(text)) {
+    processor = create({ ...defaults, state: processor.state() });
+    processor.setWrittenMs(Date.UTC(2021, 5));
+    push(processor, line, out);
+  }
+  expect(out.records.map(({ fields, timeNanos }) => fields['parse_error'] ?? timeNanos)).toEqual(expected);
+  expect(out.losses).toHaveLength(expected.filter((each) => typeof each === 'object').length);
+});
