@@ -155,6 +155,7 @@ export class Feed implements SourceHandle, Schedulable {
     if (this.state !== 'running' || !this.#mayRead() || !scheduler.hasRoom(this.lane)) return 0;
     this.#isAwake = false;
     const output = new TurnOutput(pool, this.lane.limits ?? defaultLimits, quotaBytes);
+    output.topicTime = this.lane.topicTime;
     this.#output = output;
     const outcome = await this.source.read(output);
     return this.#mayRead() ? this.#commit(output, outcome) : 0;

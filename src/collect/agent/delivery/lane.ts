@@ -98,6 +98,10 @@ export class Lane {
     return this.#session;
   }
 
+  get topicTime(): Writer['topicTime'] {
+    return this.#session?.writer.topicTime;
+  }
+
   get limits(): ServerLimits | undefined {
     return this.#session?.writer.limits;
   }
@@ -241,6 +245,7 @@ export class Lane {
   async #check(session: Session): Promise<void> {
     const { writer, batcher } = session;
     this.#idleChecks += 1;
+    if (this.users > 0) writer.refreshTopicTime?.();
     if (this.users > 0 && batcher.pendingBytes === 0 && this.#idleChecks > 1) {
       const answer = await writer.isCurrent().catch((error: Error) => error);
       if (this.#session !== session) return;

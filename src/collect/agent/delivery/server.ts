@@ -1,6 +1,7 @@
 /** The server, as a lane sees it. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { CheckpointEdit, EncodedRecords, LogboomClient } from '../../../client/index.js';
+import type { TopicTime } from '../common/source.js';
 import type { ServerLimits } from './limits.js';
 
 /** A restore changes the epoch alone; a topic that is deleted and created again differs in both. */
@@ -14,6 +15,9 @@ export interface Writer {
   readonly stream: string;
   readonly life: TopicLife;
   readonly limits: ServerLimits;
+  readonly topicTime?: TopicTime | undefined;
+  /** Asks the server in the background. After a failure the last answer stays. */
+  refreshTopicTime?(): void;
   /** Undefined when the server has no checkpoint of this producer. */
   readonly saved: ReadonlyMap<string, Buffer> | undefined;
   /** Stores both or neither, in the order of the calls. It waits for an absent server, and its first failure is final. */
@@ -55,7 +59,9 @@ export function serverOf(client: LogboomClient): Server {
   const held = new Map<string, { readonly epoch: number; readonly streamEpoch: number }>();
   return {
     async open(topic, producerId, { mayCreate, signal, onInterruption }) {
-      const life = await lifeOf(client, topic, mayCreate, signal);
+      const { time, timeZone, ...life } = await lifeOf(client, topic, mayCreate, signal);
+      let topicTime: TopicTime = { time, timeZone };
+      let refreshing: Promise<unknown> | undefined;
       const { stream } = await client.shardOf(topic, { producerId }, { signal });
       const mine = held.get(stream);
       if (mine !== undefined) {
@@ -71,6 +77,19 @@ export function serverOf(client: LogboomClient): Server {
       return {
         stream,
         life,
+        get topicTime() {
+          return topicTime;
+        },
+        refreshTopicTime() {
+          refreshing ??= client.streams
+            .get(topic, { signal })
+            .then((now) => {
+              if (now.time !== topicTime.time || now.timeZone !== topicTime.timeZone)
+                topicTime = { time: now.time, timeZone: now.timeZone };
+            })
+            .catch(() => undefined)
+            .finally(() => (refreshing = undefined));
+        },
         limits: {
           recordBytes,
           attributes: labels.attributesPerRecord,
@@ -97,13 +116,15 @@ async function lifeOf(
   topic: string,
   mayCreate: boolean,
   signal: AbortSignal,
-): Promise<TopicLife> {
-  const { createdMs, epoch } = await client.streams.get(topic, { signal }).catch(async (error: unknown) => {
-    if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-    await client.topics.ensure(topic, { signal });
-    return client.streams.get(topic, { signal });
-  });
-  return { createdMs, epoch };
+): Promise<TopicLife & TopicTime> {
+  const { createdMs, epoch, time, timeZone } = await client.streams
+    .get(topic, { signal })
+    .catch(async (error: unknown) => {
+      if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+      await client.topics.ensure(topic, { signal });
+      return client.streams.get(topic, { signal });
+    });
+  return { createdMs, epoch, time, timeZone };
 }
 
 function unlessMissing(error: unknown): undefined {

@@ -3,7 +3,7 @@ import { writeBytesAttribute } from '../../../lib/records/writer.js';
 import type { RecordSetWriter } from '../../../lib/records/writer.js';
 import { encodeLabels } from '../../../client/append/labels.js';
 import type { LabelSet } from '../../../client/append/labels.js';
-import type { Labels, Loss, RecordOutput } from '../common/source.js';
+import type { Labels, Loss, RecordOutput, TopicTime } from '../common/source.js';
 import { isMarked } from '../ledger/ledger.js';
 import type { CountedLoss } from '../ledger/ledger.js';
 import { recordFramingBytes } from './limits.js';
@@ -28,6 +28,7 @@ const staged = new ByteBuffer(16 * 1024);
  */
 export class TurnOutput implements RecordOutput {
   isFull = false;
+  topicTime: TopicTime | undefined;
   /** Undefined before the first record. */
   records: RecordSetWriter | undefined;
   valueBytes = 0;
