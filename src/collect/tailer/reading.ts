@@ -24,6 +24,7 @@ export interface ReadingOptions extends ReaderOptions {
 export class Reading {
   readonly #options: ReadingOptions;
   readonly #readers = new WeakMap<Generation, GenerationReader>();
+  readonly #refusals = new WeakMap<Generation, string>();
   readonly #waitingSinceMs = new WeakMap<Generation, number>();
 
   constructor(options: ReadingOptions) {
@@ -40,12 +41,13 @@ export class Reading {
     this.#readers.delete(generation);
   }
 
-  /** Why a live file is not read, also if an earlier run has refused it. */
-  async refusal(tracker: Tracker): Promise<string | undefined> {
-    for (const { record, entry, file } of tracker.generations) {
-      if (!entry?.isLive || record.position.offset > 0 || record.finishedStamp === undefined || record.isHistory)
-        continue;
-      const kind = file && (await this.#describeNotText(file));
+  /** Why a file is not read, if it is live or this run has refused it. */
+  async refusal({ generations }: Tracker): Promise<string | undefined> {
+    for (const generation of generations) {
+      const { record, entry, file } = generation;
+      if (!entry || record.position.offset > 0 || record.finishedStamp === undefined || record.isHistory) continue;
+      let kind = this.#refusals.get(generation);
+      if (file && entry.isLive) kind ??= await this.#describeNotText(file);
       if (kind) return `${record.path} ${kind}`;
     }
     return undefined;
@@ -105,6 +107,7 @@ export class Reading {
       // How much a damaged archive held is unknown; its size is the best there is.
       const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
       const loss: Loss = { type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message };
+      if (error.code === 'FORMAT_UNSUPPORTED') this.#refusals.set(generation, error.message);
       this.#options.onDamage(loss, generation, error);
       record.finishedStamp = file.facts.stamp;
       return 'end';

@@ -24,3 +24,12 @@ test('a gzipped list on one line that is longer than a record gives all its even
   await start({ paths: ['*.json.gz'], parser: { type: 'json', recordsField: 'Records' } });
   expect([await drained(), registry.losses]).toEqual([events, []]);
 });
+
+test('a refused file with the name of an archive is in the status too', async () => {
+  const { write, start, registry, until } = await scene();
+  write('logs.zip', 'PK\x03\x04\x14\0');
+  await start({ paths: ['*.zip'] });
+  await until(() => registry.sources.map((source) => source.status().problem).join()).toContain(
+    'logs.zip is a zip archive',
+  );
+});
