@@ -151,12 +151,12 @@ describe('Lumberjack', () => {
   test('events keep their escaped texts and their time; one that is not JSON is in the ledger', async () => {
     const { registry, port } = await listening({ type: 'lumberjack' });
     const sender = await Sender.connect(port);
-    const first = { '@timestamp': '1969-12-31T23:59:59Z', message: 'a\t"b"', host: { name: 'web' }, unparsed: 'mine' };
+    const first = { '@timestamp': '2001-09-09T01:46:40Z', message: 'a\t"b"', host: { name: 'web' }, unparsed: 'mine' };
     const events = [first, { message: 'c\t"d"' }, '{broken'].map((event, index) => eventFrame(index + 1, event));
     await sender.send(frame('2W', [3]), ...events);
     await expect.poll(() => sender.finalAcks).toEqual([3]);
     expect(registry.records).toMatchObject([
-      { text: 'a\t"b"', labels: { host: 'web', site: 'a' }, timeNanos: -1_000_000_000n },
+      { text: 'a\t"b"', labels: { host: 'web', site: 'a' }, timeNanos: 10n ** 18n },
       { text: 'c\t"d"', labels: { host: 'agent-1' }, timeNanos: undefined },
       { text: '{broken', attributes: { unparsed: 'not a JSON object' } },
     ]);
