@@ -22,8 +22,8 @@ const searchExamples = `
 Prints the lines that contain PATTERN, oldest first. Before a pattern that
 begins with -, put -e. With -E the syntax is RE2's, and \\< and \\>.
 
-PATTERN is also found behind escapes such as \\u00fc, across colour codes, and in
-labels and attributes, unless you give --line-bytes.
+PATTERN is also found behind escapes such as \\u00fc, and in labels and
+attributes, unless you give --line-bytes.
 
 ${aboutTimes}
 

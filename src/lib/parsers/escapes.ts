@@ -1,4 +1,4 @@
-/** Reads text without its escapes and colour codes. The search index has keys of the result, so a change needs a new version of it. */
+/** Reads text without its escapes. The search index has keys of the result, so a change needs a new version of it. */
 
 /** `bytes[start, end)`. */
 interface Text {
@@ -39,22 +39,20 @@ const hexValues = Int8Array.from({ length: 256 }, (_, byte) =>
 /** A text that has `literal` only once it is decoded has one of these as it is. */
 export function escapesHiding(literal: Uint8Array): string[] {
   const short = shortEscapes.filter(([, value]) => literal.includes(value.charCodeAt(0)));
-  return ['\\u', '\\x', '\u001b[', ...short.map(([letter]) => `\\${letter}`)];
+  return ['\\u', '\\x', ...short.map(([letter]) => `\\${letter}`)];
 }
 
 /** Tells whether ranges of the bytes may have escapes. They must ascend, so that native searches pass over the bytes once. */
 export function escapeFinder(bytes: Buffer): (start: number, end: number) => boolean {
-  let nextBackslash = bytes.indexOf(backslash);
-  let nextEscape = bytes.indexOf(escape);
+  let next = bytes.indexOf(backslash);
   return (start, end) => {
-    if (nextBackslash >= 0 && nextBackslash < start) nextBackslash = bytes.indexOf(backslash, start);
-    if (nextEscape >= 0 && nextEscape < start) nextEscape = bytes.indexOf(escape, start);
-    return (nextBackslash >= 0 && nextBackslash < end) || (nextEscape >= 0 && nextEscape < end);
+    if (next >= 0 && next < start) next = bytes.indexOf(backslash, start);
+    return next >= 0 && next < end;
   };
 }
 
 /**
- * Decodes JSON's escapes and the `\xNN` of web servers, and leaves out a terminal's control sequences. Escapes of one letter count
+ * Decodes JSON's escapes and the `\xNN` of web servers. Escapes of one letter count
  * only behind a quote, so `C:\temp` stays. Undefined when there is nothing to decode.
  *
  * @param roomFor gives the bytes of the result, which is never longer than the text
@@ -75,19 +73,13 @@ export function decodeEscapes(
     const from = at;
     const byte = bytes[at++] as number;
     out[length++] = byte;
-    if (byte !== backslash && byte !== escape) {
+    if (byte !== backslash) {
       origins?.push([from, at]);
       continue;
     }
     if (changedStart < 0) changedStart = length - 1;
     while (firstQuote < from && bytes[firstQuote] !== 0x22) firstQuote += 1;
-    if (byte === escape) {
-      const after = endOfControlSequence(bytes, from, end);
-      if (after > from) {
-        length -= 1;
-        at = after;
-      }
-    } else if (at < end) {
+    if (at < end) {
       const letter = bytes[at] as number;
       const code = letter === 0x78 ? hexAt(bytes, at + 1, 2, end) : codePointAt(bytes, from, end);
       if (code >= 0) {
@@ -100,7 +92,7 @@ export function decodeEscapes(
       }
     }
     changedEnd = length;
-    if (length > 0 && (out[length - 1] === backslash || out[length - 1] === escape)) isFinal = false;
+    if (out[length - 1] === backslash) isFinal = false;
     while (origins !== undefined && origins.length < length) origins.push([from, at]);
   }
   return length === end - start ? undefined : { bytes: out, start: 0, end: length, changedStart, changedEnd, isFinal };

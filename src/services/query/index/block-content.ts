@@ -162,7 +162,7 @@ class Collector {
     this.#keys.addField(name, value);
     const text = textOfField(value, name);
     this.#addGrams(text);
-    if (value.includes('\\') || value.includes('\u001b')) someDecoded(text, this.#addDecoded);
+    if (value.includes('\\')) someDecoded(text, this.#addDecoded);
   }
 
   /** Only windows that touch a change have new keys. It answers false, to be given the next form too. */

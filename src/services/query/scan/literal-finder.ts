@@ -23,7 +23,7 @@ export class LiteralFinder {
   /** A place in a label set stands for all records that have the set. */
   readonly looksAtLabels: boolean;
   readonly #all: readonly Needle[];
-  /** Those that need no backslash. One look for it spares most batches a pass for each escape. */
+  /** These are without the escapes. One look for a backslash spares most batches a pass for each escape. */
   readonly #plain: readonly Needle[];
   #needles: readonly Needle[] = [];
   readonly #hasOtherCases: boolean;
@@ -35,7 +35,7 @@ export class LiteralFinder {
       (escape) => needleOf({ bytes: Buffer.from(escape), ignoresCase: false }),
     );
     this.#all = [...own, ...escapes];
-    this.#plain = [...own, ...escapes.filter(({ start }) => start[0] !== backslash)];
+    this.#plain = own;
     this.looksAtLabels = literals.some(({ reach }) => reach === 'values' || reach === 'pairs');
     this.length = own.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
     this.#hasOtherCases = own.some(({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)));
