@@ -19,8 +19,10 @@ paths:
     post:
       operationId: appendRecords
       summary: Append plain lines or JSON Lines
-      description: Responds when the accepted records are durable on a quorum. Creates a missing topic if the token allows it.
-      parameters:
+      description: >-
+        Responds when the accepted records are durable on a quorum. Creates a missing topic if the token allows it. A chunked
+        request without a producer that stays open for some seconds is stored while it arrives, as with PUT.
+      parameters: &appendParameters
         - name: format
           in: query
           description: By default `json` if a field is named or Content-Type is a JSON type, otherwise `lines`.
@@ -35,6 +37,24 @@ paths:
           in: query
           description: The field that becomes the timestamp. Given a list, the first field that a record has is used.
           schema: { type: string }
+        - name: time
+          in: query
+          description: >-
+            `auto` finds each record's time in its text or its usual fields. `dmy`, `mdy` and `ymd` also give the order of numeric
+            dates. The default is the topic's setting, which `none` turns off.
+          schema: { type: string, enum: [auto, dmy, mdy, ymd, none] }
+        - name: time_zone
+          in: query
+          description: The zone of times that name none, such as `Europe/Berlin` or `+05:30`. By default the topic's, or UTC.
+          schema: { type: string }
+        - name: records_field
+          in: query
+          description: The field whose array holds the records, such as `Records`. The fields beside it are not stored.
+          schema: { type: string }
+        - name: binary
+          in: query
+          description: Splits the body at line feeds without checking that it is text, unpacking a file or converting it.
+          schema: { type: boolean, default: false }
         - name: label_fields
           in: query
           description: Comma-separated fields that become labels.
@@ -63,7 +83,7 @@ paths:
           in: query
           description: The producer's sequence number of the first record. Start at 0, then use `next_record_number` of the last response.
           schema: { type: integer, minimum: 0 }
-      requestBody:
+      requestBody: &appendBody
         description: May be compressed with gzip, deflate or zstd (Content-Encoding).
         content:
           text/plain:
@@ -75,7 +95,7 @@ paths:
               oneOf:
                 - type: object
                 - { type: array, items: { type: object } }
-      responses:
+      responses: &appendResponses
         '200':
           description: The accepted records are durable. Others may have been rejected.
           content:
@@ -95,9 +115,19 @@ paths:
                   problems: { type: array, items: { $ref: '#/components/schemas/Problem' } }
                   repeated: { type: integer }
                   next_record_number: { type: integer }
+                  hints: { type: array, items: { type: string } }
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+    put:
+      operationId: streamRecords
+      summary: Append a body of any length while it arrives
+      description: >-
+        This is what `app | curl -T - URL` sends. It appends, so sending it again stores the records again. The facts `accepted` and
+        `lines` of an error say how much is stored. With a producer or deflate it needs Content-Length, and is treated as a POST.
+      parameters: *appendParameters
+      requestBody: *appendBody
+      responses: *appendResponses
     get:
       operationId: readRecords
       summary: Read a page of records, or follow the topic
@@ -1007,6 +1037,21 @@ components:
         repeated:
           { type: integer, description: 'With a producer: how many of the accepted records were stored before.' }
         next_record_number: { type: integer, description: 'With a producer: the record_number of its next request.' }
+        marked: { type: integer, description: How many of the accepted records have a mark. Left out when none has. }
+        marks:
+          type: array
+          description: Details of the first ten marked records.
+          items:
+            type: object
+            required: [kind, message]
+            properties:
+              kind: { type: string, enum: [syntax, time, size] }
+              message: { type: string }
+              line: { type: integer }
+        hints:
+          type: array
+          description: Advice for a person, such as a parameter that suits the body. Left out when there is none.
+          items: { type: string }
     Problem:
       type: object
       required: [reason, message]

@@ -3,7 +3,8 @@ import { ProtobufReader } from '../../src/lib/base/protobuf.js';
 import { decodeTask } from '../../src/services/ingest/decode-task.js';
 import type { Format } from '../../src/services/ingest/format.js';
 import type { IngestLimits } from '../../src/services/ingest/limits.js';
-import type { Routing, WrittenRecords } from '../../src/services/ingest/record-writer.js';
+import type { Timing } from '../../src/services/ingest/record-times.js';
+import type { RecordWriter, Routing, WrittenRecords } from '../../src/services/ingest/record-writer.js';
 import type { EncodedBatch } from '../../src/services/ingest/shard-batches.js';
 import { decompressZstd } from '../../src/lib/zstd/sync.js';
 import { defaultStreamsLimits } from '../../src/core/streams/common/limits.js';
@@ -21,12 +22,17 @@ export interface PlainRecord {
   readonly attributeList: [string, string][];
 }
 
-export function decodeRecords<Options>(
-  format: Format<Options>,
+export function decodeRecords<Options, Report = void>(
+  format: Format<Options, RecordWriter, Report>,
   body: Uint8Array | string,
   options: Options,
-  more: { limits?: Partial<IngestLimits>; routing?: Partial<Routing>; encodings?: string[] } = {},
-): WrittenRecords & { records: PlainRecord[]; rejected: number } {
+  more: {
+    limits?: Partial<IngestLimits>;
+    routing?: Partial<Routing>;
+    encodings?: string[];
+    timing?: Partial<Timing>;
+  } = {},
+): WrittenRecords & { records: PlainRecord[]; rejected: number; report: Report } {
   const written = decodeTask([format]).run({
     format: format.name,
     options: structuredClone(options),
@@ -34,10 +40,18 @@ export function decodeRecords<Options>(
     encodings: more.encodings ?? [],
     limits: { ...testLimits, ...more.limits },
     routing: { shardCount: 1, defaultShard: 0, isPinned: false, hasLabelCodec: true, ...more.routing },
-  }) as WrittenRecords;
+    timing: { nowMs: Date.now(), ...more.timing },
+  }) as WrittenRecords & { report: unknown };
   const records = written.shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
   const rejected = [...written.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
-  return { ...written, records, rejected };
+  return { ...written, records, rejected, report: written.report as Report };
+}
+
+/** The values of the records without a mark, and of those with one. */
+export function byMark({ records }: { records: PlainRecord[] }): [read: string[], marked: string[]] {
+  const texts = (isMarked: boolean): string[] =>
+    records.filter(({ attributes }) => 'parse_error' in attributes === isMarked).map(({ text }) => text);
+  return [texts(false), texts(true)];
 }
 
 function recordsOf(batch: EncodedBatch, shard: number): PlainRecord[] {

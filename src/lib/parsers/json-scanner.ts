@@ -84,6 +84,7 @@ export class JsonScanner {
     this.position = start;
     this.#limit = end;
     this.#depth = 0;
+    this.#isFirst = false;
   }
 
   /** The kind of the next value, which is not read. */

@@ -21,6 +21,7 @@ export class IngestMetrics {
   readonly #environment: ReportingEnvironment;
   readonly #accepted: Counter;
   readonly #rejected: Counter;
+  readonly #marked: Counter;
   readonly #refused: Counter;
   readonly #bytes: Counter;
   readonly #seconds: Histogram;
@@ -33,6 +34,10 @@ export class IngestMetrics {
     this.#rejected = metrics.counter(
       'logboom_ingest_rejected_records_total',
       'Records rejected individually while the rest of their request was stored, by protocol and reason.',
+    );
+    this.#marked = metrics.counter(
+      'logboom_ingest_marked_records_total',
+      'Records that were stored with a mark, by protocol and kind (syntax, time or size).',
     );
     this.#refused = metrics.counter(
       'logboom_ingest_refused_requests_total',
@@ -49,16 +54,18 @@ export class IngestMetrics {
     );
   }
 
-  stored(
-    { protocol, topic, bodyBytes, seconds }: StoredRequest,
-    written: Pick<WrittenRecords, 'accepted' | 'rejectedByReason' | 'problems'>,
-  ): void {
+  stored({ protocol, topic, bodyBytes, seconds }: StoredRequest, written: Omit<WrittenRecords, 'shards'>): void {
     this.#accepted.add(written.accepted, { protocol });
     this.#bytes.add(bodyBytes, { protocol });
     this.#seconds.observe(seconds, { protocol });
     for (const [reason, records] of written.rejectedByReason) {
       const first = written.problems.find((problem) => problem.reason === reason)?.message;
       this.rejected(protocol, reason, records, { topic, first });
+    }
+    for (const [kind, records] of written.markedByKind) {
+      const first = written.marks.find((mark) => mark.kind === kind)?.message;
+      this.#marked.add(records, { protocol, kind });
+      this.#warn('records were stored with a mark', protocol, kind, { records, topic, first });
     }
   }
 

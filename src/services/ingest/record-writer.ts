@@ -12,6 +12,7 @@ import {
 import { shardOfKey } from '../../lib/base/shards.js';
 import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from '../../lib/base/byte-buffer.js';
 import { LabelSets } from './label-sets.js';
+import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { IngestLimits } from './limits.js';
@@ -35,15 +36,27 @@ export interface Problem {
   readonly line?: number;
 }
 
+/** It names the part of a record that could not be stored as it was meant. */
+export type MarkKind = 'syntax' | 'time' | 'size';
+
+export interface Mark extends Omit<Problem, 'reason'> {
+  readonly kind: MarkKind;
+}
+
 export interface WrittenRecords {
   readonly shards: readonly { readonly shard: number; readonly batches: readonly EncodedBatch[] }[];
   readonly accepted: number;
   readonly rejectedByReason: ReadonlyMap<Reason, number>;
   /** Of the first few rejected records. */
   readonly problems: readonly Problem[];
+  /** Marked records are among the accepted ones. Each counts once, by its first mark. */
+  readonly markedByKind: ReadonlyMap<MarkKind, number>;
+  /** Of the first few marked records. */
+  readonly marks: readonly Mark[];
 }
 
-const problemsMax = 10;
+const markKey = 'parse_error';
+export const problemsMax = 10;
 const problemCharactersMax = 400;
 /** Flattened keys and repeated labels make records larger than their body, but real ones not by this much. */
 const growthMax = 8;
@@ -52,21 +65,32 @@ export class RecordWriter {
   readonly limits: IngestLimits;
   /** The line of the body that is being read, from 1, for formats that have lines. Problems name it. */
   line = 0;
+  readonly times: RecordTimes;
   readonly #routing: Routing;
   readonly #labelSets: LabelSets;
   readonly #shards: (ShardBatches | undefined)[] = [];
   readonly #rejected = new Map<Reason, number>();
   readonly #problems: Problem[] = [];
+  readonly #marked = new Map<MarkKind, number>();
+  readonly #marks: Mark[] = [];
   readonly #fields = new ByteBuffer(4096);
   /** Of the open record: what was not written because it is over the limit already. */
   #excessBytes = 0;
   #attributes = 0;
   #attributeBytes = 0;
+  #valueStart = 0;
+  #valueEnd = 0;
+  /** The open record has a time, or its time was looked for. */
+  #isTimeSettled = false;
+  #mark: { readonly kind: MarkKind; readonly cause: string; readonly isWritten?: boolean } | undefined;
+  #lastSource: LabelSet | undefined;
   #accepted = 0;
+  #unread = 0;
   #seen = 0;
   #totalBytes = 0;
 
-  constructor(limits: IngestLimits, routing: Routing) {
+  constructor(limits: IngestLimits, routing: Routing, timing: Timing) {
+    this.times = new RecordTimes(timing);
     this.limits = limits;
     this.#routing = routing;
     this.#labelSets = new LabelSets(routing.shardCount);
@@ -89,32 +113,89 @@ export class RecordWriter {
   }
 
   begin(): void {
-    this.#fields.length = this.#excessBytes = this.#attributes = this.#attributeBytes = 0;
+    this.#fields.length =
+      this.#excessBytes =
+      this.#attributes =
+      this.#attributeBytes =
+      this.#valueStart =
+      this.#valueEnd =
+        0;
+    this.#isTimeSettled = false;
+    this.#mark = undefined;
   }
 
   /** Any bytes. */
   value(bytes: Uint8Array, start = 0, end = bytes.length): void {
     if (!this.#admits(end - start)) return;
     beginValue(this.#fields, end - start);
+    this.#valueStart = this.#fields.length;
     this.#fields.copy(bytes, start, end);
+    this.#valueEnd = this.#fields.length;
   }
 
   text(text: string): void {
     const length = utf8Bytes(text);
     if (!this.#admits(length)) return;
     beginValue(this.#fields, length);
+    this.#valueStart = this.#fields.length;
     this.#fields.text(text, length);
+    this.#valueEnd = this.#fields.length;
   }
 
   /** Nanoseconds since the Unix epoch. A time that 64 bits cannot hold (after 2262) is kept as an attribute. */
   timestamp(nanos: bigint): void {
+    this.#isTimeSettled = true;
     if (BigInt.asIntN(64, nanos) !== nanos) this.attribute('timestamp_unix_nanos', String(nanos));
     else writeTimestamp(this.#fields, nanos);
   }
 
   /** The same as the two halves of a signed 64-bit number, which costs no BigInt. */
   timestampWords(low: number, high: number): void {
+    this.#isTimeSettled = true;
     writeTimestampWords(this.#fields, low, high);
+  }
+
+  /**
+   * Gives the open record the time in a line, by default in its value, if the request or the topic asks for that. `end` does so
+   * for a record that has no time yet. A line continues only the record before it, and only if both have the same source.
+   */
+  findTime(
+    source: LabelSet | undefined,
+    bytes: Buffer = this.#fields.bytes,
+    start: number = this.#valueStart,
+    end: number = this.#valueEnd,
+  ): boolean {
+    const { isAuto, finder } = this.times;
+    if (!isAuto) return false;
+    if (this.#lastSource !== undefined && source !== this.#lastSource) finder.previous = undefined;
+    this.#lastSource = source;
+    this.#isTimeSettled = true;
+    const isFound = finder.findInLine(bytes, start, end);
+    if (isFound && this.#hasRoom(0)) this.timestampWords(finder.low, finder.high);
+    else if (finder.problem !== undefined && this.#mark?.kind !== 'time') this.mark('time', finder.problem);
+    return isFound;
+  }
+
+  /** Gives the open record the attribute `parse_error`, and tells the sender of it. */
+  mark(kind: MarkKind, cause: string): void {
+    const earlier = this.#mark;
+    const causes = earlier === undefined ? cause : `${earlier.cause}; ${cause}`;
+    this.#mark = { kind: earlier?.kind ?? kind, cause: causes.slice(0, problemCharactersMax) };
+  }
+
+  /** Counts a mark that the format has written itself. */
+  onUnparsed(cause: string, kind: MarkKind = 'syntax'): void {
+    this.#mark ??= { kind, cause: cause.slice(0, problemCharactersMax), isWritten: true };
+  }
+
+  onCut(bytes: number): void {
+    this.onUnparsed(`its last ${bytes} bytes are cut off by limits.recordBytes`, 'size');
+  }
+
+  /** Why the open record, as far as it is written, would be rejected. */
+  problemWith(labelSet: LabelSet | undefined): Problem | undefined {
+    const labels = this.#routing.hasLabelCodec && labelSet?.count !== 0 ? labelSet : undefined;
+    return this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
   }
 
   attribute(key: string, value: string): void {
@@ -142,32 +223,91 @@ export class RecordWriter {
    * @throws LogboomError REQUEST_TOO_LARGE
    */
   end(labelSet?: LabelSet, key?: string | Uint8Array): void {
+    const problem = this.tryEnd(labelSet, key);
+    if (problem !== undefined) this.reject(problem.reason, problem.message);
+  }
+
+  /** As `end`, but a record over a limit is left to the caller, who may begin it again in a smaller form. */
+  tryEnd(labelSet?: LabelSet, key?: string | Uint8Array): Problem | undefined {
+    if (this.times.isAuto && !this.#isTimeSettled) this.findTime(labelSet);
     const source = labelSet?.count === 0 ? undefined : labelSet;
     const labels = this.#routing.hasLabelCodec ? source : undefined;
     if (source !== undefined && labels === undefined) this.#prependLabels(source);
+    const mark = this.#mark;
+    if (mark !== undefined && !mark.isWritten) this.#writeMark(mark.cause);
     this.#count(this.#fields.length);
-    const problem = this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
-    if (problem !== undefined) return this.reject(problem.reason, problem.message);
+    const problem = this.problemWith(labels);
+    if (problem !== undefined) return problem;
     const shard = this.#shardOf(source, key);
     const batches = (this.#shards[shard] ??= new ShardBatches(this.limits.records));
     this.#count(batches.add(this.#fields, labels));
     this.#accepted += 1;
     this.#seen += 1;
+    if (mark !== undefined) this.#countMark(mark.kind, mark.cause);
+    return undefined;
+  }
+
+  /** As `end`, for a record that is an unreadable part of the body. */
+  endUnread(labelSet?: LabelSet, key?: Uint8Array): void {
+    const accepted = this.#accepted;
+    this.end(labelSet, key);
+    this.#unread += this.#accepted - accepted;
   }
 
   /** Leaves out one record, begun or not. The sender is told `message`, behind the number of the line or the record. */
   reject(reason: Reason, message: string): void {
     this.#seen += 1;
     this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + 1);
-    if (this.#problems.length === problemsMax) return;
-    const where = this.line > 0 ? `line ${this.line}` : `record ${this.#seen}`;
-    const problem = { reason, message: `${where}: ${message.slice(0, problemCharactersMax)}` };
-    this.#problems.push(this.line > 0 ? { ...problem, line: this.line } : problem);
+    if (this.#problems.length < problemsMax)
+      this.#problems.push({ reason, ...this.#located(message.slice(0, problemCharactersMax)) });
+  }
+
+  /** A request of which nothing could be read is in another format, and its sender is better served by an error. */
+  rejectIfNoneRead(): void {
+    if (this.#accepted === 0 || this.#accepted > this.#unread) return;
+    const reason: Reason = 'INVALID_ARGUMENT';
+    this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + this.#accepted);
+    this.#problems.push(...this.#marks.splice(0).map(({ kind: _kind, ...mark }) => ({ reason, ...mark })));
+    this.#problems.splice(problemsMax);
+    this.#marked.clear();
+    this.#shards.length = this.#accepted = 0;
   }
 
   finish(): WrittenRecords {
     const shards = this.#shards.flatMap((batches, shard) => (batches ? [{ shard, batches: batches.finish() }] : []));
-    return { shards, accepted: this.#accepted, rejectedByReason: this.#rejected, problems: this.#problems };
+    return {
+      shards,
+      accepted: this.#accepted,
+      rejectedByReason: this.#rejected,
+      problems: this.#problems,
+      markedByKind: this.#marked,
+      marks: this.#marks,
+    };
+  }
+
+  #countMark(kind: MarkKind, cause: string): void {
+    this.#marked.set(kind, (this.#marked.get(kind) ?? 0) + 1);
+    if (this.#marks.length < problemsMax) this.#marks.push({ kind, ...this.#located(cause) });
+  }
+
+  #located(message: string): Omit<Problem, 'reason'> {
+    const { line } = this;
+    return line > 0 ? { message: `line ${line}: ${message}`, line } : { message: `record ${this.#seen}: ${message}` };
+  }
+
+  /** A record that is at a limit goes without its mark, which would otherwise get it rejected. */
+  #writeMark(cause: string): void {
+    const bytes = markKey.length + utf8Bytes(cause);
+    if (
+      this.#hasRoom(bytes) &&
+      this.#attributesProblem(this.#attributes + 1, this.#attributeBytes + bytes) === undefined
+    )
+      this.attribute(markKey, cause);
+  }
+
+  /** An attribute has three heads, and the reference to the labels has one. */
+  #hasRoom(bytes: number): boolean {
+    return this.#fields.length + bytes + 4 * fieldHeadBytesMax <= this.limits.records.recordBytesMax;
   }
 
   #admits(bytes: number): boolean {
@@ -223,13 +363,13 @@ export class RecordWriter {
     return { reason: 'RECORD_TOO_LARGE', message: `it takes ${inBatch} bytes, limits.batchBytes is ${batchBytesMax}` };
   }
 
-  #attributesProblem(): Problem | undefined {
+  #attributesProblem(count = this.#attributes, bytes = this.#attributeBytes): Problem | undefined {
     const { attributesPerRecordMax, attributeBytesPerRecordMax, labelledAttributesPerRecordMax } = this.limits.records;
     const { hasLabelCodec } = this.#routing;
     const countMax = hasLabelCodec ? labelledAttributesPerRecordMax : attributesPerRecordMax;
-    if (this.#attributes > countMax) return tooMany(this.#attributes, 'attributes', countMax);
-    if (hasLabelCodec || this.#attributeBytes <= attributeBytesPerRecordMax) return undefined;
-    return tooMany(this.#attributeBytes, 'bytes of attributes', attributeBytesPerRecordMax);
+    if (count > countMax) return tooMany(count, 'attributes', countMax);
+    if (hasLabelCodec || bytes <= attributeBytesPerRecordMax) return undefined;
+    return tooMany(bytes, 'bytes of attributes', attributeBytesPerRecordMax);
   }
 
   #shardOf(source: LabelSet | undefined, key: string | Uint8Array | undefined): number {

@@ -22,7 +22,8 @@ import type { Decoded, DecodeJob } from './decode-task.js';
 import type { Format } from './format.js';
 import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
-import type { Problem, Routing, WrittenRecords } from './record-writer.js';
+import type { TimeSetting } from './record-times.js';
+import type { Mark, Problem, RecordWriter, Routing, WrittenRecords } from './record-writer.js';
 
 export interface SinkParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
@@ -44,11 +45,11 @@ export interface IngestProducer {
   readonly firstRecordNumber: number;
 }
 
-export interface IngestRequest<Options> {
+export interface IngestRequest<Options, Report = unknown> {
   /** The label of metrics. */
   readonly protocol: string;
   readonly topic: string;
-  readonly format: Format<Options>;
+  readonly format: Format<Options, RecordWriter, Report>;
   readonly options: Options;
   readonly body: Uint8Array;
   /** The caller needs the body no more, nor anything else in its memory. Otherwise it is copied, and can be written again. */
@@ -57,15 +58,25 @@ export interface IngestRequest<Options> {
   readonly encodings?: readonly string[] | undefined;
   /** Makes the write idempotent. Without it, a record may be stored twice when a leader changes. */
   readonly producer?: IngestProducer | undefined;
+  /** Each of its parts wins over that of the topic's setting. */
+  readonly time?: TimeSetting;
+  /** A random number. Writes with the same one put their records without key and labels into the same shard. */
+  readonly shardChoice?: number;
 }
 
-export interface IngestResult {
+export interface IngestResult<Report = unknown> {
   readonly accepted: number;
   readonly rejected: number;
   /** Of the first few rejected records. */
   readonly problems: readonly Problem[];
   /** Of those accepted, how many the producer had stored before. */
   readonly repeated: number;
+  /** Of those accepted, how many have a mark. */
+  readonly marked: number;
+  /** Of the first few marked records. */
+  readonly marks: readonly Mark[];
+  /** What the format has returned. */
+  readonly report: Report;
 }
 
 const retryBackoff = { minMs: 20, maxMs: 1000 };
@@ -139,11 +150,14 @@ export class Sink {
    *
    * @throws LogboomError
    */
-  async write<Options>(request: IngestRequest<Options>, context: RequestContext): Promise<IngestResult> {
+  async write<Options, Report>(
+    request: IngestRequest<Options, Report>,
+    context: RequestContext,
+  ): Promise<IngestResult<Report>> {
     const write = this.#until([context.signal], (signal) => this.#write(request, { ...context, signal }));
     this.#writes.add(write);
     try {
-      return await write;
+      return (await write) as IngestResult<Report>;
     } catch (error) {
       this.#metrics.refused(request.protocol, error);
       throw error;
@@ -154,7 +168,13 @@ export class Sink {
 
   /** Counts records that a listener has appended by itself, because its senders choose their shards. */
   stored(request: StoredRequest, accepted: number): void {
-    this.#metrics.stored(request, { accepted, rejectedByReason: new Map(), problems: [] });
+    this.#metrics.stored(request, {
+      accepted,
+      rejectedByReason: new Map(),
+      problems: [],
+      markedByKind: new Map(),
+      marks: [],
+    });
   }
 
   /** Counts and logs a request or connection that a listener refuses before it comes to `write`. */
@@ -204,9 +224,14 @@ export class Sink {
     const { protocol, topic, format, options, encodings = [] } = request;
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
-    const routing = await this.#retrying(context, (attempt) => this.#route(request, attempt));
+    const { routing, time } = await this.#retrying(context, (attempt) => this.#route(request, attempt));
     const { body } = request;
-    const job: DecodeJob = { format: format.name, options, body, encodings, limits: this.limits, routing };
+    const timing = {
+      mode: request.time?.mode ?? time.mode,
+      zone: request.time?.zone ?? time.zone,
+      nowMs: clock.wallMs(),
+    };
+    const job: DecodeJob = { format: format.name, options, body, encodings, limits: this.limits, routing, timing };
     const { written, release } = await this.#decode(job, context.signal);
     request.body = written.body;
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
@@ -221,8 +246,16 @@ export class Sink {
     }
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
     this.#metrics.stored({ protocol, topic, bodyBytes: request.body.length, seconds }, written);
-    const rejected = [...written.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
-    return { accepted: written.accepted, rejected, problems: written.problems, repeated };
+    const { accepted, rejectedByReason, problems, markedByKind, marks, report } = written;
+    return {
+      accepted,
+      rejected: sumOf(rejectedByReason),
+      problems,
+      repeated,
+      marked: sumOf(markedByKind),
+      marks,
+      report,
+    };
   }
 
   /**
@@ -244,16 +277,19 @@ export class Sink {
     }
   }
 
-  async #route({ topic, producer }: Destination, context: RequestContext): Promise<Routing> {
+  async #route(
+    { topic, producer, shardChoice }: Destination,
+    context: RequestContext,
+  ): Promise<{ routing: Routing; time: TimeSetting }> {
     const hasLabelCodec = this.#parts.featureLevel() >= secondFeatureLevel;
     if (producer !== undefined) {
-      const defaultShard = await this.#topics.shardOfProducer(topic, producer.id, context);
-      return { shardCount: defaultShard + 1, defaultShard, isPinned: true, hasLabelCodec };
+      const { shard, time } = await this.#topics.shardOfProducer(topic, producer.id, context);
+      return { routing: { shardCount: shard + 1, defaultShard: shard, isPinned: true, hasLabelCodec }, time };
     }
-    const shardCount = await this.#topics.shardCount(topic, context);
+    const { shardCount, time } = await this.#topics.describe(topic, context);
     // By chance: a counter that all topics share would give senders that take turns the same shards every time.
-    const defaultShard = this.#parts.environment.random.nextUint32() % shardCount;
-    return { shardCount, defaultShard, isPinned: false, hasLabelCodec };
+    const defaultShard = (shardChoice ?? this.#parts.environment.random.nextUint32()) % shardCount;
+    return { routing: { shardCount, defaultShard, isPinned: false, hasLabelCodec }, time };
   }
 
   /** One batch after another, so that a retry cannot change their order. Answers how many records were stored before. */
@@ -314,7 +350,10 @@ export class Sink {
 }
 
 type WriteContext = RequestContext & { readonly signal: AbortSignal };
-type Destination = Pick<IngestRequest<unknown>, 'topic' | 'producer'>;
+type Destination = Pick<IngestRequest<unknown>, 'topic' | 'producer' | 'shardChoice'>;
+
+const sumOf = (counts: ReadonlyMap<string, number>): number =>
+  [...counts.values()].reduce((sum, count) => sum + count, 0);
 
 function noMemory(inFlightBytes: number): LogboomError {
   return new LogboomError(

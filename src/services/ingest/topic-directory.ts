@@ -1,16 +1,24 @@
-/** What the sink knows of topics: how many shards each has, and which of them holds a producer. */
+/** What the sink knows of topics: how many shards each has, which of them holds a producer, and the time setting. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
+import type { TimeSetting } from './record-times.js';
 
-interface Known {
+interface Topic {
   readonly shardCount: number;
-  checkedMs: number;
+  readonly time: TimeSetting;
 }
 
-/** A topic that has grown gets records in its new shards after about this long. */
+interface Known extends Topic {
+  checkedMs: number;
+  checked?: Promise<void>;
+}
+
+/** A change of a topic takes effect after about this long. */
 const freshMs = 1000;
+const checkWaitMs = 200;
 const checkTimeoutMs = 10_000;
 const knownMax = 10_000;
 
@@ -24,37 +32,49 @@ export class TopicDirectory {
     this.#clock = clock;
   }
 
-  /** Creates a missing topic. An old count is checked in the background, so that an election in one shard holds up no other. */
-  async shardCount(topic: string, context: RequestContext): Promise<number> {
+  /** Creates a missing topic. A write waits only briefly for the check of an old entry, so that an election in one shard holds up no other. */
+  async describe(topic: string, context: RequestContext): Promise<Topic> {
     const known = this.#known.get(topic);
     if (known === undefined) return this.#findOrCreate(topic, context);
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - known.checkedMs >= freshMs) {
       known.checkedMs = nowMs;
       const check = { authorization: context.authorization, deadlineUnixMs: this.#clock.wallMs() + checkTimeoutMs };
-      // Whatever stands in its way, the append meets as well.
-      this.#find(topic, check).catch(() => {});
+      known.checked = new Promise((resolve) => {
+        const timer = this.#clock.setTimer(checkWaitMs, resolve);
+        const onChecked = (): void => {
+          timer.cancel();
+          resolve();
+        };
+        // Whatever stands in its way, the append meets as well.
+        this.#find(topic, check).then(onChecked, onChecked);
+      });
     }
-    return known.shardCount;
+    await known.checked;
+    return this.#known.get(topic) ?? known;
   }
 
   /** The shard that knows the producer; it may have begun there before the topic grew. */
-  async shardOfProducer(topic: string, producerId: string, context: RequestContext): Promise<number> {
-    const shardCount = await this.#findOrCreate(topic, context);
-    if (shardCount === 1) return 0;
+  async shardOfProducer(
+    topic: string,
+    producerId: string,
+    context: RequestContext,
+  ): Promise<{ shard: number; time: TimeSetting }> {
+    const { shardCount, time } = await this.#findOrCreate(topic, context);
+    if (shardCount === 1) return { shard: 0, time };
     const knows = async (shard: number): Promise<boolean> =>
       (await this.#api.call('GetProducer', { stream: shardName(topic, shard), producerId }, context)).known;
     const usual = shardOfKey(producerId, shardCount);
-    if (await knows(usual)) return usual;
+    if (await knows(usual)) return { shard: usual, time };
     const found = (await Promise.all(Array.from({ length: shardCount }, (_, shard) => knows(shard)))).indexOf(true);
-    return found < 0 ? usual : found;
+    return { shard: found < 0 ? usual : found, time };
   }
 
   forget(topic: string): void {
     this.#known.delete(topic);
   }
 
-  async #findOrCreate(topic: string, context: RequestContext): Promise<number> {
+  async #findOrCreate(topic: string, context: RequestContext): Promise<Topic> {
     try {
       return await this.#find(topic, context);
     } catch (error) {
@@ -64,11 +84,13 @@ export class TopicDirectory {
     return this.#find(topic, context);
   }
 
-  async #find(topic: string, context: RequestContext): Promise<number> {
+  async #find(topic: string, context: RequestContext): Promise<Topic> {
     const { stream } = await this.#api.call('GetStream', { name: topic }, context);
     const shardCount = Math.max(1, stream?.shardCount ?? 1);
     if (this.#known.size >= knownMax) this.#known.clear();
-    this.#known.set(topic, { shardCount, checkedMs: this.#clock.monotonicMs() });
-    return shardCount;
+    const time = { mode: timeModes.find((mode) => mode === stream?.config?.time), zone: stream?.config?.timeZone };
+    const known = { shardCount, time, checkedMs: this.#clock.monotonicMs() };
+    this.#known.set(topic, known);
+    return known;
   }
 }

@@ -1,6 +1,6 @@
 /** For protocols that cannot tell a sender that one record was rejected: what exceeds a limit is cut or stored whole, and marked. */
 import type { IngestLimits } from '../../ingest/limits.js';
-import type { RecordWriter } from '../../ingest/record-writer.js';
+import type { MarkKind, RecordWriter } from '../../ingest/record-writer.js';
 
 type Writing = 'hasLabelCodec' | 'labels' | 'begin' | 'value' | 'timestamp' | 'timestampWords' | 'attribute' | 'end';
 type Limit =
@@ -12,7 +12,7 @@ export interface MessageOutput extends Pick<RecordWriter, Writing> {
   /** So many bytes of the open record are missing. */
   onCut?(bytes: number): void;
   /** The open record, or a part of it, did not parse. */
-  onUnparsed?(why: string): void;
+  onUnparsed?(why: string, kind?: MarkKind): void;
 }
 
 /** The tags and lengths around an attribute. */

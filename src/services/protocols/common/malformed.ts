@@ -1,5 +1,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
+import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
+import { writeFittingValue } from './fitting.js';
 
 /** More records than real senders put into a request. */
 const malformedMax = 100_000;
@@ -19,4 +21,15 @@ export function countMalformed(out: RecordWriter): void {
     'INVALID_ARGUMENT',
     `more records are malformed than the limit of ${malformedMax}; nothing was stored`,
   );
+}
+
+/** A cut value leaves this much room for the cause. */
+export const causeBytes = 256;
+
+/** Stores a part of a request that could not be read as a record of its own, as it was sent. */
+export function keepUnread(out: RecordWriter, part: Buffer, cause: string, labels?: LabelSet, key?: Uint8Array): void {
+  out.begin();
+  out.mark('syntax', cause);
+  writeFittingValue(out, part, causeBytes + (labels?.encoded.length ?? 0));
+  out.endUnread(labels, key);
 }

@@ -8,7 +8,7 @@ import { consoleRoutes } from './console-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
-import { appendRoute } from './records/append-route.js';
+import { appendRoutes } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
 import type { Route } from './server/exchange.js';
@@ -18,7 +18,7 @@ import { sqlRoute } from './sql-route.js';
 /** The routes that proto/openapi.yaml describes. */
 export function apiRoutes(parts: ListenerParts): Route[] {
   return [
-    appendRoute(parts.sink),
+    ...appendRoutes(parts),
     ...readRoutes(parts),
     ...searchRoutes(parts),
     sqlRoute(parts),

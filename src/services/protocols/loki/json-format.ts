@@ -1,12 +1,11 @@
 /** A push to Loki in JSON: `{"streams": [{"stream": {LABELS}, "values": [["NANOSECONDS", "LINE", {METADATA}]]}]}`. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Format } from '../../ingest/format.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/json-scanner.js';
-import { TimeParser } from '../../../lib/parsers/time.js';
-import { countMalformed } from '../common/malformed.js';
+import { countMalformed, keepUnread } from '../common/malformed.js';
+import { endEntry, sourceOfSelector, unparsedSource, writeTime, type Source } from './entries.js';
 import type { Label } from './selector.js';
 
 export const lokiJson: Format<undefined> = {
@@ -14,6 +13,7 @@ export const lokiJson: Format<undefined> = {
   decode(body, out) {
     try {
       new PushDecoder(body, out).request();
+      out.rejectIfNoneRead();
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
       throw new LogboomError('INVALID_ARGUMENT', `the body is not a push request in JSON: ${describe(error)}`);
@@ -32,7 +32,6 @@ class PushDecoder {
   readonly #scanner = new JsonScanner(skippedNestingMax);
   /** Reads entries and labels with a scanner of its own, so that the other still stands before one that turns out to be bad. */
   readonly #fields: JsonFields;
-  readonly #time = new TimeParser();
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#body = body;
@@ -54,21 +53,27 @@ class PushDecoder {
     if (!hasStreams) throw new JsonError('syntax', 'expected the key "streams"', scanner.position);
   }
 
+  /** The keys `labels` and `entries` are those of Loki's first API, which some senders still write. */
   #stream(): void {
     const scanner = this.#scanner;
-    let labels: LabelSet | JsonError | undefined;
+    const isObject = scanner.peek() === 'object';
+    const start = scanner.position;
+    let source: Source | undefined;
+    let oldSource: Source | undefined;
     let hasValues = false;
     /** Where entries are that came before their labels. */
     const postponed: number[] = [];
-    if (scanner.peek() !== 'object') scanner.readValue();
+    if (!isObject) scanner.readValue();
     else {
       for (scanner.enterObject(); scanner.nextKey();) {
         const key = scanner.text();
         const kind = scanner.peek();
-        hasValues ||= key === 'values' && (kind === 'array' || kind === 'null');
-        if (key === 'stream' && kind !== 'null') labels = this.#labels();
-        else if (key !== 'values' || kind !== 'array') scanner.readValue();
-        else if (labels !== undefined) this.#entries(labels);
+        const isValues = key === 'values' || key === 'entries';
+        hasValues ||= isValues && (kind === 'array' || kind === 'null');
+        if (key === 'stream' && kind !== 'null') source = this.#source();
+        else if (key === 'labels' && kind !== 'null') oldSource = this.#source();
+        else if (!isValues || kind !== 'array') scanner.readValue();
+        else if (source !== undefined) this.#entries(source);
         else {
           postponed.push(scanner.position);
           scanner.readValue();
@@ -76,39 +81,38 @@ class PushDecoder {
       }
     }
     const end = scanner.position;
+    source ??= oldSource ?? { labels: this.#out.labels([]) };
     for (const position of postponed) {
       scanner.position = position;
-      this.#entries(labels ?? this.#out.labels([]));
+      this.#entries(source);
     }
     scanner.position = end;
-    if (!hasValues) this.#out.reject('INVALID_ARGUMENT', `the stream that ends at byte ${end} has no array "values"`);
+    if (hasValues) return;
+    countMalformed(this.#out);
+    keepUnread(this.#out, this.#body.subarray(start, end), 'a stream has no array "values"', source.labels);
   }
 
-  #labels(): LabelSet | JsonError {
-    const fields = this.#fields;
-    if (this.#scanner.peek() === 'array') {
-      const { position } = this.#scanner;
-      this.#scanner.readValue();
-      return this.#scanner.text() === emptyMap
-        ? this.#out.labels([])
-        : new JsonError('syntax', 'expected an object', position);
+  #source(): Source {
+    const [scanner, fields, out] = [this.#scanner, this.#fields, this.#out];
+    if (scanner.peek() !== 'object') {
+      scanner.readValue();
+      return sourceOfSelector(scanner.text() === emptyMap ? '' : scanner.text(), out);
     }
     const error = this.#isolated(() => fields.read());
+    if (error !== undefined) return unparsedSource(scanner.text(), error.message, out);
     const labelAt = (_: unknown, index: number): Label => [fields.keyText(index), fields.valueText(index)];
-    return error ?? this.#out.labels(Array.from({ length: fields.count }, labelAt));
+    return { labels: out.labels(Array.from({ length: fields.count }, labelAt)) };
   }
 
-  #entries(labels: LabelSet | JsonError): void {
+  #entries(source: Source): void {
     const scanner = this.#scanner;
     for (scanner.enterArray(); scanner.nextItem();) {
-      if (labels instanceof JsonError) {
-        scanner.readValue();
-        this.#out.reject('INVALID_ARGUMENT', `the labels of a stream are malformed: ${describe(labels)}`);
-        continue;
+      const error = this.#isolated(scanner.peek() === 'object' ? this.#oldEntry : this.#entry);
+      if (error === undefined) endEntry(source, this.#out);
+      else {
+        const entry = scanner.bytes.subarray(scanner.start, scanner.end);
+        keepUnread(this.#out, entry, `an entry is malformed: ${error.message}`, source.labels);
       }
-      const error = this.#isolated(this.#entry);
-      if (error === undefined) this.#out.end(labels);
-      else this.#out.reject('INVALID_ARGUMENT', `an entry is malformed: ${describe(error)}`);
     }
   }
 
@@ -154,17 +158,37 @@ class PushDecoder {
         }
       } else if (scanner.readValue() !== 'null' && scanner.text() !== emptyMap) {
         out.attribute('unparsed_metadata', scanner.text());
+        out.mark('syntax', 'its metadata are not a JSON object');
       }
     }
     if (items < 2) throw new JsonError('syntax', 'expected a time and a line', scanner.position);
   };
 
+  readonly #oldEntry = (): void => {
+    const out = this.#out;
+    const { scanner } = this.#fields;
+    let [hasLine, hasTime] = [false, false];
+    out.begin();
+    for (scanner.enterObject(); scanner.nextKey();) {
+      const key = scanner.text();
+      scanner.readValue();
+      if (key === 'line' && !hasLine) {
+        out.value(scanner.bytes, scanner.start, scanner.end);
+        hasLine = true;
+      } else if ((key === 'ts' || key === 'timestamp') && !hasTime) {
+        this.#timestamp(scanner);
+        hasTime = true;
+      } else out.attribute(key, scanner.text());
+    }
+    if (!hasLine) throw new JsonError('syntax', 'expected a time and a line', scanner.position);
+  };
+
   #timestamp(scanner: JsonScanner): void {
-    const { bytes, start, end } = scanner;
-    // A whole number is nanoseconds here, where the parser would take a short one for a larger unit.
-    const isOfToday = end - start === 19 && bytes[start] === 0x31;
-    if (!isOfToday && /^-?\d{1,30}$/.test(scanner.text())) this.#out.timestamp(BigInt(scanner.text()));
-    else if (this.#time.parse(bytes, start, end)) this.#out.timestampWords(this.#time.low, this.#time.high);
-    else this.#out.attribute('unparsed_time', scanner.text());
+    const out = this.#out;
+    const { times } = out;
+    if (times.read(scanner.bytes, scanner.start, scanner.end)) return out.timestampWords(times.low, times.high);
+    if (/^-?\d{1,30}$/.test(scanner.text())) return writeTime(BigInt(scanner.text()), out);
+    out.attribute('unparsed_time', scanner.text());
+    out.mark('time', times.problem);
   }
 }

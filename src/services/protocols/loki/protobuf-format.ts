@@ -9,10 +9,9 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader, readVarint32 } from '../../../lib/base/protobuf.js';
 import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
-import { countMalformed } from '../common/malformed.js';
-import { parseSelector } from './selector.js';
+import { countMalformed, keepUnread } from '../common/malformed.js';
+import { endEntry, sourceOfSelector, writeTime, type Source } from './entries.js';
 
 const require = createRequire(import.meta.url);
 
@@ -25,6 +24,7 @@ export const lokiProtobuf: Format<undefined> = {
         if (reader.field === 1) decodeStream(bytes, reader.range(), reader.position, out);
         else reader.skip();
       }
+      out.rejectIfNoneRead();
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
       throw new LogboomError('INVALID_ARGUMENT', `the body is not a push request in protobuf: ${error.message}`);
@@ -56,15 +56,15 @@ function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWrit
     if (reader.field === 1) selector = bytes.toString('utf8', reader.range(), reader.position);
     else reader.skip();
   }
-  // Some senders escape nothing in values, and their lines matter more than their labels.
-  const labels = out.labels(parseSelector(selector) ?? [['unparsed_labels', selector]]);
+  const source = sourceOfSelector(selector, out);
   for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
-    if (reader.field === 2) decodeEntry(bytes, reader.message(), labels, out);
+    if (reader.field === 2) decodeEntry(bytes, reader.range(), reader.position, source, out);
     else reader.skip();
   }
 }
 
-function decodeEntry(bytes: Buffer, entry: ProtobufReader, labels: LabelSet, out: RecordWriter): void {
+function decodeEntry(bytes: Buffer, start: number, end: number, source: Source, out: RecordWriter): void {
+  const entry = new ProtobufReader(bytes, start, end);
   let time: ProtobufReader | undefined;
   let lineStart = 0;
   let lineEnd = 0;
@@ -82,11 +82,10 @@ function decodeEntry(bytes: Buffer, entry: ProtobufReader, labels: LabelSet, out
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
     countMalformed(out);
-    out.reject('INVALID_ARGUMENT', `an entry is malformed: ${error.message}`);
-    return;
+    return keepUnread(out, bytes.subarray(start, end), `an entry is malformed: ${error.message}`, source.labels);
   }
   out.value(bytes, lineStart, lineEnd);
-  out.end(labels);
+  endEntry(source, out);
 }
 
 function decodeTime(time: ProtobufReader, out: RecordWriter): void {
@@ -97,7 +96,10 @@ function decodeTime(time: ProtobufReader, out: RecordWriter): void {
     else if (time.field === 2) nanos = time.int32();
     else time.skip();
   }
-  out.timestamp(BigInt(seconds) * 1_000_000_000n + BigInt(nanos));
+  const count = BigInt(seconds) * 1_000_000_000n + BigInt(nanos);
+  if (out.times.isUsual((seconds * 1e9) / 2 ** 32)) out.timestamp(count);
+  // So many seconds can only be a count in a smaller unit.
+  else writeTime(seconds >= 1e12 ? BigInt(seconds) : count, out);
 }
 
 function decodeMetadata(bytes: Buffer, pair: ProtobufReader, out: RecordWriter): void {

@@ -38,7 +38,15 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
 }
 
 /** The protocol has no partial success, and senders count all entries as lost on 400. So that is for when they all are. */
-function answer(exchange: Exchange, { accepted, rejected, problems: [first] }: IngestResult): void {
+function answer(
+  exchange: Exchange,
+  { accepted, rejected, problems: [first], marked, marks: [mark] }: IngestResult,
+): void {
+  if (mark !== undefined) {
+    exchange.response.setHeader('x-logboom-marked', marked);
+    // A header holds printable ASCII only.
+    exchange.response.setHeader('x-logboom-mark', mark.message.replace(/[^ -~]/g, '?'));
+  }
   if (first === undefined) return exchange.send(204);
   const headers = { 'x-logboom-rejected': rejected };
   if (accepted > 0) exchange.send(204, undefined, headers);

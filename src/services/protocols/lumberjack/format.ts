@@ -1,7 +1,7 @@
 /** Turns the frames of a Lumberjack window into records, by the field names of Beats. */
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError } from '../../../lib/parsers/json-scanner.js';
-import { TimeParser } from '../../../lib/parsers/time.js';
+import { RecordTimes } from '../../ingest/record-times.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import { forEachEvent } from './frames.js';
 import type { Format } from '../../ingest/format.js';
@@ -30,10 +30,10 @@ const attributeNames: ReadonlyMap<string, string> = new Map([
   ['span.id', 'span_id'],
 ]);
 
-export const lumberjackFormat: Format<undefined, MessageOutput> = {
+export const lumberjackFormat: Format<{ readonly nowMs: number }, MessageOutput> = {
   name: 'lumberjack',
-  decode(body, out) {
-    const writer = new EventWriter(out);
+  decode(body, out, { nowMs }) {
+    const writer = new EventWriter(out, nowMs);
     forEachEvent(body, out.limits.bodyBytes, (bytes, start, end) => writer.write(bytes, start, end));
   },
 };
@@ -41,10 +41,11 @@ export const lumberjackFormat: Format<undefined, MessageOutput> = {
 class EventWriter {
   readonly #out: MessageOutput;
   readonly #fields: JsonFields;
-  readonly #time = new TimeParser();
+  readonly #time: RecordTimes;
   #lastSource: { readonly pairs: ReadonlyMap<string, string>; readonly labels: LabelSet } | undefined;
 
-  constructor(out: MessageOutput) {
+  constructor(out: MessageOutput, nowMs: number) {
+    this.#time = new RecordTimes({ nowMs });
     this.#out = out;
     this.#fields = new JsonFields(out.limits.nesting);
   }
@@ -63,16 +64,23 @@ class EventWriter {
     const pairs = new Map<string, string>();
     let message: Buffer | undefined;
     let [hasTime, fieldBytes] = [false, 0];
+    let timeProblem: string | undefined;
     out.begin();
     for (let index = 0; index < fields.count; index += 1) {
       const key = fields.keyText(index);
       const [value, from, to] = [fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index)];
       if (key === 'message' && message === undefined && !fields.isNull(index)) message = value.subarray(from, to);
-      else if (key === '@timestamp' && !hasTime && this.#time.parse(value, from, to)) hasTime = true;
+      else if (key === '@timestamp' && !hasTime && this.#time.read(value, from, to)) hasTime = true;
       else fieldBytes += this.#writeField(key, index, pairs);
+      if (key === '@timestamp') timeProblem = hasTime ? undefined : this.#time.problem;
     }
+    fieldBytes += Buffer.byteLength(timeProblem ?? '');
     const labels = this.#labels(pairs);
     if (!fieldsFit(out, fields.count, fieldBytes)) return this.#writeWhole(event, 'too many fields', labels, hasTime);
+    if (timeProblem !== undefined) {
+      out.attribute('parse_error', timeProblem);
+      out.onUnparsed?.(timeProblem, 'time');
+    }
     // An event without a message, such as one of Metricbeat, is its own value.
     writeFittingValue(out, message ?? event, fieldBytes);
     if (hasTime) out.timestampWords(this.#time.low, this.#time.high);

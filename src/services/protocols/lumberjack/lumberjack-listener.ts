@@ -105,7 +105,7 @@ export class LumberjackListener implements Listener {
   async #storeNext(reader: WindowReader): Promise<number | undefined> {
     const window = await reader.next();
     if (window === undefined || window.frames.length === 0) return window?.lastSequence;
-    return this.#parts.sink.write(lumberjackFormat, undefined, window.frames).then(
+    return this.#parts.sink.write(lumberjackFormat, { nowMs: this.#parts.clock.wallMs() }, window.frames).then(
       () => window.lastSequence,
       () => undefined,
     );

@@ -5,8 +5,9 @@ import { bigVarintBytes, writeBigVarint } from '../../../lib/base/varint.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { copyBytes, JsonError, JsonScanner } from '../../../lib/parsers/json-scanner.js';
-import { countMalformed } from '../common/malformed.js';
+import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
+  anyValue,
   logRecord,
   exportRequest,
   resourceLogs,
@@ -15,13 +16,14 @@ import {
   type JsonField,
   type JsonMessage,
 } from './json-schema.js';
-import { decodeExport } from './protobuf-format.js';
+import { decodeExport, type Unread } from './protobuf-format.js';
+import { AnyValue } from './values.js';
 
 export const otlpJson: Format<undefined> = {
   name: 'otlp-json',
   decode(body, out) {
     const transcoder = new Transcoder(body, out);
-    decodeExport(transcoder.request(), out, transcoder.problems);
+    decodeExport(transcoder.request(), out, transcoder.unread);
   },
 };
 
@@ -29,10 +31,11 @@ export const otlpJson: Format<undefined> = {
 const jsonNestingMax = 1200;
 /** Lengths are written when their message has ended, into a varint that is padded to this size. It holds up to 32 GiB. */
 const lengthBytes = 5;
+const descriptionCharactersMax = 4096;
 
 class Transcoder {
-  /** Of malformed resources and scopes, by where their ResourceLogs or ScopeLogs starts in the protobuf. */
-  readonly problems = new Map<number, string>();
+  /** By where its LogRecord, ScopeLogs or ResourceLogs starts in the protobuf. */
+  readonly unread = new Map<number, Unread>();
   readonly #out: RecordWriter;
   readonly #requestScanner = new JsonScanner(jsonNestingMax);
   /** Apart from the other, which then still stands before a record, resource or scope that turns out to be bad. */
@@ -40,6 +43,10 @@ class Transcoder {
   #target: Buffer;
   #length = 0;
   #hasForeignKey = false;
+  /** It counts the lists of records, and the parts that were kept in their place. */
+  #recordLists = 0;
+  /** Where the record or group starts to which the current value belongs. */
+  #ownerStart = 0;
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#out = out;
@@ -65,36 +72,86 @@ class Transcoder {
 
   #members(scanner: JsonScanner, message: JsonMessage): void {
     const start = this.#length;
+    const { position } = scanner;
+    const recordLists = this.#recordLists;
     const isGroup = message === resourceLogs || message === scopeLogs;
+    let foreignKey: string | undefined;
+    let hasBody = false;
+    if (message === logRecord) this.#ownerStart = start;
     for (scanner.enterObject(); scanner.nextKey();) {
       const field = message.find(scanner.bytes, scanner.start, scanner.end);
-      this.#hasForeignKey ||= field === undefined;
+      if (field === undefined) foreignKey ??= scanner.text().slice(0, 40);
+      hasBody ||= field?.type === anyValue;
+      if (field?.type === logRecord) this.#recordLists += 1;
       if (field === undefined || scanner.peek() === 'null') scanner.readValue();
       else if (isGroup && !field.isRepeated) this.#description(field, start);
       else if (!field.isRepeated) this.#value(scanner, field);
       else if (field.type === logRecord) for (scanner.enterArray(); scanner.nextItem();) this.#record(field);
       else for (scanner.enterArray(); scanner.nextItem();) this.#value(scanner, field);
     }
+    if (foreignKey === undefined) return;
+    this.#hasForeignKey = true;
+    // OTLP has unknown keys ignored. But where the content is missing, it is probably under such a key.
+    const cause = `the key "${foreignKey}" is unknown`;
+    if (message === logRecord && !hasBody) throw new JsonError('syntax', cause, scanner.position);
+    if (message === anyValue && this.#length === start) {
+      this.#bytes(AnyValue.string, scanner.input, position, scanner.position);
+      this.unread.set(this.#ownerStart, { cause: `a value is kept as JSON, because ${cause}`, attributes: [] });
+    }
+    if (!isGroup || this.#recordLists > recordLists) return;
+    this.#recordLists += 1;
+    countMalformed(this.#out);
+    keepUnread(this.#out, scanner.input.subarray(position, scanner.position), `it has no logRecords, and ${cause}`);
   }
 
   #description(field: JsonField, groupStart: number): void {
-    const problem = this.#tryValue(field);
-    if (problem !== undefined) this.problems.set(groupStart, problem);
+    this.#ownerStart = groupStart;
+    const cause = this.#tryValue(field);
+    if (cause !== undefined) this.#note(groupStart, field.name, `its ${field.name} is malformed: ${cause}`);
   }
 
+  /** A malformed record is read again field by field, so that a bad id, say, does not cost it its time and level. */
   #record(field: JsonField): void {
-    const problem = this.#tryValue(field);
-    if (problem !== undefined) this.#out.reject('INVALID_ARGUMENT', `it is malformed: ${problem}`);
+    const scanner = this.#requestScanner;
+    const { position } = scanner;
+    const cause = this.#tryValue(field);
+    if (cause === undefined) return;
+    const whole = scanner.input.subarray(position, scanner.position);
+    const start = this.#open(field.number);
+    const attributes: Unread['attributes'] = [];
+    let value: Buffer | undefined = whole;
+    scanner.position = position;
+    if (scanner.peek() !== 'object') scanner.readValue();
+    else
+      for (scanner.enterObject(); scanner.nextKey();) {
+        const member = logRecord.find(scanner.bytes, scanner.start, scanner.end);
+        if (member === undefined || scanner.peek() === 'null') scanner.readValue();
+        else if (this.#tryValue(member, member.isRepeated) === undefined) {
+          if (member.type === anyValue) value = undefined;
+        } else if (member.type === anyValue) value = Buffer.from(scanner.text());
+        else attributes.push([`unparsed_${member.name}`, scanner.text()]);
+      }
+    this.#close(start);
+    this.unread.set(start, { cause: `it is malformed: ${cause}`, attributes, value });
+  }
+
+  /** Keeps the value that was skipped last. Each record of the group repeats it, so it is cut. */
+  #note(groupStart: number, name: string, cause: string): void {
+    const attributes = this.unread.get(groupStart)?.attributes ?? [];
+    attributes.push([`unparsed_${name}`, this.#requestScanner.text().slice(0, descriptionCharactersMax)]);
+    this.unread.set(groupStart, { cause, attributes });
   }
 
   /** Skips a value that does not fit its field, and answers why. */
-  #tryValue(field: JsonField): string | undefined {
+  #tryValue(field: JsonField, isList = false): string | undefined {
     const outer = this.#requestScanner;
     const length = this.#length;
     try {
-      this.#recordScanner.reset(outer.input, outer.position);
-      this.#value(this.#recordScanner, field);
-      outer.position = this.#recordScanner.position;
+      const inner = this.#recordScanner;
+      inner.reset(outer.input, outer.position);
+      if (isList) for (inner.enterArray(); inner.nextItem();) this.#value(inner, field);
+      else this.#value(inner, field);
+      outer.position = inner.position;
       return undefined;
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
@@ -102,7 +159,7 @@ class Transcoder {
       outer.readValue();
       countMalformed(this.#out);
       this.#length = length;
-      return `${error.message} at byte ${error.position}`;
+      return error.message;
     }
   }
 
@@ -148,15 +205,17 @@ class Transcoder {
     this.#target[start - 1] = rest;
   }
 
-  /** Answers the target, with room for the value. All field numbers are below 16, so that a tag is one byte. */
+  /** Answers the target, with room for the value. No tag has more than two bytes. */
   #tag(number: number, wireType: WireType, valueBytes: number): Buffer {
-    const needed = this.#length + 1 + valueBytes;
+    const needed = this.#length + 2 + valueBytes;
     if (needed > this.#target.length) {
       const larger = Buffer.allocUnsafe(Math.ceil(needed * 1.5));
       this.#target.copy(larger, 0, 0, this.#length);
       this.#target = larger;
     }
-    this.#target[this.#length++] = number * 8 + wireType;
+    const tag = number * 8 + wireType;
+    if (tag >= 0x80) this.#target[this.#length++] = (tag & 0x7f) | 0x80;
+    this.#target[this.#length++] = tag >= 0x80 ? tag >> 7 : tag;
     return this.#target;
   }
 }

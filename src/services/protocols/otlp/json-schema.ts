@@ -1,4 +1,5 @@
 /** The messages of OTLP's logs as JSON names them, and how its scalars are written. */
+import { oldScopeLogsField } from './protobuf-format.js';
 
 type Scalar = 'string' | 'base64' | 'hex' | 'bool' | 'int64' | 'uint32' | 'severity' | 'fixed32' | 'fixed64' | 'double';
 
@@ -31,7 +32,7 @@ export class JsonMessage {
   }
 }
 
-const anyValue = new JsonMessage();
+export const anyValue: JsonMessage = new JsonMessage();
 const keyValue = new JsonMessage().with(1, 'key', 'string').with(2, 'value', anyValue);
 anyValue
   .with(1, 'stringValue', 'string')
@@ -46,6 +47,7 @@ export const logRecord: JsonMessage = new JsonMessage()
   .with(1, 'timeUnixNano', 'fixed64')
   .with(2, 'severityNumber', 'severity')
   .with(3, 'severityText', 'string')
+  .with(4, 'name', 'string')
   .with(5, 'body', anyValue)
   .with(6, 'attributes', [keyValue])
   .with(7, 'droppedAttributesCount', 'uint32')
@@ -63,11 +65,15 @@ const scope = new JsonMessage()
 export const scopeLogs: JsonMessage = new JsonMessage()
   .with(1, 'scope', scope)
   .with(2, 'logRecords', [logRecord])
+  // These two names, and instrumentationLibraryLogs below, are those of OTLP's early versions.
+  .with(1, 'instrumentationLibrary', scope)
+  .with(2, 'logs', [logRecord])
   .with(3, 'schemaUrl', 'string');
 const resource = new JsonMessage().with(1, 'attributes', [keyValue]).with(2, 'droppedAttributesCount', 'uint32');
 export const resourceLogs: JsonMessage = new JsonMessage()
   .with(1, 'resource', resource)
   .with(2, 'scopeLogs', [scopeLogs])
+  .with(oldScopeLogsField, 'instrumentationLibraryLogs', [scopeLogs])
   .with(3, 'schemaUrl', 'string');
 
 export const exportRequest: JsonMessage = new JsonMessage().with(1, 'resourceLogs', [resourceLogs]);

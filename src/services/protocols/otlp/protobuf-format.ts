@@ -7,7 +7,7 @@ import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
-import { countMalformed } from '../common/malformed.js';
+import { countMalformed, keepUnread } from '../common/malformed.js';
 import { RecordFields } from './record-fields.js';
 import { AnyValue, Values, type Pair } from './values.js';
 
@@ -16,10 +16,33 @@ export const otlpProtobuf: Format<undefined> = {
   decode: (body, out) => decodeExport(body, out, new Map()),
 };
 
-/** @param problems known to be in resources and scopes, by where their ResourceLogs or ScopeLogs starts */
-export function decodeExport(body: Buffer, out: RecordWriter, problems: ReadonlyMap<number, string>): void {
+/** OTLP moved instrumentation_library_logs to this number when scope_logs took its place. */
+export const oldScopeLogsField = 1000;
+
+/** What JSON had in a record, scope or resource that protobuf cannot hold. */
+export interface Unread {
+  readonly cause: string;
+  readonly attributes: Pair[];
+  /** It stands in for the body of a record. */
+  readonly value?: Buffer | undefined;
+}
+
+interface Description {
+  readonly pairs: Pair[];
+  readonly unread: Unread[];
+}
+
+/** What the records of a ScopeLogs share. */
+interface Group {
+  readonly labels: LabelSet;
+  readonly attributes: readonly (readonly [Buffer, Buffer])[];
+  readonly unread: readonly Unread[];
+}
+
+/** @param unread by where its LogRecord, ScopeLogs or ResourceLogs starts */
+export function decodeExport(body: Buffer, out: RecordWriter, unread: ReadonlyMap<number, Unread>): void {
   try {
-    new ExportDecoder(body, out, problems).request();
+    new ExportDecoder(body, out, unread).request();
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
     throw new LogboomError(
@@ -29,11 +52,10 @@ export function decodeExport(body: Buffer, out: RecordWriter, problems: Readonly
   }
 }
 
-/** An error that costs some records and not the request. */
-function problemOf(error: unknown, where: string): LogboomError {
-  if (error instanceof LogboomError) return new LogboomError(error.reason, `${where} ${error.message}`);
-  if (error instanceof ProtobufError)
-    return new LogboomError('INVALID_ARGUMENT', `${where} is malformed: ${error.message}`);
+/** Describes an error that concerns some records and not the request. */
+function causeOf(error: unknown, where: string): string {
+  if (error instanceof LogboomError) return `${where} ${error.message}`;
+  if (error instanceof ProtobufError) return `${where} is malformed: ${error.message}`;
   throw error;
 }
 
@@ -42,10 +64,10 @@ class ExportDecoder {
   readonly #out: RecordWriter;
   readonly #values: Values;
   readonly #fields: RecordFields;
-  readonly #problems: ReadonlyMap<number, string>;
+  readonly #unread: ReadonlyMap<number, Unread>;
 
-  constructor(bytes: Buffer, out: RecordWriter, problems: ReadonlyMap<number, string>) {
-    this.#problems = problems;
+  constructor(bytes: Buffer, out: RecordWriter, unread: ReadonlyMap<number, Unread>) {
+    this.#unread = unread;
     this.#bytes = bytes;
     this.#out = out;
     this.#values = new Values(bytes, out.limits.nesting);
@@ -65,22 +87,24 @@ class ExportDecoder {
 
   #resourceLogs(start: number, end: number): void {
     const resource = this.#describe(start, end, resourceNames);
-    const labels = resource instanceof LogboomError ? undefined : this.#out.labels(resource);
-    this.#each(start, end, 2, (scopeStart, scopeEnd) => {
-      const scope = resource instanceof LogboomError ? resource : this.#describe(scopeStart, scopeEnd, scopeNames);
-      if (scope instanceof LogboomError) {
-        this.#each(scopeStart, scopeEnd, 2, () => this.#out.reject(scope.reason, scope.message));
-        return;
-      }
-      const encoded = scope.map(([key, value]) => [Buffer.from(key), Buffer.from(value)] as const);
-      this.#each(scopeStart, scopeEnd, 2, (from, to) => this.#record(from, to, encoded, labels));
-    });
+    const labels = this.#out.labels(resource.pairs);
+    let hasScopes = false;
+    const scopeLogs = (scopeStart: number, scopeEnd: number): void => {
+      hasScopes = true;
+      const scope = this.#describe(scopeStart, scopeEnd, scopeNames);
+      const attributes = scope.pairs.map(([key, value]) => [Buffer.from(key), Buffer.from(value)] as const);
+      const group = { labels, attributes, unread: [...resource.unread, ...scope.unread] };
+      this.#each(scopeStart, scopeEnd, 2, (from, to) => this.#record(from, to, group));
+    };
+    this.#each(start, end, 2, scopeLogs);
+    // A sender that fills both fields has the same records in each.
+    if (!hasScopes) this.#each(start, end, oldScopeLogsField, scopeLogs);
   }
 
   /** What a ResourceLogs or ScopeLogs says about all its records. Fields come in any order, so this is a pass of its own. */
-  #describe(start: number, end: number, names: Names): Pair[] | LogboomError {
-    const problem = this.#problems.get(start);
-    if (problem !== undefined) return new LogboomError('INVALID_ARGUMENT', `its ${names.of} is malformed: ${problem}`);
+  #describe(start: number, end: number, names: Names): Description {
+    const known = this.#unread.get(start);
+    const unread = known === undefined ? [] : [known];
     const pairs: Pair[] = [];
     const texts = new Map<string, string>();
     const keep = (name: string, text: string): void => void (text === '' ? texts.delete(name) : texts.set(name, text));
@@ -101,17 +125,13 @@ class ExportDecoder {
       this.#each(start, end, 3, (from, to) => keep(`${names.of}_schema_url`, this.#values.string(from, to)));
     } catch (error) {
       countMalformed(this.#out);
-      return problemOf(error, `its ${names.of}`);
+      unread.push({ cause: `${causeOf(error, `its ${names.of}`)}; the rest of it is left out`, attributes: [] });
     }
-    return [...pairs, ...[...texts].sort(([left], [right]) => (left < right ? -1 : 1))];
+    return { pairs: [...pairs, ...[...texts].sort(([left], [right]) => (left < right ? -1 : 1))], unread };
   }
 
-  #record(
-    start: number,
-    end: number,
-    scope: readonly (readonly [Buffer, Buffer])[],
-    labels: LabelSet | undefined,
-  ): void {
+  #record(start: number, end: number, group: Group): void {
+    const unread = this.#unread.size === 0 ? undefined : this.#unread.get(start);
     const out = this.#out;
     const fields = this.#fields;
     let bodyStart = 0;
@@ -127,16 +147,24 @@ class ExportDecoder {
           bodyEnd = reader.position;
         } else fields.read(reader);
       }
-      this.#body(bodyStart, bodyEnd);
+      if (unread?.value === undefined) this.#body(bodyStart, bodyEnd);
+      else out.value(unread.value);
     } catch (error) {
       countMalformed(out);
-      const { reason, message } = problemOf(error, 'it');
-      out.reject(reason, message);
-      return;
+      const cause = causeOf(error, 'it');
+      if (error instanceof LogboomError && error.reason === 'RECORD_TOO_LARGE') return out.reject(error.reason, cause);
+      return keepUnread(out, this.#bytes.subarray(start, end), `${cause}; the value is its protobuf`, group.labels);
     }
-    fields.write();
-    for (const [key, value] of scope) out.rawAttribute(key, 0, key.length, value, 0, value.length);
-    out.end(labels);
+    if (unread !== undefined) this.#mark(unread);
+    for (const shared of group.unread) this.#mark(shared);
+    fields.write(group.labels);
+    for (const [key, value] of group.attributes) out.rawAttribute(key, 0, key.length, value, 0, value.length);
+    out.end(group.labels);
+  }
+
+  #mark({ cause, attributes }: Unread): void {
+    this.#out.mark('syntax', cause);
+    for (const [key, value] of attributes) this.#out.attribute(key, value);
   }
 
   #body(start: number, end: number): void {

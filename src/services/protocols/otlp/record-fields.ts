@@ -1,5 +1,6 @@
 /** The fields of a LogRecord beside its body and attributes: its time, and attributes with fixed names. */
 import type { ProtobufReader } from '../../../lib/base/protobuf.js';
+import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 
 interface Name {
@@ -103,6 +104,8 @@ export class RecordFields {
         return this.#traceId.read(reader);
       case 10:
         return this.#spanId.read(reader);
+      // Early versions of OTLP had the name of an event in field 4.
+      case 4:
       case 12:
         return this.#eventName.read(reader);
       default:
@@ -121,7 +124,7 @@ export class RecordFields {
     }
   }
 
-  write(): void {
+  write(source: LabelSet): void {
     const severity = this.#severityNumber;
     const { start, end } = this.#severityText;
     const level = severity > 0 ? levels[(severity - 1) >> 2] : undefined;
@@ -135,19 +138,34 @@ export class RecordFields {
     const event = this.#eventName;
     if (event.end > event.start) this.#put(names.eventName, this.#bytes, event.start, event.end);
     this.#number(names.dropped, this.#dropped, 0);
-    this.#times();
+    this.#times(source);
   }
 
-  #times(): void {
-    const hasTime = isTimestamp(this.#timeLow, this.#timeHigh);
-    const low = hasTime ? this.#timeLow : this.#observedLow;
-    const high = hasTime ? this.#timeHigh : this.#observedHigh;
-    const hasTimestamp = isTimestamp(low, high);
-    if (hasTimestamp) this.#out.timestampWords(low, high);
-    if (!hasTime) this.#number(names.time, this.#timeLow, this.#timeHigh);
-    if (!hasTimestamp || low !== this.#observedLow || high !== this.#observedHigh) {
-      this.#number(names.observedTime, this.#observedLow, this.#observedHigh);
+  /** A time in the line, where the topic asks for it, is closer to the event than the time at which a collector saw the line. */
+  #times(source: LabelSet): void {
+    const low = this.#observedLow;
+    const high = this.#observedHigh;
+    if (this.#timestamp(this.#timeLow, this.#timeHigh)) {
+      if (low === this.#timeLow && high === this.#timeHigh) return;
+    } else {
+      this.#number(names.time, this.#timeLow, this.#timeHigh);
+      if (!this.#out.findTime(source) && this.#timestamp(low, high)) return;
     }
+    this.#number(names.observedTime, low, high);
+  }
+
+  /** Writes a time, or marks an absurd one. In OTLP, 0 means that the time is unknown. */
+  #timestamp(low: number, high: number): boolean {
+    const out = this.#out;
+    if (out.times.isUsual(high)) {
+      out.timestampWords(low, high);
+      return true;
+    }
+    if (low === 0 && high === 0) return false;
+    const nanos = out.times.ofCount((BigInt(high) << 32n) | BigInt(low));
+    if (nanos === undefined) out.mark('time', out.times.problem);
+    else out.timestamp(nanos);
+    return nanos !== undefined;
   }
 
   #id(of: Name, { start, end }: Range): void {
@@ -187,9 +205,6 @@ export class RecordFields {
     this.#out.rawAttribute(key, 0, key.length, bytes, start, end);
   }
 }
-
-/** 0 means unknown, and a record's timestamp is signed, so that it ends in the year 2262. */
-const isTimestamp = (low: number, high: number): boolean => (low !== 0 || high !== 0) && high < 0x8000_0000;
 
 /** Writes at least `width` digits of a number below 2^31 so that they end at `end`; answers where they start. */
 function digits(target: Buffer, end: number, value: number, width: number): number {

@@ -10,17 +10,22 @@ export const protocol = 'otlp';
 const partialSuccess = message({ rejectedLogRecords: field.int64(1), errorMessage: field.string(2) });
 const exportResponse = message({ partialSuccess: field.message(1, partialSuccess) });
 
-const messageOf = ({ problems }: IngestResult): string => problems.map((problem) => problem.message).join('; ');
+/** A partial success that rejects nothing is OTLP's way to warn a sender. */
+function messageOf({ problems, marked, marks }: IngestResult): string {
+  const messages = problems.map((problem) => problem.message);
+  if (marked > 0) messages.push(`stored with parse_error: ${marked}`, ...marks.map((mark) => mark.message));
+  return messages.join('; ');
+}
 
 export function protobufResponse(result: IngestResult): Buffer {
-  if (result.rejected === 0) return exportResponse.encode({});
+  if (result.rejected + result.marked === 0) return exportResponse.encode({});
   return exportResponse.encode({
     partialSuccess: { rejectedLogRecords: result.rejected, errorMessage: messageOf(result) },
   });
 }
 
 export function jsonResponse(result: IngestResult): object {
-  if (result.rejected === 0) return {};
+  if (result.rejected + result.marked === 0) return {};
   return { partialSuccess: { rejectedLogRecords: String(result.rejected), errorMessage: messageOf(result) } };
 }
 

@@ -27,9 +27,11 @@ it('takes records, and administers topics', async () => {
     status: 200,
     body: { accepted: 2, rejected: 0, problems: [] },
   });
-  expect(await append('?message_field=m&time_field=t', gzipSync('{"m":"three","t":1,"n":2}\nbad'))).toMatchObject({
+  expect(
+    await append('?message_field=m&time_field=t', gzipSync('{"m":"three","t":1700000000,"n":2}\nbad')),
+  ).toMatchObject({
     status: 200,
-    body: { accepted: 1, rejected: 1, problems: [{ line: 2 }] },
+    body: { accepted: 2, rejected: 0, marked: 1, marks: [{ kind: 'syntax', line: 2 }] },
   });
   const once = (number: number, body: string) => append(`?producer_id=p&record_number=${number}`, body);
   expect((await once(0, 'four')).body).toMatchObject({ accepted: 1, repeated: 0, next_record_number: 1 });
@@ -45,6 +47,9 @@ it('takes records, and administers topics', async () => {
     'producer_id=p',
     'record_number=1',
     'label=x',
+    'time=ts',
+    'time_zone=Mars',
+    'binary=true&format=json',
     'format=xml',
     'format=lines&time_field=t',
     'key=a&key=b',
@@ -61,10 +66,10 @@ it('takes records, and administers topics', async () => {
   const client = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => client.close());
   const records = [...(await client.readPage('a/b'))];
-  expect(records.map(({ value }) => String(value))).toEqual(['one', 'two', 'three', 'four']);
+  expect(records.map(({ value }) => String(value))).toEqual(['one', 'two', 'three', 'bad', 'four']);
   expect(records[0]?.attributes).toEqual([{ key: 'host', value: 'a=b' }]);
   expect(records[2]?.attributes).toEqual([{ key: 'n', value: '2' }]);
-  expect(records[2]?.timestampNanos).toBe(1_000_000_000n);
+  expect(records[2]?.timestampNanos).toBe(1700000000_000_000_000n);
 
   const web = '{"name":"web","shards":2,"retention_age_ms":60000}';
   expect(await call('POST', '/topics', web)).toMatchObject({ status: 201, body: { name: 'web', shard_count: 2 } });
@@ -79,7 +84,7 @@ it('takes records, and administers topics', async () => {
     config: { retention_age_ms: 60_000, retention_bytes: 1_000_000, index_disabled: true },
   });
   const { body: page } = await call('GET', '/topics?limit=1');
-  expect(page).toMatchObject({ topics: [{ name: 'a/b', shards: [{ next_seq: 4 }] }] });
+  expect(page).toMatchObject({ topics: [{ name: 'a/b', shards: [{ next_seq: 5 }] }] });
   const token = encodeURIComponent((page as { next_page_token: string }).next_page_token);
   expect((await call('GET', `/topics?page_token=${token}`)).body).toMatchObject({ topics: [{ name: 'web' }] });
   expect(await call('DELETE', '/topics/web?expected_epoch=1')).toMatchObject(refusal(409, 'STREAM_EPOCH_MISMATCH'));

@@ -1,10 +1,12 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { JsonScanner } from '../../../../src/lib/parsers/json-scanner.js';
 import { jsonFormat } from '../../../../src/services/protocols/http/records/json-format.js';
 import type { JsonOptions } from '../../../../src/services/protocols/http/records/json-records.js';
 import { linesFormat } from '../../../../src/services/protocols/http/records/lines-format.js';
 import { shardOfKey } from '../../../../src/lib/base/shards.js';
-import { decodeRecords } from '../../../support/ingest.js';
+import type { Progress } from '../../../../src/services/protocols/http/records/text-body.js';
+import { byMark, decodeRecords } from '../../../support/ingest.js';
 import { rounds } from '../../../support/rounds.js';
 
 const unnamed: JsonOptions = { labels: [], messageFields: [], timeFields: [], keyFields: [], labelFields: [] };
@@ -42,6 +44,8 @@ describe('JSON', () => {
     ['lines', '{"m":"a"}\n\n{"m":"é"}'],
     ['Windows lines', '\ufeff{"m":"a"}\r\n\ufeff{"m":"é"}\r\n'],
     ['UTF-16', utf16('{"m":"a"}\r\n{"m":"é"}\r\n')],
+    ['UTF-16LE without a mark', utf16('{"m":"a"}{"m":"é"}').subarray(2)],
+    ['UTF-16BE without a mark', utf16('{"m":"a"}{"m":"é"}').subarray(2).swap16()],
     ['what curl -d leaves of lines', '{"m":"a"}{"m":"é"}'],
     ['an array', ' [{"m":"a"} , {"m":"é"}] \n[]'],
     ['an array over lines', '[{"m":"a"},\n {"m":"é"}\n]'],
@@ -64,7 +68,14 @@ describe('JSON', () => {
     const line = '{"msg":null,"log":{"text":"a\\nb"},"t":"soon","id":"00123","n":1.50,"big":12345678901234567890}';
     const [record] = json(line, { messageFields: ['msg', 'log.text'], timeFields: ['t'] }).records;
     expect(record).toMatchObject({ text: 'a\nb', timestamp: undefined });
-    expect(record?.attributes).toEqual({ msg: 'null', t: 'soon', id: '00123', n: '1.50', big: '12345678901234567890' });
+    expect(record?.attributes).toEqual({
+      msg: 'null',
+      t: 'soon',
+      id: '00123',
+      n: '1.50',
+      big: '12345678901234567890',
+      parse_error: expect.stringContaining('field t: the time "soon"') as string,
+    });
   });
 
   it('goes to the shard of its key field, or of the fixed key', () => {
@@ -76,18 +87,18 @@ describe('JSON', () => {
     for (const { text, shard } of records) expect(shard).toBe(shardOfKey(text, 7));
   });
 
-  it('tells the line and the cause of each rejection, and keeps the neighbours', () => {
+  it('tells the line and the cause of each mark, and keeps the neighbours', () => {
     const bad = ['text', '{"m":"cut', '{"m":', '{', '{"m":1} x', '[7]', `${'{"a":'.repeat(65)}1${'}'.repeat(65)}`];
     const lines = [...bad, JSON.stringify({ m: 'x'.repeat(2 ** 20) })].flatMap((line) => [line, '{"m":"ok"}']);
     const result = json(lines.join('\n'), { messageFields: ['m'] });
-    expect(texts(result)).toEqual(Array(8).fill('ok'));
-    expect(result.problems.map(({ message }) => message)).toEqual([
-      'line 1: a record must be a JSON object; send other text as plain lines',
+    expect(byMark(result)).toEqual([Array(8).fill('ok'), bad.map((line) => line.replace('[7]', '7'))]);
+    expect([...result.marks, ...result.problems].map(({ message }) => message)).toEqual([
+      'line 1: not a JSON object; send other text as plain lines',
       'line 3: invalid JSON at byte 10: expected the end of the string, found the end',
       'line 5: invalid JSON at byte 6: expected a value, found the end',
-      "line 7: the JSON that begins here is invalid at byte 1 of line 8: expected a key in double quotes, found '{'",
+      'line 7: invalid JSON at byte 2: expected a key in double quotes, found the end',
       "line 9: invalid JSON at byte 9: expected nothing more, found 'x'",
-      'line 11: a record must be a JSON object; send other text as plain lines',
+      'line 11: not a JSON object; send other text as plain lines',
       'line 13: nested more deeply than the limit of 64 levels',
       expect.stringMatching(/^line 15: .*limits.recordBytes/),
     ]);
@@ -97,7 +108,10 @@ describe('JSON', () => {
     const nested = (levels: number): string => `${'{"a":'.repeat(levels)}1${'}'.repeat(levels)}`;
     for (const messageFields of [[], ['m']]) {
       const result = json(`[{}, ${nested(65)}, [${nested(65)}], ${nested(64)}]`, { messageFields });
-      expect([texts(result), result.rejected]).toEqual([['{}', nested(64)], 2]);
+      expect(byMark(result)).toEqual([
+        ['{}', nested(64)],
+        [nested(65), `[${nested(65)}]`],
+      ]);
     }
   });
 
@@ -114,42 +128,66 @@ describe('JSON', () => {
     expect(() => json(body, options, { limits: { bodyBytes: 2 ** 19 } })).toThrow(/8 times ingest.bodyBytes/);
   });
 
-  it('rejects a broken pretty-printed document once, and takes no part of it for a record', () => {
+  it('keeps a broken pretty-printed document whole, and takes no part of it for a record', () => {
     const result = json('{\n "a": oops,\n "b": [\n  {"c":1}\n ]\n}\n{\n "d": 1\n}');
-    expect(texts(result)).toEqual(['{\n "d": 1\n}']);
-    expect(result).toMatchObject({ rejected: 1, problems: [{ line: 1 }] });
+    expect(byMark(result)).toEqual([['{\n "d": 1\n}'], ['{\n "a": oops,\n "b": [\n  {"c":1}\n ]\n}']]);
+    expect(result.marks).toMatchObject([{ line: 1 }]);
   });
 
-  it.each(['[', '{', '[\n[', '[{"m":0},', '{"m":[', '{\n "m": [', '[\noops', '{\n "m":'])(
-    'loses no good line after %j, and counts every bad one',
-    (broken) => {
-      for (const indentation of ['', '  ']) {
-        const good = Array.from({ length: 100 }, (_, index) => `{"m":${index}}`);
-        const result = json([broken, ...good.map((line) => indentation + line)].join('\n'));
-        expect([texts(result), result.rejected]).toEqual([good, broken.split('\n').length]);
-      }
-    },
-  );
+  it.each([
+    ['[', [], []],
+    ['{', [], ['{']],
+    ['[\n[', [], ['[']],
+    ['[{"m":0},', ['{"m":0}'], []],
+    ['{"m":[', [], ['{"m":[']],
+    ['{\n "m": [', [], ['{', ' "m": [']],
+    ['[\noops', [], ['[', 'oops']],
+    ['{\n "m":', [], ['{', ' "m":']],
+  ])('loses no good line after %j, and marks every bad one', (broken, read, marked) => {
+    for (const indentation of ['', '  ']) {
+      const good = Array.from({ length: 100 }, (_, index) => `{"m":${index}}`);
+      const result = json([broken, ...good.map((line) => indentation + line)].join('\n'));
+      expect(byMark(result)).toEqual([[...read, ...good], marked]);
+    }
+  });
 
   it.each([
     ['an item a line', '[\n{"m":"a"},\n{"m":oops},\n{"m":"b"}\n]', 3],
     ['pretty-printed', JSON.stringify([{ m: 'a' }, { m: 7, n: [{}] }, { m: 'b' }], null, 2).replace('7', 'oops'), 5],
   ])('keeps the good items of a broken array: %s', (_, body, line) => {
     const result = json(body, { messageFields: ['m'] });
-    expect(texts(result)).toEqual(['a', 'b']);
-    expect(result.problems).toMatchObject([{ line: 1 }, { line }, { line: body.split('\n').length }]);
+    expect(byMark(result)).toEqual([['a', 'b'], [expect.stringMatching(/^{.*oops.*}$/s)]]);
+    expect(result.marks).toMatchObject([{ line }]);
   });
 
-  it('says how much is lost of a broken line with several objects', () => {
-    const result = json('{}{oops}{}\n[{},oops,{},{}]');
-    expect(texts(result)).toEqual(['{}']);
-    expect(result.problems.map(({ message }) => /the last (\d+) bytes/.exec(message)?.[1])).toEqual(['8', '15']);
+  it.each([
+    ['{}{oops}{}\n[{},oops,{},{}]', ['{}', '{}', '{}'], ['{oops}', 'oops,{},{}]']],
+    ['[{"m":"a"},{"m":"}",x},7,{"m":"b"}]', ['a', 'b'], ['{"m":"}",x}', '7']],
+    ['[INFO] up\n[1] done\n\tat main\n{}', ['{}'], ['[INFO] up', '[1] done', '\tat main']],
+    ['{"m":NaN}\n{"m":[Infinity,-Infinity]}\n{"m":None}', ['NaN', '[Infinity,-Infinity]'], ['{"m":None}']],
+  ])('keeps all of %j', (body, read, marked) => {
+    expect(byMark(json(body, { messageFields: ['m'] }))).toEqual([read, marked]);
+  });
+
+  it('keeps an object with too many fields whole', () => {
+    const line = JSON.stringify({ m: 'a', ...Array<number>(1100).fill(0) });
+    expect(byMark(json(line, { messageFields: ['m'] }))).toEqual([[], [line]]);
+  });
+
+  it.each([
+    ['Records', '{"n":[{}],"Records":[{"m":"a"}],"next":{}}{"Records":[]}\n{"Records":[{"m":"b"}]}', []],
+    ['hits.hits', JSON.stringify({ hits: { total: 2, hits: [{ m: 'a' }, { m: 'b' }] }, took: 1 }, null, 2), []],
+    ['Records', '{"Records":[{"m":"a"},{"m":"cu\n{"Records":[{"m":"b"}]}\n{"m":"no list"}', ['{"m":"cu', 'no list']],
+  ])('takes the records of the list %s in %j', (recordsField, body, marked) => {
+    expect(byMark(json(body, { recordsField, messageFields: ['m'] }))).toEqual([['a', 'b'], marked]);
   });
 
   it('does not read the rest of the body again for each line that opens something', () => {
+    const resets = vi.spyOn(JsonScanner.prototype, 'reset');
+    onTestFinished(() => resets.mockRestore());
     const result = json(`${'[\n'.repeat(500)}${'\n'.repeat(2 ** 20)}{}`);
-    expect([texts(result), result.rejected]).toEqual([['{}'], 500]);
-    expect(result.problems.filter(({ message }) => message.includes('begins here')).length).toBeLessThan(4);
+    expect(byMark(result)).toEqual([['{}'], Array(500).fill('[')]);
+    expect(resets.mock.calls.length).toBeLessThan(10);
   });
 
   it('agrees with JSON.parse line by line, whatever is cut off', () => {
@@ -168,11 +206,68 @@ describe('JSON', () => {
       const options = { messageFields: ['m'], labelFields: ['h', 'app'], labels: [['h', 'fixed']] as const };
       const { records, rejected } = json(lines.map(({ text }) => text).join('\n'), options);
       const whole = lines.filter(({ isWhole }) => isWhole).map(({ value }) => value);
-      expect(records.map(({ text, labels, attributes }) => [text, labels, attributes])).toEqual(
+      const read = records.filter(({ attributes }) => !('parse_error' in attributes));
+      expect(read.map(({ text, labels, attributes }) => [text, labels, attributes])).toEqual(
         whole.map(({ m, h = 'fixed', app, x }) => [m, { h, app }, { x }]),
       );
-      expect(rejected).toBe(lines.length - whole.length);
+      expect([records.length, rejected]).toEqual(whole.length > 0 ? [lines.length, 0] : [0, lines.length]);
     });
     fc.assert(property, { numRuns: rounds(100, 20_000) });
+  });
+});
+
+it.each([
+  [linesFormat, '2020-03-14 06:00:00 up', 'time=auto'],
+  [jsonFormat, '{"ts":1600000000}', 'time=auto'],
+  [linesFormat, '[\n {"m":1}\n]', 'format=json'],
+  [jsonFormat, '{"Records":[{}]}', 'records_field=Records'],
+  [jsonFormat, '[{},{}', 'not closed'],
+  [linesFormat, `${new Date().toISOString()} up`, undefined],
+])('hint %# names what the sender may have missed', (format, body, hint) => {
+  const { report, records } = decodeRecords(format, body, unnamed);
+  expect(report.hints).toEqual(hint === undefined ? [] : [expect.stringContaining(hint)]);
+  expect(records[0]?.timestamp).toBeUndefined();
+});
+
+describe('a body in pieces', () => {
+  const parts = fc.constantFrom(
+    ...[
+      '{"m":"é","ts":1600000000}',
+      '{"m":"cut',
+      '\tat main',
+      '',
+      '[INFO] x',
+      '[12,{"m":1}]',
+      '[{"m":1},{oops},{"m":2}]',
+    ],
+    ...['25/03/2020 10:00:00 a', '01/04/2020 10:00:00 b', '\ufeff{"m":true}', '{\n "m": oops,\n "n": {}\n}'],
+    ...[[{ m: 1 }, { m: null }], { list: [{ m: 3 }, { m: 4 }], more: false }].map((each) =>
+      JSON.stringify(each, null, 1),
+    ),
+  );
+
+  it.each([
+    ['lines', linesFormat, {}, (text: string) => Buffer.from(text)],
+    ['lines in UTF-16', linesFormat, {}, utf16],
+    ['JSON', jsonFormat, { messageFields: ['m'] }, (text: string) => Buffer.from(text)],
+    ['wrapped lists', jsonFormat, { recordsField: 'list' }, (text: string) => Buffer.from(text)],
+  ])('gives the records of the whole body: %s', (_, format, options, encode) => {
+    const more = { timing: { mode: 'auto' as const } };
+    const property = fc.property(fc.array(parts, { maxLength: 5 }), fc.integer({ min: 1, max: 40 }), (lines, step) => {
+      const body = encode(['{}', ...lines].join('\n'));
+      const results = [];
+      let after: Progress | undefined;
+      for (let from = 0, to = step; to < body.length + step; to += step) {
+        const piece = { after, end: to < body.length ? 'open' : 'whole' } as const;
+        const result = decodeRecords(format, body.subarray(from, to), { ...unnamed, ...options, piece }, more);
+        results.push(result);
+        from += result.report.consumedBytes;
+        if (from > 0) after = result.report.progress;
+      }
+      const whole = decodeRecords(format, body, { ...unnamed, ...options }, more);
+      expect(results.flatMap(({ records }) => records)).toEqual(whole.records);
+      expect(results.flatMap(({ marks }) => marks).slice(0, 10)).toEqual(whole.marks);
+    });
+    fc.assert(property, { numRuns: rounds(40, 2000) });
   });
 });

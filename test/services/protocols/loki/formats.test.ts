@@ -5,7 +5,7 @@ import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { lokiJson } from '../../../../src/services/protocols/loki/json-format.js';
 import { lokiProtobuf } from '../../../../src/services/protocols/loki/protobuf-format.js';
 import { parseSelector } from '../../../../src/services/protocols/loki/selector.js';
-import { decodeRecords } from '../../../support/ingest.js';
+import { byMark, decodeRecords } from '../../../support/ingest.js';
 import { rounds } from '../../../support/rounds.js';
 import { mangled } from '../mangled.js';
 import { encodePush, snappyPush } from './requests.js';
@@ -14,7 +14,7 @@ type Decoded = ReturnType<typeof decodeRecords>;
 const fromProtobuf = (body: Uint8Array): Decoded => decodeRecords(lokiProtobuf, body, undefined);
 const fromJson = (body: string | Buffer): Decoded => decodeRecords(lokiJson, body, undefined);
 const withValues = (values: string): Decoded => fromJson(`{"streams":[{"stream":{"a":"b"},"values":[${values}]}]}`);
-const textsOf = ({ records }: Decoded): string[] => records.map((record) => record.text);
+const at = '"1700000000000000000"';
 
 describe('the text of labels', () => {
   test.each([
@@ -61,7 +61,7 @@ describe('a push in protobuf', () => {
       .bytes(2, Buffer.from([0x12, 9]))
       .message(2, new ProtobufWriter().string(2, 'a'));
     const decoded = fromProtobuf(compressSync(new ProtobufWriter().message(1, stream).finish()));
-    expect([textsOf(decoded), decoded.rejected]).toEqual([['a'], 1]);
+    expect(byMark(decoded)).toEqual([['a'], ['\x12\t']]);
   });
 });
 
@@ -69,7 +69,7 @@ describe('a push in JSON', () => {
   test.each([
     ['"1700000000123456789"', 1700000000123456789n],
     ['1700000000123456789', 1700000000123456789n],
-    ['"1"', 1n],
+    ['"1700000000123"', 1700000000123000000n],
     ['1726827630.25', 1726827630250000000n],
     ['"2024-09-20 10:20:30"', 1726827630000000000n],
   ])('reads the time %s', (time, timestamp) => {
@@ -78,22 +78,22 @@ describe('a push in JSON', () => {
 
   test('stores what Loki would refuse', () => {
     const { records } = withValues(
-      '["soon","a"],["1",{"n":1.50}],["1","c",{"id":"00123","n":1.50,"o":{"p":true}}],["1","d",[]],["1","e",7]',
+      `["soon","a"],[${at},{"n":1.50}],[${at},"c",{"id":"00123","n":1.50,"o":{"p":true}}],[${at},"d",[]],[${at},"e",7]`,
     );
     expect(records.map(({ text, attributes }) => [text, attributes])).toEqual([
-      ['a', { unparsed_time: 'soon' }],
+      ['a', { unparsed_time: 'soon', parse_error: expect.stringContaining('"soon" cannot be read') as string }],
       ['{"n":1.50}', {}],
       ['c', { id: '00123', n: '1.50', 'o.p': 'true' }],
       ['d', {}],
-      ['e', { unparsed_metadata: '7' }],
+      ['e', { unparsed_metadata: '7', parse_error: 'its metadata are not a JSON object' }],
     ]);
   });
 
   test.each(['["1"]', '"line"', `["1","x",${'{"a":'.repeat(99)}1${'}'.repeat(99)}]`])(
     'bad entry %# costs no other',
     (bad) => {
-      const decoded = withValues(`["1","a"],${bad},["1","b"]`);
-      expect([textsOf(decoded), decoded.rejected]).toEqual([['a', 'b'], 1]);
+      const decoded = withValues(`[${at},"a"],${bad},[${at},"b"]`);
+      expect(byMark(decoded)).toEqual([['a', 'b'], [bad.replace('"line"', 'line')]]);
     },
   );
 
@@ -102,17 +102,28 @@ describe('a push in JSON', () => {
   });
 
   test('a bad stream costs no other, and labels may follow their values or be missing', () => {
-    const values = [['1', 'x']];
+    const values = [['1700000000000000000', 'x']];
     const streams = [
       { stream: 'a', values },
-      { entries: [] },
+      { labels: '{old="form"}', entries: [{ ts: '2024-01-01T00:00:00Z', line: 'y' }] },
       7,
       { values, stream: { a: 1 } },
       { values },
       { stream: [], values },
     ];
-    const { records, rejected } = fromJson(JSON.stringify({ streams }));
-    expect([records.map(({ labels }) => labels), rejected]).toEqual([[{ a: '1' }, {}, {}], 3]);
+    const decoded = fromJson(JSON.stringify({ streams }));
+    expect(decoded.records.map(({ labels }) => labels)).toEqual([
+      { unparsed_labels: 'a' },
+      { old: 'form' },
+      {},
+      { a: '1' },
+      {},
+      {},
+    ]);
+    expect(byMark(decoded)).toEqual([
+      ['y', 'x', 'x', 'x'],
+      ['x', '7'],
+    ]);
   });
 
   test.each(['', '[]', '{"message":"x"}', '{"streams":[{"values":[["1","x"]'])('refuses the body %s', (body) => {
@@ -124,7 +135,7 @@ describe('properties', () => {
   const string = fc.string({ unit: 'binary', maxLength: 6 });
   const pairs = fc.dictionary(string, string, { maxKeys: 3 }).map((each) => Object.entries(each));
   /** Old, out of order and equal ones. */
-  const time = fc.oneof(fc.constant(5n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n));
+  const time = fc.oneof(fc.constant(10n ** 18n), fc.bigInt(4n * 10n ** 17n, 17n * 10n ** 17n));
   const pushes = fc.array(
     fc.record({
       labels: pairs,

@@ -32,8 +32,10 @@ test('pushes are stored and answered as Loki senders expect', async () => {
   expect(await push(deflateSync(inJson(['1', 'deflate'])), { ...json, 'content-encoding': 'deflate' })).toEqual(
     success,
   );
-  expect(await push(inJson(['9', 'equal'], ['9', 'equal'], ['2', 'older']), json)).toEqual(success);
-  expect(await push(inJson(['1'], ['1', 'neighbour']), json)).toEqual([204, '', '1']);
+  expect(await push(inJson(['1700000009', 'equal'], ['1700000009', 'equal'], ['1700000002', 'older']), json)).toEqual(
+    success,
+  );
+  expect(await push(inJson(['1'], ['1', 'x'.repeat(2 ** 20)], ['1', 'neighbour']), json)).toEqual([204, '', '1']);
   expect(await push(inJson(['1']), json)).toEqual([400, expect.stringContaining('expected a time and a line'), '1']);
   expect(await push(Buffer.from([0xff, 0xff, 0xff, 0x7f, 0]))).toEqual([
     413,
@@ -57,10 +59,11 @@ test('pushes are stored and answered as Loki senders expect', async () => {
     'equal',
     'equal',
     'older',
+    '["1"]',
     'neighbour',
   ]);
   expect(await metrics()).toMatch(
-    /^logboom_ingest_rejected_records_total\{protocol="loki",reason="INVALID_ARGUMENT".*\} 2$/m,
+    /^logboom_ingest_rejected_records_total\{protocol="loki",reason="INVALID_ARGUMENT".*\} 1$/m,
   );
 
   const streams = Array.from({ length: 3000 }, (_, id) => ({ labels: `{request="${id}"}`, entries: [{ line: 'x' }] }));

@@ -10,7 +10,8 @@ import { splitBytes } from '../../../support/split-bytes.js';
 import { compressedFrame, eventFrame, frame, windowOf } from '../../../support/tcp-listeners.js';
 
 const decode = (...events: readonly (object | string)[]) =>
-  decodeRecords(lumberjackFormat, Buffer.concat(events.map((event) => eventFrame(1, event))), undefined).records;
+  decodeRecords(lumberjackFormat, Buffer.concat(events.map((event) => eventFrame(1, event))), { nowMs: Date.now() })
+    .records;
 
 /** Each window as its acknowledgement and its messages. */
 async function readAll(bytes: Buffer, sizes: readonly number[] = []): Promise<[number, string[]][]> {
@@ -24,18 +25,18 @@ async function readAll(bytes: Buffer, sizes: readonly number[] = []): Promise<[n
   });
   const windows: [number, string[]][] = [];
   for (let window; (window = await reader.next());) {
-    const { records } = decodeRecords(lumberjackFormat, window.frames, undefined);
+    const { records } = decodeRecords(lumberjackFormat, window.frames, { nowMs: Date.now() });
     windows.push([window.lastSequence, records.map(({ text }) => text)]);
   }
   return windows;
 }
 
 test("Filebeat's fields become value, timestamp, labels and attributes", () => {
-  const event = String.raw`{"@timestamp":"1970-01-01T00:00:01.000000002Z","@metadata":{"beat":"filebeat"},"message":"a\n\"é\"",
+  const event = String.raw`{"@timestamp":"2023-11-14T22:13:20.000000002Z","@metadata":{"beat":"filebeat"},"message":"a\n\"é\"",
     "host":{"name":"web"},"agent":{"type":"filebeat","ephemeral_id":"e"},"tags":["x"],
     "log":{"level":"warn","offset":9007199254740993,"file":{"path":"/a.log"}},"trace":{"id":"0af7"}}`;
   const [record, next] = decode(event, { message: 'b', host: { name: 'db' } });
-  expect(record).toMatchObject({ text: 'a\n"é"', timestamp: 1_000_000_002n });
+  expect(record).toMatchObject({ text: 'a\n"é"', timestamp: 1700000000_000_000_002n });
   expect(record?.labels).toEqual({ host: 'web', 'agent.type': 'filebeat', 'log.file.path': '/a.log' });
   expect(record?.attributes).toEqual({
     ...{ '@metadata.beat': 'filebeat', 'agent.ephemeral_id': 'e', tags: '["x"]' },
@@ -60,7 +61,10 @@ test('no event is rejected: an odd one is stored whole, a huge one is cut, and b
     ['[1]', { unparsed: 'not a JSON object' }],
     [deep, { unparsed: 'too many fields' }],
     [JSON.stringify(wide), { unparsed: 'too many fields' }],
-    ['{"cpu":1,"@timestamp":"soon"}', { cpu: '1', '@timestamp': 'soon' }],
+    [
+      '{"cpu":1,"@timestamp":"soon"}',
+      { cpu: '1', '@timestamp': 'soon', parse_error: expect.stringContaining('"soon" cannot be read') as string },
+    ],
   ]);
   expect(records[5]!.value.length).toBeGreaterThan(1_000_000);
   expect(records[5]!.value.length + Number(records[5]!.attributes['truncated_bytes'])).toBe(2 ** 21);

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { otlpJson } from '../../../../src/services/protocols/otlp/json-format.js';
 import { otlpProtobuf } from '../../../../src/services/protocols/otlp/protobuf-format.js';
-import { decodeRecords } from '../../../support/ingest.js';
+import { byMark, decodeRecords } from '../../../support/ingest.js';
 import { rounds } from '../../../support/rounds.js';
 import { mangled } from '../mangled.js';
 import { asJson, asProtobuf, pairs, requestOf, requestOfLines, text } from './requests.js';
@@ -92,18 +92,20 @@ describe.each([
 
   test('the observed time stands in for a time that is 0 or after 2262', () => {
     const late = '18446744073709551615';
+    const seen = 1700000000000000005n;
+    const mark = { parse_error: `the time ${late} is out of range; check its unit` };
     const { records } = decode(
       requestOf(
-        { timeUnixNano: '0', observedTimeUnixNano: '5' },
-        { timeUnixNano: late, observedTimeUnixNano: '5' },
+        { timeUnixNano: '0', observedTimeUnixNano: String(seen) },
+        { timeUnixNano: late, observedTimeUnixNano: String(seen) },
         { observedTimeUnixNano: late },
         {},
       ),
     );
     expect(records.map(({ timestamp, attributes }) => [timestamp, attributes])).toEqual([
-      [5n, {}],
-      [5n, { time_unix_nano: late }],
-      [undefined, { observed_time_unix_nano: late }],
+      [seen, {}],
+      [seen, { time_unix_nano: late, ...mark }],
+      [undefined, { observed_time_unix_nano: late, ...mark }],
       [undefined, {}],
     ]);
   });
@@ -129,15 +131,15 @@ describe.each([
         { body: text('last') },
       ),
     );
-    expect(textsOf(decoded)).toEqual(['first', 'last']);
-    expect(decoded.problems.map(({ message }) => message)).toEqual([
-      'record 2: it has a value of more levels than the 8 of ingest.nesting',
-      'record 3: it has a value of more levels than the 8 of ingest.nesting',
+    expect(byMark(decoded)[0]).toEqual(['first', 'last']);
+    expect([...decoded.marks, ...decoded.problems].map(({ message }) => message)).toEqual([
+      'record 2: it has a value of more levels than the 8 of ingest.nesting; the value is its protobuf',
+      'record 3: it has a value of more levels than the 8 of ingest.nesting; the value is its protobuf',
       'record 4: it takes more than the limit of 1048576 bytes as text',
     ]);
   });
 
-  test('a resource or scope beyond a limit costs its own records only', () => {
+  test('a resource or scope beyond a limit marks its own records only', () => {
     const logRecords = [{ body: text('a') }, { body: text('b') }];
     const decoded = decode({
       resourceLogs: [
@@ -145,7 +147,10 @@ describe.each([
         { scopeLogs: [{ scope: { name: 'n'.repeat(70_000) }, logRecords }, { logRecords }] },
       ],
     });
-    expect([textsOf(decoded), decoded.rejected]).toEqual([['a', 'b'], 4]);
+    expect(byMark(decoded)).toEqual([
+      ['a', 'b'],
+      ['a', 'b', 'a', 'b'],
+    ]);
   });
 });
 
@@ -160,9 +165,14 @@ describe('OTLP in JSON', () => {
   );
 
   test('takes what protobuf libraries print by default: snake_case, names of severities, ids in base64', () => {
-    const record = '{"time_unix_nano":"1","severity_number":"SEVERITY_NUMBER_INFO2","span_id":"8PHy8/T19vc="}';
+    const record =
+      '{"time_unix_nano":"1700000000000000001","severity_number":"SEVERITY_NUMBER_INFO2","span_id":"8PHy8/T19vc="}';
     expect(fromJson(`{"resource_logs":[{"scope_logs":[{"log_records":[${record}]}]}]}`).records).toMatchObject([
-      { text: '', timestamp: 1n, attributes: { level: 'info', severity_number: '10', span_id: 'f0f1f2f3f4f5f6f7' } },
+      {
+        text: '',
+        timestamp: 1700000000000000001n,
+        attributes: { level: 'info', severity_number: '10', span_id: 'f0f1f2f3f4f5f6f7' },
+      },
     ]);
   });
 
@@ -178,12 +188,36 @@ describe('OTLP in JSON', () => {
     '{"traceId":"xyz"}',
     '{"timeUnixNano":"-1"}',
     '{"flags":1.5}',
-    '{"body":"text"}',
+    '{"message":"text"}',
     '{"attributes":{}}',
     '7',
   ])('the record %s costs no other', (bad) => {
     const decoded = fromJson(around(`{"body":{"stringValue":"a"}},${bad},{"body":{"stringValue":"b"}}`));
-    expect([textsOf(decoded), decoded.rejected]).toEqual([['a', 'b'], 1]);
+    expect(byMark(decoded)).toEqual([['a', 'b'], [bad]]);
+  });
+
+  test.each(['"paid"', '{"stringValue":"paid"}'])('a bad field costs the record with the body %s no other', (body) => {
+    expect(fromJson(around(`{"traceId":"xyz","body":${body},"severityText":"WARN"}`)).records).toMatchObject([
+      {
+        text: 'paid',
+        attributes: { level: 'WARN', unparsed_traceId: 'xyz', parse_error: 'it is malformed: traceId is no valid hex' },
+      },
+    ]);
+  });
+
+  test('reads the keys of early versions, and keeps what is under unknown ones', () => {
+    const logs = (line: string) => [{ body: text(line) }];
+    const twice = [{ logRecords: logs('b') }];
+    const resourceLogs = [
+      { instrumentationLibraryLogs: [{ instrumentationLibrary: { name: 'shop' }, logs: logs('a') }] },
+      { instrumentationLibraryLogs: twice, scopeLogs: twice },
+      { scopeLogs: [{ records: logs('c') }, { logRecords: [{ body: { text: 'd' } }] }] },
+    ];
+    const decoded = fromJson(JSON.stringify({ resourceLogs }));
+    expect(byMark(decoded)).toEqual([
+      ['a', 'b'],
+      [JSON.stringify({ records: logs('c') }), '{"text":"d"}'],
+    ]);
   });
 
   test('JSON of another kind is refused, and an empty export is not', () => {
@@ -192,7 +226,7 @@ describe('OTLP in JSON', () => {
       expect(textsOf(fromJson(body))).toEqual([]);
   });
 
-  test('a malformed resource or scope costs its own records only, wherever it stands', () => {
+  test('a malformed resource or scope marks its own records only, wherever it stands', () => {
     const logRecords = (line: string) => [{ body: text(line) }];
     const bad = { attributes: [{ key: 'k', value: { intValue: 'x' } }] };
     const resourceLogs = [
@@ -201,8 +235,8 @@ describe('OTLP in JSON', () => {
       { scopeLogs: [{ logRecords: logRecords('c') }], resource: 7 },
     ];
     const result = fromJson(JSON.stringify({ resourceLogs }));
-    expect([textsOf(result), result.rejected]).toEqual([['kept'], 3]);
-    const named = result.problems.map(({ message }) => /its (\w+) is malformed/.exec(message)?.[1]);
+    expect(byMark(result)).toEqual([['kept'], ['a', 'b', 'c']]);
+    const named = result.marks.map(({ message }) => /its (\w+) is malformed/.exec(message)?.[1]);
     expect(named).toEqual(['resource', 'scope', 'resource']);
   });
 
@@ -219,10 +253,8 @@ describe('OTLP in protobuf', () => {
 
   test('a malformed record costs no other, unknown fields are skipped, and a line that is no UTF-8 stays as it is', () => {
     const good = wrap(2, Buffer.concat([wrap(99, Buffer.from('new')), wrap(5, wrap(1, Buffer.from([0xc3])))]));
-    const { records, rejected } = fromProtobuf(
-      wrap(1, wrap(2, Buffer.concat([wrap(2, Buffer.from([0x2a, 9])), good]))),
-    );
-    expect([records.map(({ value }) => [...value]), rejected]).toEqual([[[0xc3]], 1]);
+    const { records, marks } = fromProtobuf(wrap(1, wrap(2, Buffer.concat([wrap(2, Buffer.from([0x2a, 9])), good]))));
+    expect([records.map(({ value }) => [...value]), marks.length]).toEqual([[[0x2a, 9], [0xc3]], 1]);
   });
 
   test('refuses a body that is cut off', () => {
@@ -275,7 +307,7 @@ describe('properties', () => {
   const model = fc.record({
     body: value,
     attributes: fc.array(fc.tuple(string, value), { maxLength: 3 }),
-    time: fc.bigInt(1n, 2n ** 63n - 1n),
+    time: fc.bigInt(4n * 10n ** 17n, 17n * 10n ** 17n),
     observed: fc.bigInt(0n, 2n ** 64n - 1n),
     flags: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
     traceId: bytes(20),

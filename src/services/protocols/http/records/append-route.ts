@@ -1,8 +1,12 @@
-/** `POST /v1/topics/{topic}/records` */
+/** `POST` and `PUT /v1/topics/{topic}/records` */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
-import type { IngestProducer, IngestResult, Sink } from '../../../ingest/sink.js';
-import { compressionOf, headBytes } from '../../../../lib/content/compression.js';
+import { zoneNamed, type TimeSetting } from '../../../ingest/record-times.js';
+import type { IngestProducer } from '../../../ingest/sink.js';
+import { timeModes } from '../../../../lib/parsers/event-time/finder.js';
+import type { ListenerParts } from '../../common/listener.js';
+import type { BodyStart } from '../server/body.js';
+import { compressionOf, headBytes, isSupported } from '../../../../lib/content/compression.js';
 import { encodingNamed } from '../../../../lib/content/encoding.js';
 import { errorJson, HttpError } from '../server/errors.js';
 import type { Exchange, Route } from '../server/exchange.js';
@@ -10,11 +14,21 @@ import { badParameter, Query } from '../server/query.js';
 import { jsonFormat } from './json-format.js';
 import type { JsonOptions } from './json-records.js';
 import { linesFormat } from './lines-format.js';
+import {
+  StreamedAppend,
+  streamSlots,
+  type AppendRequest,
+  type AppendTotals,
+  type StreamSlots,
+} from './streamed-append.js';
 
-const fieldParameters = ['message_field', 'time_field', 'label_fields', 'key_field'] as const;
+const fieldParameters = ['message_field', 'time_field', 'label_fields', 'key_field', 'records_field'] as const;
 const appendParameters = [
   'format',
   ...fieldParameters,
+  'time',
+  'time_zone',
+  'binary',
   'label',
   'key',
   'producer_id',
@@ -27,27 +41,66 @@ const protocol = 'http';
 /** Each is looked for in every record. */
 const namedFieldsMax = 256;
 
-export function appendRoute(sink: Sink): Route {
-  return {
-    method: 'POST',
-    path: '/v1/topics/:topic/records',
-    protocol,
-    async handle(exchange) {
-      const { topic, context } = exchange;
-      sink.authorize(topic, context);
-      const query = new Query(exchange.query, appendParameters);
-      const format = isJson(query, exchange.mediaType) ? jsonFormat : linesFormat;
-      const options = optionsOf(query, exchange);
-      const producer = producerOf(query);
-      const body = await exchange.readBody();
-      const encodings = exchange.encodings.length > 0 ? exchange.encodings : encodingsOfFile(body);
-      const result = await sink.write<JsonOptions>(
-        { protocol, topic, format, options, body, givesBody: true, encodings, producer },
-        context,
-      );
-      answer(exchange, result, producer);
-    },
+/** A chunked POST that ends within this time is stored whole or not at all. */
+const patience = { waitMs: 5000, mayExceedLimit: false };
+/** curl asks with `Expect` before it sends a pipe, which shippers of batches seldom do. */
+const patienceWithPipe = { waitMs: 1000, mayExceedLimit: true };
+
+export function appendRoutes(parts: ListenerParts): Route[] {
+  let slots: StreamSlots | undefined;
+  const handle = async (exchange: Exchange): Promise<void> => {
+    const { sink, configuration } = parts;
+    sink.authorize(exchange.topic, exchange.context);
+    const request = requestOf(exchange);
+    const { producer, options } = request;
+    const body = await bodyOf(exchange, producer);
+    if (Array.isArray(body)) {
+      slots ??= streamSlots(configuration.ingest.connections);
+      return answer(exchange, await new StreamedAppend(parts, slots, exchange, request).run(body));
+    }
+    const encodings = exchange.encodings.length > 0 || options.isBinary ? exchange.encodings : encodingsOfFile(body);
+    const result = await sink.write({ ...request, body, givesBody: true, encodings }, exchange.context);
+    const { accepted, repeated, report } = result;
+    const numbers = producer && { repeated, next_record_number: producer.firstRecordNumber + accepted };
+    answer(exchange, { ...result, hints: report.hints }, numbers);
   };
+  return (['POST', 'PUT'] as const).map((method) => ({ method, path: '/v1/topics/:topic/records', protocol, handle }));
+}
+
+function requestOf(exchange: Exchange): AppendRequest {
+  const query = new Query(exchange.query, appendParameters);
+  const format = isJson(query, exchange.mediaType) ? jsonFormat : linesFormat;
+  const options = optionsOf(query, exchange);
+  if (options.isBinary && format === jsonFormat) throw badParameter('binary', 'needs format=lines');
+  return { protocol, topic: exchange.topic, format, options, time: timeOf(query), producer: producerOf(query) };
+}
+
+async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined): Promise<BodyStart> {
+  const { encodings, request } = exchange;
+  const isChunked = exchange.header('transfer-encoding') !== undefined;
+  // A repeated request is recognized by its batches, and those of a stream depend on timing.
+  const canStream = producer === undefined && encodings.every((name) => /^(x-)?gzip$|^zstd$/.test(name));
+  if (request.method === 'PUT' && canStream) return [];
+  if (request.method === 'PUT' && isChunked)
+    throw new LogboomError(
+      'INVALID_ARGUMENT',
+      'a streamed request takes no producer_id, and no encoding but gzip or zstd; use POST, or `logboom append`',
+    );
+  if (!isChunked || !canStream) return exchange.readBody();
+  if (exchange.header('expect') !== undefined) return exchange.readBodyStart(patienceWithPipe);
+  return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(patience);
+}
+
+function timeOf(query: AppendQuery): TimeSetting {
+  const modes = [...timeModes, 'none'] as const;
+  const [given, name] = [query.text('time'), query.text('time_zone')];
+  const mode = modes.find((known) => known === given);
+  if (given !== mode) throw badParameter('time', `must be one of ${modes.join(', ')}; time_field names a field`);
+  // The plus sign of an offset arrives as a space.
+  const zone = name?.replace(' ', '+');
+  if (zone !== undefined && (zone === 'local' || zoneNamed(zone) === undefined))
+    throw badParameter('time_zone', 'must be a name such as Europe/Berlin, or an offset such as +05:30');
+  return { mode, zone };
 }
 
 function isJson(query: AppendQuery, mediaType: string): boolean {
@@ -78,7 +131,11 @@ function optionsOf(query: AppendQuery, exchange: Exchange): JsonOptions {
     if (list.length > namedFieldsMax) throw badParameter(parameter, `names more than ${namedFieldsMax} fields`);
     return list;
   };
+  const binary = query.text('binary') ?? 'false';
+  if (binary !== 'true' && binary !== 'false') throw badParameter('binary', 'must be true or false');
   return {
+    isBinary: binary === 'true',
+    recordsField: query.text('records_field') || undefined,
     encoding: encodingOf(exchange),
     labels: [...new Map(query.all('label').map(labelOf))],
     key: query.text('key'),
@@ -120,16 +177,18 @@ function producerOf(query: AppendQuery): IngestProducer | undefined {
 /** A compressed file that is sent as it is would otherwise be stored as lines of garbage. */
 function encodingsOfFile(body: Buffer): string[] {
   const compression = compressionOf(body.subarray(0, headBytes));
-  return compression === undefined ? [] : [compression];
+  return compression !== undefined && isSupported(compression) ? [compression] : [];
 }
 
-function answer(exchange: Exchange, result: IngestResult, producer: IngestProducer | undefined): void {
-  const { accepted, rejected, problems, repeated } = result;
+function answer(exchange: Exchange, totals: AppendTotals, ofProducer?: object): void {
+  const { accepted, rejected, problems, marked, marks, hints } = totals;
   const counts = {
     accepted,
     rejected,
     problems,
-    ...(producer && { repeated, next_record_number: producer.firstRecordNumber + accepted }),
+    ...ofProducer,
+    ...(marked > 0 && { marked, marks }),
+    ...(hints.length > 0 && { hints }),
   };
   const [first] = problems;
   if (accepted > 0 || first === undefined) return exchange.json(200, counts);

@@ -3,16 +3,19 @@ import type { LabelPair, LabelSet } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/json-scanner.js';
-import { TimeParser } from '../../../../lib/parsers/time.js';
-import type { LinesOptions } from './lines-format.js';
+import { writeFittingValue } from '../../common/fitting.js';
+import { causeBytes, keepUnread } from '../../common/malformed.js';
+import { TimeHint, type TextOptions } from './text-body.js';
 
 /** Nested fields are named with dots. */
-export interface JsonOptions extends LinesOptions {
+export interface JsonOptions extends TextOptions {
   /** Of several, the first that a record has. */
   readonly messageFields: readonly string[];
   readonly timeFields: readonly string[];
   readonly keyFields: readonly string[];
   readonly labelFields: readonly string[];
+  /** It names the list of records within each object of the body. */
+  readonly recordsField?: string | undefined;
 }
 
 interface KnownLabels {
@@ -25,10 +28,10 @@ const knownLabelsMax = 4096;
 
 export class JsonRecords {
   readonly scanner: JsonScanner;
+  readonly timeHint: TimeHint;
   readonly #out: RecordWriter;
   readonly #options: JsonOptions;
   readonly #fields: JsonFields;
-  readonly #time = new TimeParser();
   /** Each field that the options name has a slot: message fields first, then those of time, key and labels. */
   readonly #names: readonly Buffer[];
   readonly #firstTimeSlot: number;
@@ -49,6 +52,7 @@ export class JsonRecords {
     const { messageFields, timeFields, keyFields, labelFields, labels, key } = options;
     this.#out = out;
     this.#options = options;
+    this.timeHint = new TimeHint(out, timeFields.length === 0 && options.piece?.after === undefined);
     this.#fields = new JsonFields(out.limits.nesting);
     this.scanner = this.#fields.scanner;
     this.#names = [...messageFields, ...timeFields, ...keyFields, ...labelFields].map((name) => Buffer.from(name));
@@ -70,17 +74,41 @@ export class JsonRecords {
   }
 
   /** Writes the object that was read last. Without a message field it is the value, as it was written. */
-  write(): void {
+  write(problem?: string): void {
     const out = this.#out;
-    const fields = this.#fields;
+    const { input } = this.scanner;
     this.#findNamedFields();
     const message = this.#firstFound(0, this.#firstTimeSlot);
     const key = this.#firstFound(this.#firstKeySlot, this.#firstLabelSlot);
     const labels = this.#labels();
+    this.#writeFields(message);
+    if (problem !== undefined) out.mark('syntax', problem);
+    this.timeHint.sample(input, this.#start, this.#end);
+    const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
+    const excess = out.tryEnd(labels, keyBytes);
+    if (excess === undefined) return;
+    // An object with too many fields fits as a whole. The sender of a stream may never learn of a rejection.
+    if (excess.reason !== 'ATTRIBUTES_TOO_LARGE' && this.#options.piece === undefined)
+      return out.reject(excess.reason, excess.message);
+    out.begin();
+    out.mark('size', `its fields are not taken apart: ${excess.message}`);
+    writeFittingValue(out, input.subarray(this.#start, this.#end), causeBytes + labels.encoded.length);
+    this.#writeTime(message);
+    out.end(labels, keyBytes);
+  }
+
+  /** Stores what is no object, with a mark. */
+  keep(text: Buffer, cause: string): void {
+    keepUnread(this.#out, text, cause, this.#fixedLabels, this.#fixedKey);
+  }
+
+  #writeFields(message: number): void {
+    const out = this.#out;
+    const fields = this.#fields;
     out.begin();
     if (message < 0) out.value(this.scanner.input, this.#start, this.#end);
     else out.value(fields.valueBytes(message), fields.valueStart(message), fields.valueEnd(message));
-    const time = this.#writeTime();
+    const time = this.#writeTime(message);
     for (let index = 0; message >= 0 && index < fields.count; index += 1) {
       if (index === message || index === time || this.#isLabel(index)) continue;
       out.rawAttribute(
@@ -92,7 +120,6 @@ export class JsonRecords {
         fields.valueEnd(index),
       );
     }
-    out.end(labels, key < 0 ? this.#fixedKey : this.#valueOf(key));
   }
 
   /** Of a repeated key the last counts, as with JSON.parse. A null counts as missing. */
@@ -122,13 +149,36 @@ export class JsonRecords {
   }
 
   /** Answers the field that became the timestamp, or -1. One that holds no time stays in the record. */
-  #writeTime(): number {
+  #writeTime(message: number): number {
+    const out = this.#out;
     const fields = this.#fields;
-    const time = this.#time;
+    const { times } = out;
     const index = this.#firstFound(this.#firstTimeSlot, this.#firstKeySlot);
-    if (index < 0 || !time.parse(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index))) return -1;
-    this.#out.timestampWords(time.low, time.high);
-    return index;
+    if (index >= 0 && times.read(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index))) {
+      out.timestampWords(times.low, times.high);
+      return index;
+    }
+    const written = index < 0 ? undefined : times.ofWrittenDate(fields.valueText(index));
+    if (written !== undefined) out.timestamp(written);
+    const { timeFields } = this.#options;
+    if (index >= 0) out.mark('time', `field ${fields.keyText(index)}: ${times.problem}`);
+    else if (!this.#findTime(message) && timeFields.length > 0)
+      out.mark('time', `the time field ${timeFields.join(' or ')} is missing`);
+    return -1;
+  }
+
+  /** Looks in the object's usual fields, and then in its message. */
+  #findTime(message: number): boolean {
+    const out = this.#out;
+    const { isAuto, finder } = out.times;
+    if (!isAuto) return false;
+    const { previous } = finder;
+    // The object must not continue the record before it while its message may have a time of its own.
+    if (message >= 0) finder.previous = undefined;
+    if (out.findTime(this.#fixedLabels, this.scanner.input, this.#start, this.#end)) return true;
+    if (message < 0 || finder.problem !== undefined) return false;
+    if (!finder.memory.wasJson) finder.previous = previous;
+    return out.findTime(this.#fixedLabels);
   }
 
   /** Sources repeat, so a set is looked up by the bytes of its values; strings are made only for a new one. */

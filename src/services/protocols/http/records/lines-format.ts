@@ -1,53 +1,54 @@
 /** A record a line, read as `logboom append` reads a file. */
-import { LogboomError } from '../../../../lib/base/errors.js';
-import type { Format } from '../../../ingest/format.js';
-import type { LabelPair } from '../../../ingest/label-sets.js';
-import { ContentError } from '../../../../lib/content/content-error.js';
-import { encodingOf } from '../../../../lib/content/encoding.js';
 import { LineReader } from '../../../../lib/content/line-reader.js';
-
-export interface LinesOptions {
-  /** Of a body without a byte order mark; undefined: its bytes stay as they are. */
-  readonly encoding?: string | undefined;
-  readonly labels: readonly LabelPair[];
-  readonly key?: string | undefined;
-}
+import { writeFittingValue } from '../../common/fitting.js';
+import { encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
 /** The reader copies the chunk in which it looks for a byte order mark. */
 const markBytesMax = 4;
+const noBytes = Buffer.alloc(0);
+const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
 
-export const linesFormat: Format<LinesOptions> = {
+export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
-  decode(body, out, { encoding, labels, key }) {
+  decode(body, out, { encoding: declared, isBinary, labels, key, piece }) {
+    const after = piece?.after;
+    resume(out, after);
     const lineBytesMax = out.limits.records.recordBytesMax;
-    const reader = new LineReader({ lineBytesMax, encoding: encodingOfBody(body, encoding).name });
+    const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
+    // A reader that starts behind the beginning looks for no byte order mark.
+    const start = { offset: after === undefined ? 0 : markBytesMax, head: noBytes };
+    const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary }, start);
     const labelSet = out.labels(labels);
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
+    const timeHint = new TimeHint(out, after === undefined);
+    const { hints } = timeHint;
     const take = (): void => {
-      out.line = reader.lineNumber;
-      if (reader.oversizeBytes > 0)
-        return out.reject(
-          'RECORD_TOO_LARGE',
-          `it has ${reader.oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`,
-        );
+      const { buffer, start, end, oversizeBytes, warning } = reader;
+      out.line += 1;
+      if (oversizeBytes > 0 && piece === undefined)
+        return out.reject('RECORD_TOO_LARGE', `it has ${oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`);
       out.begin();
-      out.value(reader.buffer, reader.start, reader.end);
+      out.value(buffer, start, end);
+      // The sender of a stream may never see an answer, so its long lines are cut and not rejected.
+      if (piece !== undefined && (oversizeBytes > 0 || out.problemWith(labelSet) !== undefined)) {
+        out.begin();
+        const missingBytes = Math.max(0, oversizeBytes - (end - start));
+        writeFittingValue(out, buffer.subarray(start, end), labelSet.encoded.length, missingBytes);
+      }
+      if (piece?.end === 'cut') out.mark('syntax', 'the request broke off within this line');
+      if (warning === 'invalid-encoding') out.mark('syntax', `the line is not valid ${encoding}, and keeps its bytes`);
+      if (warning === 'cr-line-ends') hints.push('the lines seem to end with CR alone; only LF ends a record');
+      timeHint.sample(buffer, start, end);
       out.end(labelSet, keyBytes);
     };
     for (const chunk of [body.subarray(0, markBytesMax), body.subarray(markBytesMax)]) {
       reader.push(chunk);
       while (reader.next()) take();
     }
-    if (reader.finish()) take();
+    const progress = { lines: out.line, encoding, times: out.times.finder.memory };
+    if (piece?.end !== 'open' && reader.finish()) take();
+    if (after === undefined && jsonDocument.test(body.toString('utf8', 0, 64)))
+      hints.push('the body looks like JSON, but is stored line by line; format=json gives a record for each object');
+    return { consumedBytes: reader.offset - start.offset, progress, hints };
   },
 };
-
-/** @throws LogboomError INVALID_ARGUMENT */
-export function encodingOfBody(body: Buffer, declared: string | undefined): ReturnType<typeof encodingOf> {
-  try {
-    return encodingOf(body, declared);
-  } catch (error) {
-    if (!(error instanceof ContentError)) throw error;
-    throw new LogboomError('INVALID_ARGUMENT', `the body ${error.message}: convert it to UTF-8`);
-  }
-}

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { withAnySignal } from '../../../../lib/async/abort.js';
-import { LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
@@ -34,8 +34,19 @@ export interface BodyRequest {
   readonly onReady: () => void;
 }
 
+/** It says when a body stops being collected, so that it can be stored as it comes. */
+export interface Patience {
+  /** The time that the body waits for memory does not count. */
+  readonly waitMs: number;
+  /** A body over the limit is handed over too, and not refused. */
+  readonly mayExceedLimit: boolean;
+}
+
+/** Either a whole body, or the chunks that have come of one that goes on. */
+export type BodyStart = Buffer | Buffer[];
+
 /** Read before anything is reserved. A connection buffers about as much by itself. */
-const unreservedBytes = 64 * 1024;
+export const unreservedBytes: number = 64 * 1024;
 
 /**
  * Memory is reserved as a body arrives, not as it is announced, so that a sender that stalls keeps little from the others.
@@ -51,7 +62,9 @@ export class BodyReader {
   }
 
   /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, what `reserve` throws, the reason of the signal */
-  async read(asked: BodyRequest): Promise<Buffer> {
+  read(asked: BodyRequest): Promise<Buffer>;
+  read(asked: BodyRequest, patience: Patience): Promise<BodyStart>;
+  async read(asked: BodyRequest, patience?: Patience): Promise<BodyStart> {
     const { request, signal, releases } = asked;
     const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
     const tooLarge = (): LogboomError => (bytesMax === asked.bytesMax ? tooLargeForRoute : bodyTooLarge)(bytesMax);
@@ -63,10 +76,11 @@ export class BodyReader {
     let body = Buffer.allocUnsafe(Math.min(expected, unreservedBytes));
     let length = 0;
     let reserved = 0;
-    const chunks = new Chunks(request, signal, this.#parts);
+    const chunks = new Chunks(request, signal, this.#parts, patience?.waitMs);
     try {
       for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
         const needed = length + chunk.length;
+        if (needed > bytesMax && patience?.mayExceedLimit) return [body.subarray(0, length), chunk];
         if (needed > bytesMax) throw tooLarge();
         if (needed > Math.max(unreservedBytes, reserved)) {
           chunks.pauseClock();
@@ -83,6 +97,9 @@ export class BodyReader {
         }
         length += chunk.copy(body, length);
       }
+    } catch (error) {
+      if (patience === undefined || !isLogboomError(error) || error.reason !== 'DEADLINE_EXCEEDED') throw error;
+      return [body.subarray(0, length)];
     } finally {
       chunks.close();
     }
@@ -117,6 +134,35 @@ export class BodyReader {
   }
 }
 
+/**
+ * The rest of a body, with no limit on its time or size. The socket is read only as fast as the chunks are taken.
+ *
+ * @throws the reason of the signal, after what had been received by then
+ */
+export async function* restOfBody(request: IncomingMessage, signal: AbortSignal): AsyncGenerator<Buffer> {
+  let waiting: (() => void) | undefined;
+  const wake = (): void => waiting?.();
+  const close = (): void => {
+    request.off('readable', wake).off('end', wake);
+    signal.removeEventListener('abort', close);
+    wake();
+  };
+  if (!signal.aborted) request.on('readable', wake).on('end', wake);
+  signal.addEventListener('abort', close);
+  try {
+    for (;;) {
+      const isLastRead = signal.aborted;
+      const chunk = request.read() as Buffer | null;
+      if (chunk !== null) yield chunk;
+      if (request.complete && request.readableLength === 0) return;
+      if (isLastRead) signal.throwIfAborted();
+      if (chunk === null) await new Promise<void>((resolve) => (waiting = resolve));
+    }
+  } finally {
+    close();
+  }
+}
+
 /** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
 class Chunks {
   readonly #request: BodyStream;
@@ -130,11 +176,11 @@ class Chunks {
   #waiting: (() => void) | undefined;
   readonly #wake = (): void => this.#waiting?.();
 
-  constructor(request: BodyStream, signal: AbortSignal, parts: BodyReaderParts) {
+  constructor(request: BodyStream, signal: AbortSignal, parts: BodyReaderParts, waitMs = Infinity) {
     this.#request = request;
     this.#signal = signal;
     this.#parts = parts;
-    this.#leftMs = parts.receiveTimeoutMs;
+    this.#leftMs = Math.min(waitMs, parts.receiveTimeoutMs);
     this.#stallWatch = new StallWatch(parts, (error) => this.#fail(error));
     request.on('readable', this.#wake).on('end', this.#wake);
     signal.addEventListener('abort', this.#wake);

@@ -5,7 +5,7 @@ import { callerGaveUp } from '../../../../server/api/common/calls.js';
 import type { LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { asBearer } from '../../common/basic-authentication.js';
-import type { BodyReader } from './body.js';
+import { restOfBody, type BodyReader, type BodyRequest, type BodyStart, type Patience } from './body.js';
 import { jsonBody, type Body } from './errors.js';
 
 export interface Route {
@@ -35,6 +35,8 @@ export interface ExchangeParts {
 
 /** After a refusal, how long the rest of the body may pause before the connection is closed. */
 const lingerIdleMs = 2000;
+/** Probes find a silent sender whose machine is gone, and keep firewalls from forgetting the connection. */
+const probeAfterMs = 60_000;
 
 export class Exchange {
   readonly request: IncomingMessage;
@@ -50,6 +52,8 @@ export class Exchange {
   isBodyRead = false;
   readonly #parts: ExchangeParts;
   readonly #releases: (() => void)[] = [];
+  #isBodyAsked = false;
+  #isStreamed = false;
 
   constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts) {
     this.request = request;
@@ -113,13 +117,24 @@ export class Exchange {
    * @throws LogboomError REQUEST_TOO_LARGE, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
    */
   async readBody(bytesMax?: number): Promise<Buffer> {
-    const { request, response, signal } = this;
-    const onReady = (): void => {
-      if (request.httpVersion !== '1.0' && this.header('expect') !== undefined) response.writeContinue();
-    };
-    const body = await this.#parts.bodies.read({ request, bytesMax, signal, releases: this.#releases, onReady });
+    const body = await this.#parts.bodies.read(this.#bodyRequest(bytesMax));
     this.isBodyRead = true;
     return body;
+  }
+
+  /** As `readBody`, for a body that may never end. `streamBody` gives the rest of such a one. */
+  async readBodyStart(patience: Patience): Promise<BodyStart> {
+    const start = await this.#parts.bodies.read(this.#bodyRequest(undefined), patience);
+    this.isBodyRead = !Array.isArray(start);
+    return start;
+  }
+
+  /** The chunks of the body as they come. The route accounts for their memory, and counts its own refusals. */
+  streamBody(signal: AbortSignal): AsyncGenerator<Buffer> {
+    this.isBodyRead = this.#isStreamed = true;
+    this.request.socket.setKeepAlive(true, probeAfterMs);
+    this.#askForBody();
+    return restOfBody(this.request, signal);
   }
 
   json(status: number, value: unknown): void {
@@ -148,9 +163,20 @@ export class Exchange {
     this.#linger();
   }
 
-  /** Gives back the memory of the body. For the server, when the route has ended. */
+  /** Gives back the memory of the body. The server calls it when the route has ended. */
   release(): void {
     for (const release of this.#releases.splice(0)) release();
+  }
+
+  #bodyRequest(bytesMax: number | undefined): BodyRequest {
+    const { request, signal } = this;
+    return { request, bytesMax, signal, releases: this.#releases, onReady: () => this.#askForBody() };
+  }
+
+  #askForBody(): void {
+    const isAwaited = this.request.httpVersion !== '1.0' && this.header('expect') !== undefined;
+    if (isAwaited && !this.#isBodyAsked) this.response.writeContinue();
+    this.#isBodyAsked = true;
   }
 
   /**
@@ -160,7 +186,8 @@ export class Exchange {
   #linger(): void {
     const { request, response } = this;
     const end = (): void => void response.end();
-    const timer = this.#parts.clock.setTimer(this.#parts.receiveTimeoutMs, end);
+    // A sender that never ends must soon learn that its lines are not stored any more.
+    const timer = this.#parts.clock.setTimer(this.#isStreamed ? lingerIdleMs : this.#parts.receiveTimeoutMs, end);
     response.setTimeout(lingerIdleMs, () => response.destroy());
     response.once('close', () => timer.cancel());
     request.once('end', end).resume();

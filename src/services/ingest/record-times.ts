@@ -1,0 +1,90 @@
+/** The event times of the records of one request. */
+import { absurdTime, EventTimeFinder, type TimeMode } from '../../lib/parsers/event-time/finder.js';
+import { findTimeZone, type TimeZone } from '../../lib/parsers/time-zone.js';
+import { TimeParser } from '../../lib/parsers/time.js';
+
+export interface TimeSetting {
+  /** With a mode, a record that comes without a time gets the one in its line. */
+  readonly mode?: TimeMode | 'none' | undefined;
+  /** The name of the zone of times that state none. */
+  readonly zone?: string | undefined;
+}
+
+export interface Timing extends TimeSetting {
+  readonly nowMs: number;
+}
+
+/** Since September 2001 a count of nanoseconds has 19 digits, so the length of a count tells its unit. */
+const usualNanosMin = 10n ** 18n;
+const usualHighMin = Number(usualNanosMin >> 32n);
+const clockSkewMs = 3_600_000;
+const zonesMax = 64;
+const zones = new Map<string, TimeZone | undefined>();
+
+/** Zones are kept, because making one costs more than a small request does. */
+export function zoneNamed(name: string): TimeZone | undefined {
+  if (zones.size > zonesMax) zones.clear();
+  if (!zones.has(name)) zones.set(name, findTimeZone(name));
+  return zones.get(name);
+}
+
+export class RecordTimes {
+  readonly finder: EventTimeFinder;
+  readonly isAuto: boolean;
+  /** Neither the request nor the topic says whether to look for times. */
+  readonly isUnset: boolean;
+  /** The time that `read` has found, as the two words of a count of nanoseconds. */
+  low = 0;
+  high = 0;
+  /** It says why `read` or `ofCount` has failed. */
+  problem = '';
+  readonly #zone: TimeZone | undefined;
+  readonly #parser: TimeParser | undefined;
+  readonly #usualHighMax: number;
+
+  constructor({ nowMs, mode: given, zone }: Timing) {
+    const mode = given === 'none' ? undefined : given;
+    this.isUnset = given === undefined;
+    this.#zone = zone === undefined ? undefined : zoneNamed(zone);
+    this.finder = new EventTimeFinder({ nowMs, mode, zone: this.#zone });
+    this.isAuto = mode !== undefined;
+    // The parser is much faster than the finder, but only the finder follows a zone through a repeated hour.
+    this.#parser = zone === undefined ? new TimeParser() : undefined;
+    this.#usualHighMax = ((nowMs + clockSkewMs) * 1e6) / 2 ** 32;
+  }
+
+  /** Tells by the upper word of a time that it needs no further check. */
+  isUsual(high: number): boolean {
+    return high > usualHighMin && high < this.#usualHighMax;
+  }
+
+  /** Reads the value of a field that is known to be the time. */
+  read(bytes: Buffer, start: number, end: number): boolean {
+    const parser = this.#parser;
+    const reader = parser?.parse(bytes, start, end) && this.isUsual(parser.high) ? parser : this.finder;
+    if (reader !== parser && !this.finder.readValue(bytes, start, end)) {
+      this.problem = this.finder.problem ?? 'the time is empty';
+      return false;
+    }
+    this.low = reader.low;
+    this.high = reader.high;
+    return true;
+  }
+
+  /** Reads an absurd date that is written out, and so may be meant. Unset clocks show 1970, in some zones the day before. */
+  ofWrittenDate(text: string): bigint | undefined {
+    const parser = new TimeParser(this.#zone);
+    return !/^[\d.e+]+$|^-|1970|1969-12-31/i.test(text) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
+  }
+
+  /** Returns the nanoseconds of a count that should be nanoseconds, but that senders also give in larger units. */
+  ofCount(count: bigint): bigint | undefined {
+    const { nowMs } = this.finder;
+    const problem = absurdTime(count, nowMs);
+    if (problem === undefined) return count;
+    this.problem = BigInt.asIntN(64, count) === count ? problem : `the time ${count} is out of range; check its unit`;
+    return [count * 1000n, count * 1_000_000n, count * 1_000_000_000n].find(
+      (nanos) => nanos >= usualNanosMin && absurdTime(nanos, nowMs) === undefined,
+    );
+  }
+}

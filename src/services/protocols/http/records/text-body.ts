@@ -1,0 +1,103 @@
+/** What the formats for lines and for JSON have in common. */
+import { LogboomError } from '../../../../lib/base/errors.js';
+import { ContentError } from '../../../../lib/content/content-error.js';
+import { encodingOf } from '../../../../lib/content/encoding.js';
+import { describeNotText } from '../../../../lib/content/not-text.js';
+import type { EventTimeFinder } from '../../../../lib/parsers/event-time/finder.js';
+import type { Format } from '../../../ingest/format.js';
+import type { LabelPair } from '../../../ingest/label-sets.js';
+import type { RecordWriter } from '../../../ingest/record-writer.js';
+
+export interface TextOptions {
+  /** Of a body without a byte order mark; undefined: its bytes stay as they are. */
+  readonly encoding?: string | undefined;
+  /** The body is neither converted nor checked for being text. */
+  readonly isBinary?: boolean;
+  readonly labels: readonly LabelPair[];
+  readonly key?: string | undefined;
+  /** It is set when the body is a piece of a streamed request. */
+  readonly piece?: Piece;
+}
+
+export interface Piece {
+  /** It is undefined until a piece has been consumed. */
+  readonly after: Progress | undefined;
+  /** `open`: more follows, so an unfinished record is left for the next piece. `cut`: the request broke off. */
+  readonly end: 'open' | 'whole' | 'cut';
+}
+
+/** Any worker may get the next piece, so this holds all that it must know of the earlier ones. */
+export interface Progress {
+  /** The count of whole lines. */
+  readonly lines: number;
+  readonly encoding: string;
+  readonly times: EventTimeFinder['memory'];
+  /** Within a list of JSON records, it counts the objects around the list. */
+  readonly listDepth?: number | undefined;
+}
+
+export interface TextReport {
+  /** The next piece must begin with the bytes behind these. */
+  readonly consumedBytes: number;
+  readonly progress: Progress;
+  /** They name parameters that the sender may have missed. */
+  readonly hints: readonly string[];
+}
+
+export type TextFormat<Options> = Format<Options, RecordWriter, TextReport>;
+
+export function resume(out: RecordWriter, after: Progress | undefined): void {
+  if (after === undefined) return;
+  out.line = after.lines;
+  out.times.finder.memory = after.times;
+}
+
+/** Logs begin with ASCII, and so in UTF-16 every other byte is 0. */
+function utf16WithoutMark(body: Buffer): string | undefined {
+  const head = body.toString('latin1', 0, 10);
+  if (/^(?:[\t-~]\0){5}/.test(head)) return 'utf-16le';
+  return /^(?:\0[\t-~]){5}/.test(head) ? 'utf-16be' : undefined;
+}
+
+/** @throws LogboomError CODEC_NOT_SUPPORTED for a body that is no text, INVALID_ARGUMENT */
+export function encodingOfBody(body: Buffer, declared: string | undefined): string {
+  try {
+    const { name } = encodingOf(body, declared ?? utf16WithoutMark(body));
+    const kind = describeNotText(body, name);
+    if (kind === undefined) return name;
+    throw new LogboomError('CODEC_NOT_SUPPORTED', `the body ${kind}; binary=true stores its bytes as they are`);
+  } catch (error) {
+    if (!(error instanceof ContentError)) throw error;
+    throw new LogboomError('INVALID_ARGUMENT', `the body ${error.message}: convert it to UTF-8`);
+  }
+}
+
+const sampledRecords = 5;
+/** A line that was written just now in another zone may seem up to 12 hours old. */
+const oldMs = 13 * 3_600_000;
+
+/** Looks at the first records of an import for old times that nobody has asked to read. */
+export class TimeHint {
+  readonly hints: string[] = [];
+  readonly #finder: EventTimeFinder;
+  #left: number;
+
+  constructor({ times }: RecordWriter, isWanted: boolean) {
+    this.#finder = times.finder;
+    this.#left = isWanted && times.isUnset ? sampledRecords : 0;
+  }
+
+  sample(bytes: Buffer, start: number, end: number): void {
+    if (this.#left === 0) return;
+    this.#left -= 1;
+    const finder = this.#finder;
+    if (!finder.findInLine(bytes, start, end)) return;
+    this.#left = 0;
+    const atMs = Number(finder.nanos / 1_000_000n);
+    if (finder.nowMs - atMs < oldMs) return;
+    this.hints.push(
+      `the records have times of their own, such as ${new Date(atMs).toISOString()}, but are stored under the time of ` +
+        'this request; send them with time=auto to find them by their own',
+    );
+  }
+}

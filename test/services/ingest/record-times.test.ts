@@ -1,0 +1,116 @@
+import { describe, expect, it } from 'vitest';
+import type { Timing } from '../../../src/services/ingest/record-times.js';
+import { jsonFormat } from '../../../src/services/protocols/http/records/json-format.js';
+import { linesFormat } from '../../../src/services/protocols/http/records/lines-format.js';
+import { lokiJson } from '../../../src/services/protocols/loki/json-format.js';
+import { lokiProtobuf } from '../../../src/services/protocols/loki/protobuf-format.js';
+import { lumberjackFormat } from '../../../src/services/protocols/lumberjack/format.js';
+import { otlpJson } from '../../../src/services/protocols/otlp/json-format.js';
+import { decodeRecords, type PlainRecord } from '../../support/ingest.js';
+import { snappyPush } from '../protocols/loki/requests.js';
+import { eventFrame } from '../../support/tcp-listeners.js';
+
+const nowMs = Date.parse('2025-06-01T00:00:00Z');
+const six = BigInt(Date.parse('2025-03-14T06:00:00Z')) * 1_000_000n;
+const timed = (timing: Partial<Timing> = {}) => ({ timing: { nowMs, ...timing } });
+const named = { labels: [], messageFields: ['m'], timeFields: ['at'], keyFields: [], labelFields: [] };
+const timesOf = ({ records }: { records: PlainRecord[] }) => records.map(({ timestamp }) => timestamp);
+const otlp = (record: object): string => JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: [record] }] }] });
+
+type Send = (
+  line: string,
+  count: bigint | undefined,
+  more: ReturnType<typeof timed>,
+) => ReturnType<typeof decodeRecords>;
+
+describe.each<[string, Send]>([
+  ['HTTP', (m, at, more) => decodeRecords(jsonFormat, JSON.stringify({ m, at: at?.toString() }), named, more)],
+  [
+    'Loki in JSON',
+    (line, at, more) =>
+      decodeRecords(lokiJson, JSON.stringify({ streams: [{ values: [[String(at ?? ''), line]] }] }), undefined, more),
+  ],
+  [
+    'Loki in protobuf',
+    (line, at, more) => {
+      const time = at === undefined ? {} : { time: { seconds: String(at / 10n ** 9n), nanos: Number(at % 10n ** 9n) } };
+      return decodeRecords(lokiProtobuf, snappyPush({ labels: '{}', entries: [{ line, ...time }] }), undefined, more);
+    },
+  ],
+  [
+    'OTLP',
+    (line, at, more) =>
+      decodeRecords(otlpJson, otlp({ body: { stringValue: line }, timeUnixNano: at?.toString() }), undefined, more),
+  ],
+  [
+    'Lumberjack',
+    (message, at, more) =>
+      decodeRecords(
+        lumberjackFormat,
+        eventFrame(1, JSON.stringify({ message, '@timestamp': at?.toString() })),
+        { nowMs },
+        more,
+      ),
+  ],
+])('%s', (_, send) => {
+  it.each([0n, 3n, 6n, 9n])('reads a count that lacks %s digits, and prefers it to the line', (digits) => {
+    const result = send('2020-01-01T00:00:00Z x', six / 10n ** digits, timed({ mode: 'auto' }));
+    expect([timesOf(result), result.marks]).toEqual([[six], []]);
+  });
+
+  it.each([12_345n, 3n * six, 2n ** 64n - 1n])('marks the absurd time %s, and keeps it as an attribute', (count) => {
+    const { records, marks } = send('x', count, timed());
+    expect([timesOf({ records }), marks]).toMatchObject([[undefined], [{ kind: 'time' }]]);
+    expect(records[0]?.attributes).toHaveProperty('parse_error');
+    expect(Object.values(records[0]!.attributes)).toContain(String(count));
+  });
+
+  it('takes the time of the line only when that is asked for', () => {
+    const line = '2025-03-14 07:00:00 paid';
+    expect(timesOf(send(line, undefined, timed({ mode: 'auto', zone: 'Europe/Berlin' })))).toEqual([six]);
+    expect(timesOf(send(line, undefined, timed()))).toEqual([undefined]);
+  });
+});
+
+it.each([
+  ['14.03.2025 06:00:00', six, undefined],
+  ['Mar 14 06:00:00', six, undefined],
+  ['20250314060000', six, undefined],
+  ['2025-03-14T07:00:00+01:00[Europe/Paris]', six, undefined],
+  ['03/04/2025 06:00:00', undefined, expect.stringContaining('ambiguous')],
+  ['1971-01-01T00:00:00Z', 31_536_000n * 10n ** 9n, expect.stringContaining('before 1980')],
+  ['1970-01-01T00:00:12Z', undefined, expect.stringContaining('before 1980')],
+  [undefined, undefined, 'the time field at is missing'],
+])('time_field reads or marks %s', (at, timestamp, mark) => {
+  const [record] = decodeRecords(jsonFormat, JSON.stringify({ at }), named, timed()).records;
+  expect([record?.timestamp, record?.attributes['parse_error']]).toEqual([timestamp, mark]);
+});
+
+it('finds the time beside a message field', () => {
+  const body = '{"m":"a","@t":"2025-03-14T06:00:00Z"}\n{"m":"b"}';
+  expect(timesOf(decodeRecords(jsonFormat, body, { ...named, timeFields: [] }, timed({ mode: 'auto' })))).toEqual([
+    six,
+    undefined,
+  ]);
+});
+
+it('continues a time only within its source', () => {
+  const push = snappyPush(
+    { labels: '{a="1"}', entries: [{ line: '2025-03-14 06:00:00 failed' }, { line: '\tat main' }] },
+    { labels: '{a="2"}', entries: [{ line: '\tat other' }] },
+  );
+  expect(timesOf(decodeRecords(lokiProtobuf, push, undefined, timed({ mode: 'auto' })))).toEqual([six, six, undefined]);
+});
+
+it("prefers the time of the line to OTLP's observed time", () => {
+  const body = otlp({ body: { stringValue: '2025-03-14 06:00:00 x' }, observedTimeUnixNano: String(six + 5n) });
+  expect(decodeRecords(otlpJson, body, undefined, timed({ mode: 'auto' })).records).toMatchObject([
+    { timestamp: six, attributes: { observed_time_unix_nano: String(six + 5n) } },
+  ]);
+});
+
+it('rejects no record for the size of its mark', () => {
+  const line = '03/04/2025 06:00:00 '.padEnd(2 ** 20 - 10, 'x');
+  const { accepted, marks } = decodeRecords(linesFormat, line, named, timed({ mode: 'auto' }));
+  expect([accepted, marks.length]).toEqual([1, 1]);
+});

@@ -1,0 +1,139 @@
+/** Requests that are stored while they arrive, against a real node. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { request, type IncomingMessage } from 'node:http';
+import { json, text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { gzipSync } from 'node:zlib';
+import { expect, it, onTestFinished } from 'vitest';
+import { compressZstd } from '../../../../src/lib/zstd/sync.js';
+import { startTestNode } from '../../../support/test-node.js';
+import { checkedFetch } from './openapi.js';
+
+interface Stored {
+  readonly value: string;
+}
+
+async function start(...flags: string[]) {
+  const running = await startTestNode({ flags: ['--api-enabled', ...flags] });
+  const { api } = running.node.addresses;
+  const url = (topic: string, query = ''): string => `${api}/v1/topics/${topic}/records?${query}`;
+  const records = async (topic: string): Promise<Stored[]> =>
+    ((await (await fetch(url(topic, 'limit=10000'))).json()) as { records?: Stored[] }).records ?? [];
+  const holds = (topic: string, values: string[]) =>
+    expect.poll(async () => (await records(topic)).map(({ value }) => value), { timeout: 20_000 }).toEqual(values);
+  const open = (topic: string, method = 'PUT') => {
+    const sender = request(url(topic), { method, agent: false }).on('error', () => {});
+    onTestFinished(() => void sender.destroy());
+    const response = new Promise<IncomingMessage>((resolve) => sender.once('response', resolve));
+    return { sender, answer: response.then(async (got) => ({ status: got.statusCode, body: await json(got) })) };
+  };
+  return { ...running, api, url, records, holds, open };
+}
+
+it('stores what curl sends from a pipe, through a silence, and when curl is killed', async () => {
+  const { url, records, holds } = await start('--ingest-receive-timeout-ms=1s');
+  const curl = (...args: string[]) => {
+    const child = spawn('curl', ['-sS', '--noproxy', '*', '-T', '-', ...args]);
+    onTestFinished(() => void child.kill());
+    return child;
+  };
+  const put = curl(url('put', 'time=auto'));
+  const post = curl('-X', 'POST', url('post', 'message_field=m'));
+  put.stdin.write('2025-03-14 06:00:00 failed\n\tat ');
+  post.stdin.write('[{"m":"a"},{"m":');
+  await holds('put', ['2025-03-14 06:00:00 failed']);
+  await holds('post', ['a']);
+  await sleep(1100);
+  post.stdin.end('"b"}]\noops');
+  expect(JSON.parse(await text(post.stdout))).toMatchObject({ accepted: 3, marked: 1, marks: [{ line: 2 }] });
+  await holds('post', ['a', 'b', 'oops']);
+
+  put.stdin.write('main\nhalf');
+  await holds('put', ['2025-03-14 06:00:00 failed', '\tat main']);
+  put.kill();
+  await once(put, 'exit');
+  await holds('put', ['2025-03-14 06:00:00 failed', '\tat main', 'half']);
+  const [, continued, half] = await records('put');
+  expect(continued).toMatchObject({ timestamp_unix_nanos: '1741932000000000000' });
+  expect(JSON.stringify(half)).toContain('broke off');
+});
+
+it('takes streams beyond every limit of memory, and says what is stored when one fails', async () => {
+  const { url, records, holds, open, stop } = await start(
+    '--ingest-body-bytes=200KiB',
+    '--ingest-in-flight-bytes=200KiB',
+    '--limits-record-bytes=32KiB',
+  );
+  const put = (topic: string, body: string | Uint8Array, query = '') =>
+    checkedFetch(url(topic, query), { method: 'PUT', body });
+  const idle = open('idle');
+  idle.sender.write('one\ntwo\n');
+  const lines = Array.from({ length: 600 }, (_, index) => String(index).padEnd(1000, '.'));
+  const plain = Buffer.from(lines.join('\n'));
+  const wrapped = Buffer.from(`\ufeff${JSON.stringify({ list: lines.map((m) => ({ m })) })}`, 'utf16le');
+  await Promise.all(
+    [plain, gzipSync(plain), compressZstd(plain), wrapped].map(async (body, index) => {
+      const query = body === wrapped ? 'records_field=list&message_field=m' : '';
+      expect((await put(`big${index}`, body, query)).body).toEqual({ accepted: 600, rejected: 0, problems: [] });
+      await holds(`big${index}`, lines);
+    }),
+  );
+
+  const ordinary = open('ordinary', 'POST');
+  ordinary.sender.write(plain);
+  ordinary.sender.end();
+  expect([(await ordinary.answer).status, await records('ordinary')]).toEqual([413, []]);
+
+  expect((await put('long', `${'x'.repeat(40_000)}\nb`)).body).toMatchObject({
+    accepted: 2,
+    marks: [{ kind: 'size' }],
+  });
+  const failure = (status: number, accepted: string, lines: string) => ({
+    status,
+    body: { error: { facts: { accepted, lines } } },
+  });
+  expect(await put('endless', `a\n${'x'.repeat(210_000)}`)).toMatchObject(failure(413, '2', '1'));
+  expect(await put('cut', gzipSync('a\nb\n').subarray(0, -4))).toMatchObject(failure(400, '2', '2'));
+
+  await holds('idle', ['one', 'two']);
+  const stopped = stop();
+  expect(await idle.answer).toMatchObject(failure(503, '2', '2'));
+  await stopped;
+});
+
+it("leaves connections to other senders, follows the topic's time setting, and reports marks", async () => {
+  const { api, url, records, holds, open, metrics } = await start('--ingest-connections=8');
+  const post = (to: string, body: string | Buffer) =>
+    fetch(to, { method: 'POST', body, headers: { 'content-type': 'application/json' } });
+  for (let count = 0; count < 4; count += 1) open('idle').sender.write('x\n');
+  await holds('idle', ['x', 'x', 'x', 'x']);
+  expect((await checkedFetch(url('idle'), { method: 'PUT', body: 'y' })).status).toBe(429);
+
+  await (await post(`${api}/v1/topics`, '{"name":"timed","time":"auto","time_zone":"+01:00"}')).text();
+  for (const query of ['', 'time_zone=+02:00', 'time=none'])
+    await checkedFetch(url('timed', query), { method: 'POST', body: '2025-03-14 07:00:00 paid' });
+  const [ofTopic, ofRequest, without] = await records('timed');
+  expect([ofTopic, ofRequest]).toMatchObject([
+    { timestamp_unix_nanos: '1741932000000000000' },
+    { timestamp_unix_nanos: '1741928400000000000' },
+  ]);
+  expect(without).not.toHaveProperty('timestamp_unix_nanos');
+
+  const { status, headers } = await post(`${api}/loki/api/v1/push`, '{"streams":[{"values":[["früh","x"]]}]}');
+  expect([status, headers.get('x-logboom-marked'), headers.get('x-logboom-mark')]).toEqual([
+    204,
+    '1',
+    expect.stringContaining('"fr?h"'),
+  ]);
+  const otlp = await post(`${api}/v1/logs`, '{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"timeUnixNano":5}]}]}]}');
+  expect(await otlp.text()).toMatch(/"rejectedLogRecords":"0".*before 1980/);
+  expect((await metrics()).match(/^logboom_ingest_marked_records_total.*kind="time".* 1$/gm)).toHaveLength(2);
+
+  const body = Buffer.concat([Buffer.from('ElfFile\0'), Buffer.alloc(600)]);
+  for (const sent of [body, gzipSync(body)])
+    expect(JSON.stringify(await checkedFetch(url('files'), { method: 'POST', body: sent }))).toMatch(/415.*event log/i);
+  expect((await checkedFetch(url('files', 'binary=true'), { method: 'POST', body })).body).toMatchObject({
+    accepted: 1,
+  });
+});
