@@ -105,7 +105,7 @@ class MessageWriter {
     for (const [key, value] of attributes) out.attribute(key, value);
     // A mere doubt stays out of an agent's ledger: all of the message was read.
     const unread = unparsed ?? absurd;
-    if (unread !== undefined) out.onUnparsed?.(unread);
+    if (unread !== undefined) out.onUnparsed?.(unread, unparsed === undefined ? 'time' : 'syntax');
     out.end(labels);
   }
 
