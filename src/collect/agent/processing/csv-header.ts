@@ -2,6 +2,7 @@
 import { splitCsv } from '../../../lib/parsers/csv.js';
 import { fieldKey, Fields } from '../../../lib/parsers/fields.js';
 import type { FieldKey } from '../../../lib/parsers/fields.js';
+import type { Entry } from './entry.js';
 
 export interface Cells {
   readonly delimiter: number;
@@ -107,4 +108,36 @@ export function keysOf(names: readonly string[]): FieldKey[] {
     taken.add(unique);
     return fieldKey(unique);
   });
+}
+
+/** It leaves out case, blanks and quotes. */
+function withByte(hash: number, byte: number): number {
+  return byte <= 0x22 ? hash : (Math.imul(hash, 31) + (byte | 0x20)) & 0x3fffffff;
+}
+
+export function hashOfName(name: string): number {
+  return Buffer.from(name).reduce(withByte, 0);
+}
+
+const usualHashes: ReadonlySet<number> = new Set([...usualNames].map(hashOfName));
+
+/**
+ * Tells most rows from a new header without making strings: a cell begins with a digit, or the line has a cell for each of the current
+ * names, and at most one of them is such a name or a usual one.
+ */
+export function isPlainRow({ buffer, start, end }: Entry, delimiter: number, nameHashes: readonly number[]): boolean {
+  let cellCount = 0;
+  let nameCount = 0;
+  for (let at = start, hash = 0, isQuoted = false; at <= end; at += 1) {
+    const byte = at < end ? (buffer[at] as number) : delimiter;
+    if (hash === 0 && byte >= 0x30 && byte <= 0x39) return true;
+    if (byte === 0x22) isQuoted = !isQuoted;
+    else if (byte !== delimiter || isQuoted) hash = withByte(hash, byte);
+    else {
+      cellCount += 1;
+      if (hash !== 0 && (usualHashes.has(hash) || nameHashes.includes(hash))) nameCount += 1;
+      hash = 0;
+    }
+  }
+  return cellCount === nameHashes.length && nameCount < 2;
 }

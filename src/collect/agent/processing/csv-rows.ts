@@ -14,6 +14,8 @@ import {
   cellsOf,
   declaredColumns,
   hasValues,
+  hashOfName,
+  isPlainRow,
   keysOf,
   mayBeNames,
   showsHeader,
@@ -36,7 +38,7 @@ export interface CsvOptions {
 const heldMs = 10_000;
 /** The header is in every checkpoint of its source. */
 const headerBytesMax = 64 * 1024;
-const [tab, space, quote, hash] = [0x09, 0x20, 0x22, 0x23];
+const [tab, space, hash] = [0x09, 0x20, 0x23];
 const byteOrderMark = Buffer.from('\ufeff');
 
 /** The bits of the phase. */
@@ -71,6 +73,7 @@ export class CsvRows implements Joiner {
   /** As it was written. */
   #header: Buffer | undefined;
   #names: readonly string[] = [];
+  #nameHashes: readonly number[] = [];
   #hasUsualNames = false;
   /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
   #isDeclared = false;
@@ -181,7 +184,7 @@ export class CsvRows implements Joiner {
       end - start <= headerBytesMax &&
       skipBlanks(buffer, start, end) < end;
     if (this.#candidate.isOpen) this.#settle(isPlain && !isComment(row) ? textOf(row) : undefined, out);
-    const isSettled = (this.#phase & ~isShown) === 0 && this.#delimiters.length === 1 && this.#isHeaderSure();
+    const isSettled = (this.#phase & ~isShown) === 0 && this.#delimiters.length === 1;
     const header = this.#header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
@@ -189,7 +192,10 @@ export class CsvRows implements Joiner {
       this.#phase &= ~(awaitsHeader | hasSeparator);
       if (this.#isHeaderSure()) return;
       row.problem = mayBeRow;
-    } else if (isPlain && (!isSettled || buffer[start] === hash || !hasNumber(row, this.#delimiters[0] as number))) {
+    } else if (
+      isPlain &&
+      (!isSettled || buffer[start] === hash || !isPlainRow(row, this.#delimiters[0] as number, this.#nameHashes))
+    ) {
       const kind = this.#examine(row);
       if (kind === 'header') return;
       if (kind === 'candidate') return this.#candidate.hold(row);
@@ -210,7 +216,7 @@ export class CsvRows implements Joiner {
     if (isAtTop && (filledCount === 0 || (line[0] === hash && filledCount < 2) || isOtherDirective(line)))
       return 'title';
     if (columns !== undefined) return this.#examineForColumns(line, split, columns);
-    if (isComment(row) && (isAtTop ? hasValues(cells) : !hasNumber(row, split.delimiter))) return 'title';
+    if (isComment(row) && (isAtTop ? hasValues(cells) : !hasValues(cells))) return 'title';
     const own = this.#keys === undefined ? [] : cellsOf(line, this.#delimiters[0] as number);
     const fits = this.#fits(own);
     if (mayBeNames(cells) && !(fits && hasValues(own))) {
@@ -343,6 +349,7 @@ export class CsvRows implements Joiner {
     this.#header = Buffer.from(line);
     this.#delimiters = [delimiter];
     this.#names = names;
+    this.#nameHashes = names.map(hashOfName);
     this.#hasUsualNames = areUsualNames(names);
     this.#isDeclared = declared !== undefined;
     this.#keys = this.#options.columns ?? keysOf(names);
@@ -352,7 +359,7 @@ export class CsvRows implements Joiner {
 
   #forgetHeader(): void {
     this.#header = undefined;
-    this.#names = [];
+    this.#names = this.#nameHashes = [];
     this.#keys = this.#options.columns;
     this.#hasUsualNames = this.#isDeclared = this.#isSpaced = false;
     this.#phase = lacksHeader | (this.#phase & (hasSeparator | fileHasEnded));
@@ -376,14 +383,4 @@ function isComment({ buffer, start, end }: Entry): boolean {
 /** Those of the W3C format and of Zeek that come before the fields. */
 function isOtherDirective(line: Buffer): boolean {
   return /^#([A-Z][\w -]*:|(set_separator|empty_field|unset_field|path|open)\t[^\t]*$)/.test(line.toString());
-}
-
-/** Whether a cell begins with a digit, which tells most rows from a header within a few bytes. */
-function hasNumber({ buffer, start, end }: Entry, delimiter: number): boolean {
-  for (let at = start, before = delimiter; at < end; at += 1) {
-    const byte = buffer[at] as number;
-    if (before === delimiter && byte >= 0x30 && byte <= 0x39) return true;
-    if (byte === delimiter || (byte !== quote && byte !== space)) before = byte;
-  }
-  return false;
 }
