@@ -39,7 +39,7 @@ if (!require('node:fs').existsSync(main)) {
 // Node holds the map of every loaded module in memory.
 process.setSourceMapsEnabled(!isAgent);
 
-// Words for developers: grpc-js names the host in the TLS handshake also where it is an IP address (DEP0123).
+// A deprecation warning of a package is meant for developers.
 process.noDeprecation = true;
 // So is the AWS SDK's notice of the Node.js that its later versions need, which puts eight lines of text into a JSON log.
 process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = 'true';

@@ -63,7 +63,7 @@ const areas = {
       'own-logs/limits.ts',
     ],
     pipelines: [...basics, 'content', 'parsers'],
-    auth: [...basics, 'transport', 'config'],
+    auth: [...basics, 'client/common/tls-credentials.ts', 'transport', 'config'],
     cluster: [...basics, ...storage, 'transport', 'config', 'platform', 'auth'],
     api: [
       ...basics,

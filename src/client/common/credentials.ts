@@ -6,6 +6,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { isLoopback } from '../../lib/base/loopback.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { ClientError } from './errors.js';
+import { tlsCredentials } from './tls-credentials.js';
 
 /** Files in PEM form, read again for each new connection. */
 export interface TlsOptions {
@@ -124,7 +125,7 @@ export class Credentials {
       file === undefined ? null : readBytes(file),
     ) as [Buffer | null, Buffer | null, Buffer | null];
     try {
-      return credentials.createSsl(ca, key, certificate);
+      return tlsCredentials(ca, key, certificate);
     } catch (error) {
       const files = [caFile, certFile, keyFile].filter((file) => file !== undefined).join(', ');
       throw invalid(`tls: ${files} cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);

@@ -25,6 +25,7 @@ import type { Configuration, ListedNode } from '../config/index.js';
 import type { CertificateProblem, KeyUsage, OwnCertificate } from './certificates.js';
 import type { Authenticator } from './authenticator.js';
 import type { NamedFile } from './watched-files.js';
+import { tlsCredentials } from '../../client/common/tls-credentials.js';
 
 /** What is withdrawn is out at the latest this long, and a moment, after the file was replaced. */
 const checkEveryMs = 1000;
@@ -126,8 +127,8 @@ export class NodeSecurity {
   channelCredentials(): ChannelCredentials {
     if (this.#grpc === undefined) return credentials.createInsecure();
     const { own, nodeCa, clientCa } = this.#grpc.tls;
-    if (clientCa === undefined) return credentials.createSsl(nodeCa ?? null);
-    return credentials.createSsl(nodeCa ?? null, own.key, own.certificate);
+    if (clientCa === undefined) return tlsCredentials(nodeCa ?? null);
+    return tlsCredentials(nodeCa ?? null, own.key, own.certificate);
   }
 
   /** Of the certificates that are in force. */

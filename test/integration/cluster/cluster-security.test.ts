@@ -1,7 +1,6 @@
 /** A cluster of real processes with everything on: TLS, mutual TLS on links, tokens; and who is kept out. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { credentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
 import { asNodeId, asPartitionId } from '../../../src/lib/base/ids.js';
@@ -23,6 +22,7 @@ import { heartbeat } from '../../core/transport/support/nodes.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { tlsCredentials } from '../../../src/client/common/tls-credentials.js';
 
 const authority = new TestAuthority('cluster');
 const nodeName = 'nodes.logboom.test';
@@ -78,7 +78,7 @@ async function start(sharedName = nodeName): Promise<Setup> {
     const options: ClientOptions = { tls, token };
     return cluster.client(options, firstNode);
   };
-  const channelCredentials = credentials.createSsl(
+  const channelCredentials = tlsCredentials(
     Buffer.from(authority.certificate),
     Buffer.from(shown.key),
     Buffer.from(shown.certificate),

@@ -1,6 +1,8 @@
 /** Settings of sessions, the same on both sides. */
 import { connect, constants, createSecureServer, createServer } from 'node:http2';
 import type { ClientHttp2Session, Http2SecureServer, Http2Server, Http2Session, Settings } from 'node:http2';
+import { isIP } from 'node:net';
+import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import type { LinkOptions } from '../common/options.js';
 import type { LinkParts, LinkTls, NodeAddress } from '../common/types.js';
 
@@ -68,7 +70,7 @@ export function openSession({ options, tls }: LinkParts, address: NodeAddress): 
     maxSessionMemory: sessionMemoryMax,
     ...socketOptions,
     ...(tls === undefined ? {} : tlsOptions(tls)),
-    ...(tls?.serverName === undefined ? {} : { servername: tls.serverName }),
+    ...(tls?.serverName === undefined ? {} : expecting(tls.serverName)),
   });
   session.once('connect', (_session, socket) => {
     // Small messages must not wait for acknowledgements of others.
@@ -118,4 +120,10 @@ export function makeServer({ options, tls }: LinkParts): Http2Server | Http2Secu
 /** `127.0.0.1:7400`, `[::1]:7400` */
 export function formatAddress({ host, port }: NodeAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** An IP address may not be sent as a server name, and Node 26 refuses to. */
+function expecting(name: string): Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> {
+  if (isIP(name) === 0) return { servername: name };
+  return { checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) };
 }
