@@ -92,7 +92,7 @@ function eventText(event: TailerEvent): string {
       return `${event.file} was truncated; reading the rest from its copy, then the file from its beginning`;
     case 'edited':
       return event.keptLines === undefined
-        ? `${event.file} seems to have been edited; reading it from its beginning, so lines may be appended again`
+        ? `${event.file} seems to have been edited or written anew; reading it from its beginning, so lines may be appended again`
         : `${event.file} was edited; continuing after line ${event.keptLines}, the last one that was read before`;
     case 'unreadable':
       return describeFileProblem(event.error) ?? `${event.file} cannot be read: ${event.error.message}`;

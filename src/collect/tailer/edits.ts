@@ -10,12 +10,13 @@ export interface Trail {
   readonly hashes: string;
   /** Between the last LF byte and the position: the rest of a UTF-16 line feed, or a line that was taken without one. */
   readonly restBytes: number;
+  readonly restHash?: string;
   /** The file had no other lines. */
   readonly isWholeFile: boolean;
 }
 
 /**
- * - `whole`: all lines of the trail, which is too long to be there by chance, end at `offset`.
+ * - `whole`: a long run of the trail's last lines ends at `offset`. That proves nothing about the lines before them.
  * - `kept`: the file has nothing before `offset` but lines of the trail, in their order and up to its last one.
  * - `similar`: it has many of the lines, but does not show where the new ones begin.
  */
@@ -23,8 +24,9 @@ export type TrailMatch =
   | { readonly kind: 'whole' | 'kept'; readonly offset: number; readonly lines: number }
   | { readonly kind: 'similar' | 'none' };
 
+const trailLinesMax = 1024;
 /** More than a stack trace, which a log may repeat to the letter. */
-const trailLinesMax = 512;
+const runLinesMax = 512;
 const trailBytesMax = 128 * 1024;
 const distinctLinesMin = 4;
 const lineFeed = 10;
@@ -43,20 +45,27 @@ export async function trailAt(file: LogFile, { offset, tail }: Fingerprint): Pro
     const start = bytes.subarray(0, end - 1).lastIndexOf(lineFeed) + 1;
     if (start === 0 && bytes.length < offset) break;
     at -= 4;
-    hashes.writeInt32LE(hashed(emptyHash, bytes, start, end), at);
+    const line = start === 0 ? firstLineOf(bytes) : { hash: emptyHash, start };
+    hashes.writeInt32LE(hashed(line.hash, bytes, line.start, end), at);
     end = start;
   }
   if (at === hashes.length) return undefined;
-  return { hashes: hashes.toString('base64', at), restBytes: bytes.length - linesEnd, isWholeFile: end === 0 };
+  return {
+    hashes: hashes.toString('base64', at),
+    restBytes: bytes.length - linesEnd,
+    restHash: hashOf(bytes.subarray(linesEnd)),
+    isWholeFile: end === 0,
+  };
 }
 
 /** Reads the file until it has found the whole trail. */
 export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch> {
   const encoded = Buffer.from(trail.hashes, 'base64');
   const wanted = Array.from({ length: encoded.length / 4 }, (_, index) => encoded.readInt32LE(4 * index));
-  const unseen = new Set(wanted);
+  const run = wanted.slice(-runLinesMax);
+  const unseen = new Set(run);
   const distinct = unseen.size;
-  const isProof = !trail.isWholeFile && areDistinctive(wanted);
+  const isRunLong = (!trail.isWholeFile || run.length < wanted.length) && areDistinctive(run);
   // The newest lines, as a ring.
   const recent: number[] = [];
   let match: TrailMatch = { kind: 'none' };
@@ -68,12 +77,35 @@ export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch
       unseen.delete(hash);
       if (hash !== wanted.at(-1)) continue;
       const offset = end + trail.restBytes;
-      if (isProof && wanted.every((line, index) => line === recent[(lines + index) % wanted.length]))
-        return { kind: 'whole', offset, lines };
-      if (lines <= wanted.length && isSubsequence(recent, wanted))
-        match = areDistinctive(recent) ? { kind: 'kept', offset, lines } : { kind: 'similar' };
+      const isKept = lines <= wanted.length && isSubsequence(recent, wanted);
+      if (isRunLong && run.every((line, index) => line === recent[(lines - run.length + index) % wanted.length]))
+        return { kind: isKept ? 'kept' : 'whole', offset, lines };
+      if (isKept) match = areDistinctive(recent) ? { kind: 'kept', offset, lines } : { kind: 'similar' };
     }
   return match.kind === 'none' && 2 * unseen.size < distinct ? { kind: 'similar' } : match;
+}
+
+/** Whether the first `count` lines of a file are all in `old`, in the same order. */
+export async function hasOnlyLinesOf(file: LogFile, count: number, old: LogFile): Promise<boolean> {
+  const oldChunks = lineEnds(old);
+  let oldEnds: { hash: number }[] = [];
+  let [at, found] = [0, 0];
+  for await (const ends of lineEnds(file))
+    for (const { hash } of ends) {
+      while (oldEnds[at++]?.hash !== hash) {
+        if (at < oldEnds.length) continue;
+        const next = await oldChunks.next();
+        if (next.done) return false;
+        [oldEnds, at] = [next.value, 0];
+      }
+      if (++found === count) return true;
+    }
+  return false;
+}
+
+/** Whether a writer may well log these lines again. */
+export function isRepetitive(text: Buffer): boolean {
+  return !areDistinctive(text.toString('latin1').trimEnd().split('\n'));
 }
 
 async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: number }[]> {
@@ -83,6 +115,7 @@ async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: num
     for await (const chunk of file.chunks(0)) {
       const ends = [];
       let start = 0;
+      if (offset === 0) ({ hash, start } = firstLineOf(chunk));
       for (let end; (end = chunk.indexOf(lineFeed, start) + 1) > 0; start = end, hash = emptyHash)
         ends.push({ hash: hashed(hash, chunk, start, end), end: offset + end });
       hash = hashed(hash, chunk, start, chunk.length);
@@ -95,6 +128,12 @@ async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: num
   }
 }
 
+/** A line keeps its hash when an edit moves it behind the byte order mark. In UTF-16LE other lines begin with the NUL of a line feed. */
+function firstLineOf(head: Buffer): { hash: number; start: number } {
+  const mark = /^(fffe|feff|efbbbf)/.exec(head.toString('hex', 0, 3))?.[0] ?? '';
+  return { hash: mark === 'fffe' ? hashed(emptyHash, Buffer.alloc(1), 0, 1) : emptyHash, start: mark.length / 2 };
+}
+
 /** FNV-1a. A match takes several lines in a row, so 32 bits are enough. */
 function hashed(before: number, bytes: Buffer, start: number, end: number): number {
   let hash = before;
@@ -103,7 +142,7 @@ function hashed(before: number, bytes: Buffer, start: number, end: number): numb
 }
 
 /** A few lines, or the same ones again and again, may as well be new. */
-function areDistinctive(lines: readonly number[]): boolean {
+function areDistinctive(lines: readonly (number | string)[]): boolean {
   return new Set(lines).size >= Math.max(distinctLinesMin, lines.length / 4);
 }
 

@@ -11,12 +11,14 @@ export interface Loss {
   readonly detail?: string;
 }
 
-/** A file is an edited version of one that was read. */
+/** A file has lines of one that was read: it was edited, or written anew. */
 export interface Edit {
   readonly type: 'edited';
   readonly file: string;
   /** It is read behind these. Undefined when its new lines cannot be told, so that it is read from its start. */
   readonly keptLines: number | undefined;
+  /** The former version cannot be read any more. */
+  readonly isOldGone?: true;
 }
 
 /** What the user should know. Each is told once, when it begins. */

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { crc32 } from '@node-rs/crc32';
 
 /** How much of a file's beginning, and of what lies before an offset, goes into a fingerprint. */
 export const edgeBytes = 4096;
@@ -8,6 +9,7 @@ export interface Edges {
   readonly offset: number;
   readonly head: Buffer;
   readonly tail: Buffer;
+  readonly sum?: number | undefined;
 }
 
 /**
@@ -18,16 +20,18 @@ export interface Fingerprint {
   readonly offset: number;
   readonly head: string;
   readonly tail: string;
+  /** The CRC-32 of all content before the offset, where all of it was read. */
+  readonly sum?: number | undefined;
 }
 
-export const noEdges: Edges = { offset: 0, head: Buffer.alloc(0), tail: Buffer.alloc(0) };
+export const noEdges: Edges = { offset: 0, head: Buffer.alloc(0), tail: Buffer.alloc(0), sum: 0 };
 
 export function hashOf(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('base64url').slice(0, 22);
 }
 
-export function fingerprintOf({ offset, head, tail }: Edges): Fingerprint {
-  return { offset, head: hashOf(head), tail: hashOf(tail) };
+export function fingerprintOf({ offset, head, tail, sum }: Edges): Fingerprint {
+  return { offset, head: hashOf(head), tail: hashOf(tail), sum };
 }
 
 export function fits(edges: Edges | undefined, fingerprint: Fingerprint): edges is Edges {
@@ -39,10 +43,11 @@ export function fits(edges: Edges | undefined, fingerprint: Fingerprint): edges 
 }
 
 /** The edges after more bytes. They are copies, so the bytes may be used again. */
-export function extended({ offset, head, tail }: Edges, bytes: Buffer): Edges {
+export function extended({ offset, head, tail, sum }: Edges, bytes: Buffer): Edges {
   return {
     offset: offset + bytes.length,
     head: head.length < edgeBytes ? Buffer.concat([head, bytes.subarray(0, edgeBytes - head.length)]) : head,
     tail: Buffer.concat([tail, bytes.subarray(-edgeBytes)]).subarray(-edgeBytes),
+    sum: sum === undefined || bytes.length === 0 ? sum : crc32(bytes, sum),
   };
 }

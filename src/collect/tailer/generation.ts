@@ -22,6 +22,10 @@ export interface GenerationRecord {
   /** The time of the last write to what was seen, in nanoseconds, and whether it was seen a second or more after that. */
   modified?: string;
   isQuiet?: boolean;
+  /** NULs followed what was seen. */
+  isPadded?: boolean;
+  /** The lines up to this offset may be stored already, as lines of another generation. */
+  repeatsUntil?: number | undefined;
   /** While its file has this stamp there is nothing to read, and it need not be opened. */
   finishedStamp?: string | undefined;
   /** The last line was taken without its line feed, which is no empty line if it still comes. */
@@ -39,7 +43,10 @@ export interface GenerationRecord {
 /** Where reading begins in a file that is new to the tracker. */
 export type NewRecord = Pick<GenerationRecord, 'position'> &
   Partial<
-    Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'owner' | 'finishedStamp'>
+    Pick<
+      GenerationRecord,
+      'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'owner' | 'finishedStamp' | 'repeatsUntil'
+    >
   >;
 
 /** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
@@ -51,4 +58,12 @@ export interface Generation {
   file: LogFile | undefined;
   /** When it was last seen to grow or to be rotated. */
   activeAtMs: number;
+}
+
+/** The attribute of a record whose line may be stored twice. */
+export const repeatMark = { key: 'possible_repeat', value: 'true' } as const;
+
+/** @param lineEnd the offset behind the line */
+export function mayBeRepeat({ repeatsUntil = 0 }: GenerationRecord, lineEnd: number): boolean {
+  return lineEnd <= repeatsUntil;
 }

@@ -1,8 +1,18 @@
 /** Which file holds which generation. Content decides; inode and name only choose between files whose content fits. */
+import { edgeBytes } from './fingerprint.js';
 import type { Fingerprint } from './fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
 import type { LogFile } from './log-file.js';
 import type { Entry, FileFacts } from './paths.js';
+import {
+  distinctiveBytes,
+  hasBirthTimes,
+  hasReadBytes,
+  isSameFile,
+  latestWriteNs,
+  mayBeWrittenAnew,
+  sharedEnd,
+} from './proof.js';
 
 /** An open file, with its entry unless it has no name that belongs to a source. */
 export interface Place {
@@ -21,18 +31,17 @@ interface Claim {
   readonly fingerprint: Fingerprint;
 }
 
-/** Less content than this may well be the same in two generations: a header, a line without a time. */
-const distinctiveBytes = 4096;
-
 /**
  * Gives each generation the file that holds it, if there is one, and no file to two of them.
  *
  * @param places oldest first
+ * @param isImport the same bytes are the same lines, even if they were written anew
  */
 export async function placeGenerations(
   generations: readonly Generation[],
   places: readonly Place[],
   sources: ReadonlySet<string>,
+  isImport: boolean,
 ): Promise<Map<Generation, Placement>> {
   const placed = new Map<Generation, Placement>();
   const free = new Set(places);
@@ -41,6 +50,8 @@ export async function placeGenerations(
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
+    if (!isImport && (await mayBeWrittenAnew(place.file, place.entry?.isLive === true, generation))) return;
+    if (!(await hasReadBytes(place.file, record))) return;
     placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset });
     free.delete(place);
   };
@@ -64,6 +75,16 @@ export async function placeGenerations(
     await tryPlace(claim, place);
   }
 
+  // A renamed file keeps its generation, even if it has come to begin with all the lines of a longer one.
+  for (const claim of claims) {
+    const { record } = claim.generation;
+    const place = byInode.get(record.inode);
+    if (!place || place.entry?.isLive || record.state === 'missing' || record.copyOf !== undefined) continue;
+    const isRenamed = hasBirthTimes && record.born !== '0' && isSameFile(place.file.facts, record);
+    if (isRenamed && !place.file.isCompressed && claim.fingerprint.offset >= record.seen.offset)
+      await tryPlace(claim, place);
+  }
+
   // The longest first, as a short one also fits every file that begins like it. An original comes before its copy.
   const rankOf = ({ generation, fingerprint }: Claim): number =>
     2 * fingerprint.offset + Number(generation.record.copyOf === undefined);
@@ -83,10 +104,10 @@ export async function placeGenerations(
 export async function copiedPart(copy: LogFile, { file: original, entry }: Place): Promise<Fingerprint | undefined> {
   const isPossible = entry?.isLive ? !wasWrittenBefore(copy.facts, original.facts) : copy.isCompressed || !entry;
   if (original.isCompressed || !isPossible) return undefined;
+  if (copy.seen.offset >= edgeBytes && copy.seen.head !== original.seen.head) return undefined;
   const head = await copy.head();
   if (head.length === 0 || !head.equals((await original.head()).subarray(0, head.length))) return undefined;
-  const end = await copy.end();
-  return (await original.has(end)) ? end : undefined;
+  return sharedEnd(original, copy);
 }
 
 /** Whether a rotated file was made later than another and continues it, as when rsync brings a log that was rotated at its origin. */
@@ -97,20 +118,18 @@ export async function isLongerCopy({ file, entry }: Place, original: LogFile, so
   if (seen.offset === 0 || file.seen.offset <= seen.offset || file.facts.bornNs < facts.bornNs) return false;
   // The copy that `copytruncate` makes is older than the header that is written next.
   if (!facts.isDeleted && file.facts.bornNs <= facts.changedNs) return false;
-  return file.has(seen);
+  return (await sharedEnd(file, original)) !== undefined;
 }
 
 /** rsync and editors replace a file by a new one that has all its content. An archive of it shows a rotation instead. */
-async function longerVersionOf(
-  { seen, facts }: LogFile,
-  source: string,
-  places: ReadonlySet<Place>,
-): Promise<Place | undefined> {
+async function longerVersionOf(old: LogFile, source: string, places: ReadonlySet<Place>): Promise<Place | undefined> {
+  const { seen, facts } = old;
   const isDistinctive = seen.offset > distinctiveBytes;
   for (const place of places) {
     const { entry, file } = place;
     if (!entry || !(isDistinctive || (entry.source === source && seen.offset > 0)) || !(await file.has(seen))) continue;
-    return entry.isLive && (isDistinctive || hasReplaced(file.facts, facts)) ? place : undefined;
+    const isVersion = entry.isLive && (isDistinctive || hasReplaced(file.facts, facts));
+    return isVersion && (await sharedEnd(file, old)) ? place : undefined;
   }
   return undefined;
 }
@@ -153,8 +172,5 @@ function mayMove(
 
 /** Then it is an earlier generation with the same lines. A time of birth counts only where it is evidently a real one. */
 function wasWrittenBefore(file: FileFacts, other: FileFacts): boolean {
-  // Tools that preserve the time of modification may round it down.
-  const slackNs = file.modifiedNs % 1000n === 0n ? 1_000_000_000n : 1000n;
-  const isBirthKnown = other.bornNs !== other.changedNs && other.bornNs <= other.modifiedNs;
-  return isBirthKnown && file.modifiedNs + slackNs < other.bornNs;
+  return hasBirthTimes && other.bornNs <= other.modifiedNs && latestWriteNs(file) < other.bornNs;
 }

@@ -1,5 +1,6 @@
 import { fstatSync, readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
+import { crc32 } from '@node-rs/crc32';
 import { compressionOf, decompressed, headBytes, isSupported } from '../../lib/content/compression.js';
 import { ContentError } from '../../lib/content/content-error.js';
 import { isUtf16le } from '../../lib/content/encoding.js';
@@ -10,6 +11,8 @@ import { factsOf } from './paths.js';
 import type { FileFacts } from './paths.js';
 
 const chunkBytes = 512 * 1024;
+/** A write that finds the disk full at the end of a block sets the time of its file, and adds nothing. */
+export const diskBlockBytes = 4096;
 const directBytesMax = 128 * 1024;
 
 export interface LogFileOptions {
@@ -45,6 +48,8 @@ export class LogFile {
   readonly #archiveEdges = new Map<number, Edges>();
   #rememberedOffset = -1;
   #changeSeenAtMs = 0;
+  /** The newest time of modification, and whether `touch` has set it. */
+  #time = { modifiedNs: -1n, isTouched: false };
 
   /** Takes the handle over, also when it fails. */
   static async of(handle: FileHandle, options: LogFileOptions): Promise<LogFile> {
@@ -94,6 +99,7 @@ export class LogFile {
     this.#growth = undefined;
     const facts = await this.#stat();
     if (facts.isDeleted || facts.bytes < seen.offset || facts.bytes > seen.offset + chunkBytes) return false;
+    if (facts.bytes === seen.offset && facts.stamp !== this.facts.stamp) return false;
     const offset = Math.max(0, seen.offset - edgeBytes);
     const bytes = await this.#read(offset, facts.bytes - offset);
     const head = offset === 0 ? bytes.subarray(0, edgeBytes) : await this.#read(0, edgeBytes);
@@ -113,6 +119,21 @@ export class LogFile {
 
   get isPadded(): boolean {
     return this.#options.padding !== undefined && this.#fileBytes > 0 && this.facts.bytes < this.#fileBytes;
+  }
+
+  /** Whether its time of modification is that of a write. A file server sets it again when cached writes reach it. */
+  get isTimeOfWrite(): boolean {
+    return this.#options.isLocal !== false && !this.#time.isTouched;
+  }
+
+  /**
+   * Comes after reads. One that closely follows a write leaves the same times as `touch`, and must not be taken for it.
+   *
+   * @returns false when the file was written since `refresh` and has not grown, so that the reads may be of two contents
+   */
+  async confirmReads(): Promise<boolean> {
+    const { stamp, bytes } = await this.#stat(false);
+    return stamp === this.facts.stamp || bytes > this.#fileBytes || this.isPadded || bytes % diskBlockBytes === 0;
   }
 
   /** Whether it was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
@@ -155,6 +176,20 @@ export class LogFile {
     const head = await this.#read(0, length);
     const tail = offset === length ? head : await this.#read(offset - length, length);
     return head.length === length && tail.length === length ? { offset, head, tail } : undefined;
+  }
+
+  /** The CRC-32 of the content before `offset`, which takes reading it all. Undefined when the content is shorter. */
+  async sumAt(offset: number): Promise<number | undefined> {
+    if (this.isCompressed) return (await this.edgesAt(offset))?.sum;
+    const memory = Buffer.allocUnsafe(Math.min(offset, chunkBytes));
+    let sum = 0;
+    for (let at = 0; at < offset;) {
+      const chunk = await this.#read(at, Math.min(memory.length, offset - at), memory);
+      if (chunk.length === 0) return undefined;
+      sum = crc32(chunk, sum);
+      at += chunk.length;
+    }
+    return sum;
   }
 
   /** The file must not be compressed. */
@@ -200,11 +235,13 @@ export class LogFile {
     return this.#handle.close();
   }
 
-  async #stat(): Promise<FileFacts> {
+  async #stat(mayBeTouched = true): Promise<FileFacts> {
     const handle = this.#handle;
-    return factsOf(
-      this.#options.isLocal ? fstatSync(handle.fd, { bigint: true }) : await handle.stat({ bigint: true }),
-    );
+    const stats = this.#options.isLocal ? fstatSync(handle.fd, { bigint: true }) : await handle.stat({ bigint: true });
+    // Unlike a write, `touch` sets the time of access too. Only the first look shows that, because reading sets it again.
+    if (stats.mtimeNs !== this.#time.modifiedNs)
+      this.#time = { modifiedNs: stats.mtimeNs, isTouched: mayBeTouched && stats.atimeNs === stats.mtimeNs };
+    return factsOf(stats);
   }
 
   #setFacts(facts: FileFacts): void {

@@ -1,3 +1,4 @@
+import { assert } from '../../lib/base/assert.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import type { LineReaderOptions } from '../../lib/content/line-reader.js';
 import { trailAt } from './edits.js';
@@ -46,7 +47,8 @@ export class GenerationReader {
     options: ReaderOptions,
   ): Promise<GenerationReader | undefined> {
     const edges = await file.edgesAt(record.position.offset);
-    return fits(edges, record.position) ? new GenerationReader(file, record, options, edges) : undefined;
+    if (!fits(edges, record.position)) return undefined;
+    return new GenerationReader(file, record, options, { ...edges, sum: edges.offset === 0 ? 0 : record.position.sum });
   }
 
   private constructor(file: LogFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {
@@ -133,6 +135,10 @@ export class GenerationReader {
     if (this.#takenOffset === this.#record.position.offset) return;
     const taken = this.#chunk.subarray(0, this.#takenOffset - this.#before.offset);
     const edges = extended(this.#before, taken);
+    assert(
+      edges.offset === this.#takenOffset,
+      () => `lines were taken up to ${this.#takenOffset}, not ${edges.offset}`,
+    );
     this.#record.position = fingerprintOf(edges);
     this.file.remember(edges);
   }

@@ -68,9 +68,9 @@ export class Reading {
       const { record, file } = generation;
       if (!file || waitingSources.has(record.source)) continue;
       const isSuperseded = tracker.isSuperseded(generation);
+      const isLeft = isSuperseded || tracker.isAbandoned(generation);
       // The writer of a file that was rotated a moment ago may still finish its line.
-      const endsLine =
-        file.isCompressed || isComplete(generation, file) || (isSuperseded && file.quietMs >= halfLineMs);
+      const endsLine = file.isCompressed || isComplete(generation, file) || (isLeft && file.quietMs >= halfLineMs);
       const outcome = await this.read(generation, consumer, endsLine);
       if (outcome !== 'end') return outcome;
       if (!isSuperseded || this.incompleteBytes(generation) === 0) continue;

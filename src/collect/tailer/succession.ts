@@ -1,12 +1,14 @@
 /** Whether a file in which no generation fits is a known one in another form: edited, or in an archive that cannot be read. */
-import { findTrail, trailAt } from './edits.js';
+import { findTrail, hasOnlyLinesOf, trailAt } from './edits.js';
 import type { TrailMatch } from './edits.js';
 import type { Edit } from './events.js';
-import { edgeBytes, fingerprintOf } from './fingerprint.js';
+import { edgeBytes, fingerprintOf, hashOf } from './fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { hasReplaced } from './identity.js';
 import type { Place } from './identity.js';
 import type { LogFile } from './log-file.js';
+import type { Entry } from './paths.js';
+import { distinctiveBytes, isSameFile, wasMadeBeside, withSum } from './proof.js';
 
 /** A generation that has no file with a name of its source. */
 interface Predecessor {
@@ -15,7 +17,15 @@ interface Predecessor {
   readonly file: LogFile | undefined;
 }
 
+/** A file has lines of a generation, and nothing proves that all before its new lines is stored. */
+interface Doubt {
+  readonly repeatsUntil: number;
+  /** It has taken the place of the old file, as after an editor, and does not even show where its new lines begin. */
+  readonly isMismatch?: boolean;
+}
+
 export interface Successions {
+  readonly doubts: Map<LogFile, Doubt>;
   readonly starts: Map<LogFile, NewRecord>;
   readonly predecessors: Set<Generation>;
   readonly edits: Edit[];
@@ -27,43 +37,71 @@ export async function findSuccessions(
   nameless: readonly Generation[],
   placed: ReadonlyMap<Generation, Place>,
 ): Promise<Successions> {
-  const found: Successions = { starts: new Map(), predecessors: new Set(), edits: [] };
+  const found: Successions = { doubts: new Map(), starts: new Map(), predecessors: new Set(), edits: [] };
   for (const { entry, file } of unknown)
     for (const generation of nameless) {
       const { record } = generation;
       if (entry?.source !== record.source || found.starts.has(file) || found.predecessors.has(generation)) continue;
       const before = { record, file: placed.get(generation)?.file };
-      let start: NewRecord | 'unclear' | undefined;
+      let start: NewRecord | Doubt | undefined;
       if (file.isOpaque) {
         if (!entry.isLive && isArchiveOf(file, before))
           start = { position: file.seen, finishedStamp: file.facts.stamp };
       } else if (entry.isLive || !before.file) {
-        start = await resumptionIn(file, before);
-        const keptLines = start === 'unclear' ? undefined : start?.lines;
-        if (start) found.edits.push({ type: 'edited', file: entry.path, keptLines });
+        start = (await sameBeginning(file, entry, before)) ?? (await resumptionIn(file, before));
+        if (start && 'position' in start)
+          found.edits.push({
+            type: 'edited',
+            file: entry.path,
+            keptLines: start.lines,
+            ...(!before.file && { isOldGone: true }),
+          });
       }
-      if (start === undefined || start === 'unclear') continue;
-      found.starts.set(file, start);
-      found.predecessors.add(generation);
+      if (start === undefined) continue;
+      if ('position' in start) {
+        found.starts.set(file, start);
+        found.predecessors.add(generation);
+      } else if (start.repeatsUntil > (found.doubts.get(file)?.repeatsUntil ?? 0)) found.doubts.set(file, start);
     }
   return found;
 }
 
-/** Where the new lines of an edited file begin. `unclear`: it seems to be an edited version, and nothing shows that. */
-async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewRecord | 'unclear' | undefined> {
-  const { record } = before;
+/** A file with the fingerprint of a generation is unknown only if it has failed the proof. */
+async function sameBeginning(file: LogFile, entry: Entry, before: Predecessor): Promise<Doubt | undefined> {
+  const { state, path, position, copyOf, isHistory } = before.record;
+  const end = before.file?.seen ?? position;
+  if (end.offset === 0 || copyOf !== undefined || isHistory) return undefined;
+  // A new live file may begin like any rotated one.
+  if (state !== 'live' && entry.isLive && (path !== entry.path || end.offset <= distinctiveBytes)) return undefined;
+  return (await file.has(end)) ? { repeatsUntil: end.offset } : undefined;
+}
+
+/** Where the new lines of an edited file begin. */
+async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewRecord | Doubt | undefined> {
+  const { record, file: old } = before;
   if (record.state !== 'live') return undefined;
-  const match = before.file ? await matchOpen(file, before.file, record) : await matchGone(file, record);
-  // A new file after an ordinary rotation may resemble the old one, so there only the whole trail counts.
-  if (before.file && !hasReplaced(file.facts, before.file.facts) && match.kind !== 'whole') return undefined;
-  const edges = 'offset' in match ? await file.edgesAt(match.offset) : undefined;
-  if (edges && 'lines' in match) {
-    const position = fingerprintOf(edges);
-    const lacksLineFeed = !before.file && record.lacksLineFeed;
-    return { position, lines: match.lines, lacksLineFeed, trail: await trailAt(file, position) };
+  const match = old ? await matchOpen(file, old, record) : await matchGone(file, record);
+  if (!('offset' in match)) {
+    // A new file after an ordinary rotation may resemble the old one.
+    if (old && !hasReplaced(file.facts, old.facts)) return undefined;
+    const beginsAlike = record.position.offset > edgeBytes && file.seen.head === record.position.head;
+    if (match.kind === 'none' && !beginsAlike) return undefined;
+    return { repeatsUntil: (await file.end()).offset, isMismatch: !isSameFile(file.facts, record) };
   }
-  const beginsAlike = record.position.offset > edgeBytes && file.seen.head === record.position.head;
-  return match.kind !== 'none' || beginsAlike ? 'unclear' : undefined;
+  const edges = await file.edgesAt(match.offset);
+  const isProved = old
+    ? wasMadeBeside(file.facts, old.facts) && (await hasOnlyLinesOf(file, match.lines, old))
+    : match.kind === 'kept';
+  if (!edges || !isProved || !isRestRead(edges.tail, record)) return { repeatsUntil: match.offset };
+  const position = await withSum(fingerprintOf(edges), file);
+  const lacksLineFeed = !old && record.lacksLineFeed;
+  return { position, lines: match.lines, lacksLineFeed, trail: await trailAt(file, position) };
+}
+
+/** Whether the bytes behind the last LF are the rest of a UTF-16 line feed, or the line that was taken without one. */
+function isRestRead(tail: Buffer, { trail }: GenerationRecord): boolean {
+  const rest = tail.subarray(tail.lastIndexOf(10) + 1);
+  return rest.every((byte) => byte === 0) || hashOf(rest) === trail?.restHash;
 }
 
 async function matchGone(file: LogFile, { trail }: GenerationRecord): Promise<TrailMatch> {
@@ -77,7 +115,7 @@ async function matchOpen(file: LogFile, old: LogFile, record: GenerationRecord):
   const match: TrailMatch = oldEnd ? await findTrail(file, { ...oldEnd, restBytes }) : { kind: 'none' };
   const newEnd = 'offset' in match || !hasReplaced(file.facts, old.facts) ? undefined : await trailAt(file, file.seen);
   if (!newEnd) return match;
-  if ((await findTrail(old, { ...newEnd, isWholeFile: false })).kind !== 'whole') return match;
+  if (!('offset' in (await findTrail(old, { ...newEnd, isWholeFile: false })))) return match;
   const own = await findTrail(file, { ...newEnd, restBytes });
   return 'offset' in own ? own : match;
 }

@@ -192,7 +192,14 @@ class Run implements LineConsumer {
   #newTracker(saved: TrackedFiles | undefined): Tracker {
     const { binary, history, lingerMs = 30_000, onEvent } = this.#options;
     return new Tracker(
-      { paths: this.#paths, history, decompress: !binary, lingerMs, onEvent: (event) => onEvent(event) },
+      {
+        paths: this.#paths,
+        history,
+        decompress: !binary,
+        isImport: !this.#options.follow,
+        lingerMs,
+        onEvent: (event) => onEvent(event),
+      },
       saved,
     );
   }

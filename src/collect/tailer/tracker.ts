@@ -3,13 +3,18 @@ import { MismatchError } from './events.js';
 import type { TailerEvent } from './events.js';
 import { hostFiles } from './file-system.js';
 import { fingerprintOf, noEdges } from './fingerprint.js';
+import type { Fingerprint } from './fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, isLongerCopy, placeGenerations } from './identity.js';
 import type { Place, Placement } from './identity.js';
+import { assertGenerations } from './invariants.js';
 import { LogFile } from './log-file.js';
 import { findByInode, isAbsence, listFiles, sourcesOf } from './paths.js';
 import type { Entry, History, Listing, Obstacle } from './paths.js';
+import { hasReadBytes, mayBeNoCopy, withSum } from './proof.js';
 import { findSuccessions } from './succession.js';
+import type { Successions } from './succession.js';
+import { hasWriter } from './writers.js';
 
 /** What a checkpoint keeps of the files. */
 export interface TrackedFiles {
@@ -46,6 +51,8 @@ export interface TrackerOptions {
   readonly missingMax?: number;
   /** An edited file whose new lines cannot be told is read from its start, also at the first scan. */
   readonly acceptsMismatch?: boolean;
+  /** A file that was written anew with the same bytes has no new lines, so that a script may fetch and send it again. */
+  readonly isImport?: boolean;
   /** A file stays open until what was read of it cannot be asked for again. Default: it never is. */
   readonly isStored?: (record: GenerationRecord) => boolean;
   /** Where to begin in an unknown file that another tracker knows. */
@@ -67,6 +74,7 @@ export class Tracker {
   /** Open files that had lost their names before `restore`, with the last ones. */
   readonly #held = new Map<LogFile, Entry>();
   #told = new Set<string>();
+  #abandoned = new Set<Generation>();
   #nextId = 0;
   #isFirstScan = true;
 
@@ -132,6 +140,11 @@ export class Tracker {
     return entry?.isLive !== true && this.generations.some(isNewer);
   }
 
+  /** Whether its file was deleted and nobody writes to it, so that it is closed once it is read. */
+  isAbandoned(generation: Generation): boolean {
+    return this.#abandoned.has(generation);
+  }
+
   /**
    * Looks at the files. False when they were being rotated at that moment: then nothing may be read before another scan.
    *
@@ -147,6 +160,7 @@ export class Tracker {
       return await this.#scan();
     } finally {
       await this.#closeUnused();
+      for (const { file, entry } of this.generations) if (entry?.isLive) await file?.confirmReads();
     }
   }
 
@@ -155,7 +169,7 @@ export class Tracker {
     const live = this.generations.find(({ entry }) => entry?.isLive);
     if (!live?.entry || !live.file || live.record.owner) return false;
     if (this.generations.some(({ file, entry }) => file && !entry)) return false;
-    if (!(await live.file.grow())) return false;
+    if (!(await live.file.grow()) || !(await hasReadBytes(live.file, live.record))) return false;
     live.entry = { ...live.entry, ...live.file.facts };
     live.activeAtMs = performance.now();
     Object.assign(live.record, { seen: live.file.seen, finishedStamp: undefined }, timeOf(live.file));
@@ -202,36 +216,45 @@ export class Tracker {
     const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
     const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
     for (const file of [...this.#files.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
+    for (const file of this.#files.values()) if (isLive(file) && !(await file.confirmReads())) return false;
     if (namesOf(await this.#access.list(this.#sourceOfPath)) !== namesOf(listing)) return false;
 
     const restingInodes = new Set([...restingEntries].map(({ inode }) => inode));
     const archives = await this.#archivesOfHeld(entries);
+    const indexes = new Map<Entry | undefined, number>(entries.map((entry, index) => [entry, index]));
     const indexOf = ({ file, entry }: Place): number => {
       const archive = archives.get(file);
-      return archive ? entries.indexOf(archive) - 0.5 : entry ? entries.indexOf(entry) : -1;
+      return (indexes.get(archive ?? entry) ?? -1) - (archive ? 0.5 : 0);
     };
     const places = [...this.#files]
       .filter(([inode]) => !restingInodes.has(inode))
       .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) ?? this.#held.get(file) }))
       .sort((a, b) => isLive(a.file) - isLive(b.file) || indexOf(a) - indexOf(b));
     const unrested = this.generations.filter((generation) => !resting.has(generation));
-    const placed = await placeGenerations(unrested, places, this.#sources);
+    const placed = await placeGenerations(unrested, places, this.#sources, this.#options.isImport ?? false);
     const taken = new Set([...placed.values()].map(({ file }) => file));
     const unknown = places.filter((place) => !taken.has(place.file));
-    const nameless = unrested.filter((generation) => placed.get(generation)?.entry === undefined);
-    const { starts, predecessors, edits } = await findSuccessions(unknown, nameless, placed);
-    const added = await this.#judgeUnknown(unknown, placed, starts);
+    const nameless = unrested.filter((generation) => !byInode.has(placed.get(generation)?.file.facts.inode ?? ''));
+    const successions = await findSuccessions(unknown, nameless, placed);
+    const { doubts, predecessors, edits } = successions;
+    const added = await this.#judgeUnknown(unknown, placed, successions);
+    const positions = new Map<GenerationRecord, Fingerprint>();
+    for (const [{ record }, { file, entry }] of placed)
+      if (entry?.isLive && isOwn(record)) positions.set(record, await withSum(record.position, file));
     // After a truncation in the middle of this scan, the copy would have been taken for a new generation.
     for (const { file } of places) if (!file.isCompressed && !(await file.has(file.seen))) return false;
 
-    const unclear = edits.find(({ keptLines }) => keptLines === undefined);
+    const repeated = added.filter(({ record }) => record.repeatsUntil !== undefined);
+    const unclear = repeated.find(({ file }) => file && doubts.get(file)?.isMismatch);
     if (unclear && this.#isFirstScan && !this.#options.acceptsMismatch)
       throw new MismatchError(
-        `${unclear.file} contains many of the lines that were already appended, but that part of it was edited`,
+        `${unclear.record.path} contains many of the lines that were already appended, but that part of it was edited`,
       );
     this.#isFirstScan = false;
     this.obstacles = obstacles;
     for (const edit of edits) this.#options.onEvent(edit);
+    for (const { record } of repeated) this.#tellOfRepeat(record);
+    for (const [record, position] of positions) record.position = position;
     for (const [generation, entry] of resting) this.#rest(generation, entry);
     for (const [generation, place] of placed) this.#move(generation, place, predecessors.has(generation));
     for (const generation of unrested)
@@ -248,9 +271,27 @@ export class Tracker {
       if (generation.file && generation.entry === this.#held.get(generation.file)) generation.entry = undefined;
     this.#held.clear();
     this.#tellAbout(listing);
+    await this.#noteWriters();
     this.#forget();
     for (const source of this.#sources) this.#seenSources.add(source);
+    await this.#doubtCopies();
+    assertGenerations(this.generations, this.#files);
     return true;
+  }
+
+  async #doubtCopies(): Promise<void> {
+    for (const copy of this.generations) {
+      const { record } = copy;
+      if (record.copyOf === undefined) continue;
+      const original = this.generations.find((other) => other.record.id === record.copyOf);
+      if (!original || !(await mayBeNoCopy(copy, original))) continue;
+      Object.assign(record, fromStart, { copyOf: undefined, repeatsUntil: record.position.offset });
+      this.#tellOfRepeat(record);
+    }
+  }
+
+  #tellOfRepeat({ path: file }: GenerationRecord): void {
+    this.#options.onEvent({ type: 'edited', file, keptLines: undefined });
   }
 
   /**
@@ -325,15 +366,16 @@ export class Tracker {
   async #judgeUnknown(
     unknown: readonly Place[],
     placed: ReadonlyMap<Generation, Place>,
-    starts: ReadonlyMap<LogFile, NewRecord>,
+    { starts, doubts }: Successions,
   ): Promise<Generation[]> {
     const { knownElsewhere } = this.#options;
     const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
+    const anew = (file: LogFile): NewRecord => ({ ...fromStart, repeatsUntil: doubts.get(file)?.repeatsUntil });
     const live: Generation[] = [];
     const rotated: Generation[] = [];
     for (const { entry, file } of unknown)
       if (entry?.isLive) {
-        const generation = this.#make(entry, file, (await knownElsewhere?.(file)) ?? starts.get(file) ?? fromStart);
+        const generation = this.#make(entry, file, (await knownElsewhere?.(file)) ?? starts.get(file) ?? anew(file));
         live.push(generation);
         originals.push({ record: generation.record, file, entry });
       }
@@ -349,7 +391,16 @@ export class Tracker {
         for (const original of originals) {
           if (start || original.record.source !== entry.source || original.record.copyOf !== undefined) continue;
           const position = await copiedPart(file, original);
-          if (position) start = { position, copyOf: original.record.id };
+          if (!position) continue;
+          // Rotation makes one copy of a file. A second may be another generation with the same lines.
+          const isTwin = ({ record, file: other }: Pick<Generation, 'record' | 'file'>): boolean =>
+            record.copyOf === original.record.id &&
+            record.position.offset === position.offset &&
+            other?.isCompressed === file.isCompressed &&
+            !other.facts.isDeleted;
+          if (!original.entry?.isLive && [...originals, ...rotated].some(isTwin))
+            doubts.set(file, { repeatsUntil: position.offset });
+          else start = { position, copyOf: original.record.id };
         }
       const shorter = start ? undefined : await shorterVersionOf({ file, entry }, placed);
       if (shorter) {
@@ -367,7 +418,7 @@ export class Tracker {
           finishedStamp: file.facts.stamp,
         };
       }
-      const generation = this.#make(entry, file, start ?? fromStart);
+      const generation = this.#make(entry, file, start ?? anew(file));
       rotated.push(generation);
       if (isHeld) originals.push({ record: generation.record, file, entry: undefined });
     }
@@ -468,12 +519,26 @@ export class Tracker {
     this.#told = new Set(events.map(keyOf));
   }
 
+  async #noteWriters(): Promise<void> {
+    const abandoned = new Set<Generation>();
+    for (const generation of this.generations) {
+      const { file, activeAtMs } = generation;
+      if (!file?.facts.isDeleted || performance.now() - activeAtMs < this.#options.lingerMs) continue;
+      if (this.isSuperseded(generation)) continue;
+      if (await hasWriter(file.facts.inode, activeAtMs)) generation.activeAtMs = performance.now();
+      // The writer may have added its last lines during the search.
+      else if (!(await file.hasChanged())) abandoned.add(generation);
+    }
+    this.#abandoned = abandoned;
+  }
+
   /** Lets go of deleted files that are read to their end, so that their space is freed, and bounds what is remembered. */
   #forget(): void {
     for (const generation of this.generations) {
       const { record, entry, file } = generation;
       const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || !isOwn(record));
-      if (!isDone || !this.isSuperseded(generation) || !this.#hasLingered(generation)) continue;
+      if (!isDone || !this.#hasLingered(generation)) continue;
+      if (!this.isSuperseded(generation) && !this.isAbandoned(generation)) continue;
       record.state = 'missing';
       generation.file = undefined;
     }
@@ -509,8 +574,11 @@ async function shorterVersionOf(
   return undefined;
 }
 
-function timeOf({ facts: { modifiedNs } }: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet'> {
-  return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000 };
+function timeOf({
+  facts: { modifiedNs },
+  isPadded,
+}: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet' | 'isPadded'> {
+  return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000, isPadded };
 }
 
 function namesOf({ entries, names }: Listing): string {

@@ -2,20 +2,15 @@
 import fs from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { MismatchError } from '../../../src/collect/tailer/events.js';
+import { replace } from './job-model.js';
 import { scene } from './scene.js';
 
 const linesOf = (count: number, name = 'line'): string[] =>
   Array.from({ length: count }, (_, index) => `${name} ${index}`);
 const textOf = (lines: string[]): string => `${lines.join('\n')}\n`;
 
-function replace(log: string, content: string | Buffer): void {
-  fs.writeFileSync(`${log}~`, content);
-  fs.renameSync(`${log}~`, log);
-}
-
 describe.each<[string, number, (lines: string[]) => string[]]>([
   ['its fifth line is deleted', 1000, (lines) => lines.toSpliced(4, 1)],
-  ['its fifth line is made longer', 1000, (lines) => lines.with(4, 'something else')],
   ['its oldest lines are cut off', 1000, (lines) => lines.slice(300)],
   ['only its last lines are kept', 1000, (lines) => lines.slice(-10)],
   ['it is short and its fifth line is deleted', 20, (lines) => lines.toSpliced(4, 1)],
@@ -112,4 +107,35 @@ test('a new file that repeats the stack trace at the end of a deleted one is rea
   replace(log, textOf(next));
   await once();
   expect(stream.lines).toEqual([...old, ...next]);
+});
+
+test('a changed line before the last ones was never stored', async () => {
+  const lines = linesOf(1000);
+  const [first, second] = [lines.with(4, 'something else'), lines.with(4, 'a third thing')];
+  const { log, once, follow, stored } = await scene(textOf(lines));
+  await once();
+  fs.writeFileSync(log, textOf(first));
+  const run = follow();
+  await stored(...lines, ...first);
+  replace(log, textOf(second));
+  await stored(...lines, ...first, ...second);
+  const notice = { type: 'edited', file: fs.realpathSync(log), keptLines: undefined };
+  expect(run.events.filter(({ type }) => type === 'edited')).toEqual([notice, notice]);
+});
+
+test('a long file that loses lines under a follower is compared with its old version, and continued', async () => {
+  const lines = linesOf(5000, 'x'.repeat(150));
+  const { log, follow, stored } = await scene(textOf(lines));
+  follow();
+  await stored(...lines);
+  replace(log, textOf([...lines.slice(100).toSpliced(3000, 500), 'new']));
+  await stored(...lines, 'new');
+});
+
+test('an import that is run again on a file that was fetched again appends nothing', async () => {
+  const { log, stream, once } = await scene('one\n');
+  await once();
+  replace(log, 'one\n');
+  await once();
+  expect(stream.lines).toEqual(['one']);
 });

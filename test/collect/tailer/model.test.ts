@@ -9,8 +9,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { rounds } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { ModelJob } from './job-model.js';
 import { ModelLog } from './log-model.js';
 import { MemoryStream, TailerRun } from './memory-stream.js';
+import { scene } from './scene.js';
 
 const seeds = Array.from({ length: rounds(5, 300) }, (_, index) => testSeed() * 1000 + index);
 
@@ -77,4 +79,24 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   expect(short(stream.lines).sort(), told).toEqual(short(logs.flatMap((log) => log.written)).sort());
   const lostBytes = runs.flatMap(({ events }) => events.filter((event) => event.type === 'loss' && event.bytes > 0));
   expect(lostBytes, told).toEqual([]);
+});
+
+test.each(seeds)('every run of a job that repeats itself is stored once: seed %i', async (seed) => {
+  const random = new SeededRandom(seed);
+  const { log, stream, follow } = await scene('');
+  const job = new ModelJob(log, random);
+  let run = follow();
+  for (let runs = 0; runs <= 6; runs += 1) {
+    if (runs > 0 && random.below(2) === 0) {
+      await run.stop();
+      job.story.push('down');
+      // A new run refuses another file that resembles the old one.
+      job.run(['overwrite', 'rename', 'copytruncate', 'compress']);
+      run = follow();
+    } else if (runs > 0) job.run();
+    const count = expect.poll(() => stream.lines.length, { interval: 2, message: job.story.join(', ') });
+    await count.toBe(job.written.length);
+    await run.looked();
+  }
+  expect(stream.lines, job.story.join(', ')).toEqual(job.written);
 });

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { MismatchError, TakenOverError } from '../../../src/collect/tailer/events.js';
+import { replace } from './job-model.js';
 import { scene } from './scene.js';
 
 test('files that were rotated before the first run are read only when they are given, also once compressed', async () => {
@@ -44,8 +45,7 @@ test('a file that is replaced by a longer version of itself is continued', async
   const { log, follow, stored } = await scene(`${one}\n`);
   follow();
   await stored(one);
-  fs.writeFileSync(`${log}~`, `${one}\ntwo\n`);
-  fs.renameSync(`${log}~`, log);
+  replace(log, `${one}\ntwo\n`);
   await stored(one, 'two');
 });
 

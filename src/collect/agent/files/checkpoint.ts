@@ -14,9 +14,12 @@ import type { GenerationRecord } from '../../tailer/generation.js';
 import type { TrackedFiles } from '../../tailer/tracker.js';
 import type { SourceCheckpoint } from '../common/source.js';
 
-type Mark = [offset: number, head: string, tail: string];
+type Mark = [offset: number, head: string, tail: string, sum?: number | null];
 
-/** Null stands for what is usual: the path of the source, nothing seen behind the position, undefined. */
+/**
+ * Null stands for what is usual: the path of the source, nothing seen behind the position, undefined. Release 0.2.0 neither
+ * writes nor reads the optional fields.
+ */
 type Row = [
   id: number,
   state: number,
@@ -31,11 +34,12 @@ type Row = [
   owner: [source: string, id: number] | null,
   seen: Mark | null,
   modified: string | null,
+  repeatsUntil?: number | null,
 ];
 
 const version = Buffer.from([1]);
 const states = ['live', 'rotated', 'missing'] as const;
-const flags = ['isQuiet', 'lacksLineFeed', 'isHistory', 'mayHaveHole'] as const;
+const flags = ['isQuiet', 'lacksLineFeed', 'isHistory', 'mayHaveHole', 'isPadded'] as const;
 const groupSize = 64;
 const packr = new Packr({ useRecords: false });
 
@@ -88,6 +92,8 @@ export class CheckpointWriter {
   checkpoint: SourceCheckpoint;
   /** What each entry was made of. */
   #origins = new Map<string, string | Trail>();
+  /** The time of the live file when it was last read to its end. */
+  #modified: string | undefined;
 
   constructor(saved: SourceCheckpoint) {
     this.checkpoint = saved;
@@ -106,12 +112,17 @@ export class CheckpointWriter {
     for (const record of records) {
       const [key, row] = [keyOf(record), rowOf(record)];
       if (groups.get(key)?.push(row) === undefined) groups.set(key, [row]);
-      const { id, trail } = record;
+      const { id, trail, modified } = record;
+      // The next run would take a time that it does not know for a sign that the file was written anew.
+      if (record.state === 'live' && record.seen.offset === record.position.offset && modified !== this.#modified) {
+        this.#origins.delete(key);
+        this.#modified = modified;
+      }
       if (trail && record.state === 'live')
         put('t', trail, () => [id, Buffer.from(trail.hashes, 'base64'), trail.restBytes, trail.isWholeFile]);
     }
-    // A file that grows without completing a line changes only the last two fields, which are not worth a request.
-    for (const [key, rows] of groups) put(key, rows.map((row) => row.slice(0, -2).join('\0')).join('\0'), () => rows);
+    // A file that grows without completing a line changes only `seen` and `modified`, which are not worth a request.
+    for (const [key, rows] of groups) put(key, rows.map((row) => row.slice(0, -3).join('\0')).join('\0'), () => rows);
     if (processorState) next.set('p', processorState);
     this.checkpoint = next;
     this.#origins = origins;
@@ -120,7 +131,7 @@ export class CheckpointWriter {
 
 function rowOf(record: GenerationRecord): Row {
   const { position, seen, owner } = record;
-  const markOf = ({ offset, head, tail }: Fingerprint): Mark => [offset, head, tail];
+  const markOf = ({ offset, head, tail, sum }: Fingerprint): Mark => [offset, head, tail, sum ?? null];
   return [
     record.id,
     states.indexOf(record.state),
@@ -135,12 +146,19 @@ function rowOf(record: GenerationRecord): Row {
     owner ? [owner.source, owner.id] : null,
     seen.offset === position.offset ? null : markOf(seen),
     record.modified ?? null,
+    record.repeatsUntil ?? null,
   ];
 }
 
 function recordOf(row: Row, source: string): GenerationRecord {
-  const [id, state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified] = row;
-  const fingerprintOf = ([offset, head, tail]: Mark): Fingerprint => ({ offset, head, tail });
+  const [id, state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified, repeatsUntil] =
+    row;
+  const fingerprintOf = ([offset, head, tail, sum]: Mark): Fingerprint => ({
+    offset,
+    head,
+    tail,
+    sum: sum ?? undefined,
+  });
   const position = fingerprintOf(mark);
   return {
     id,
@@ -154,6 +172,7 @@ function recordOf(row: Row, source: string): GenerationRecord {
     seen: seen ? fingerprintOf(seen) : position,
     finishedStamp: finishedStamp ?? undefined,
     copyOf: copyOf ?? undefined,
+    repeatsUntil: repeatsUntil ?? undefined,
     owner: owner ? { source: owner[0], id: owner[1] } : undefined,
     ...(modified !== null && { modified }),
     ...Object.fromEntries(flags.map((flag, bit) => [flag, (bits & (1 << bit)) !== 0])),

@@ -1,6 +1,5 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import type { LineReader } from '../../../lib/content/line-reader.js';
 import { trailAt } from '../../tailer/edits.js';
 import { hostFiles } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
@@ -8,7 +7,6 @@ import type { Fingerprint } from '../../tailer/fingerprint.js';
 import type { Generation, GenerationRecord } from '../../tailer/generation.js';
 import type { LogFile } from '../../tailer/log-file.js';
 import type { Entry } from '../../tailer/paths.js';
-import type { LineConsumer } from '../../tailer/reader.js';
 import { Reading } from '../../tailer/reading.js';
 import type { TrackedFiles } from '../../tailer/tracker.js';
 import type { LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
@@ -28,8 +26,10 @@ import { CheckpointWriter, filesOf, processorStateOf, rotatedOffsetsOf } from '.
 import { Follower } from './follower.js';
 import type { FollowerUser } from './follower.js';
 import type { Owners } from './owners.js';
+import { ProcessorFeed } from './processor-feed.js';
+import type { Processing } from './processor-feed.js';
 import type { FileResources } from './resources.js';
-import { dropByteOrderMark, firstLines } from './start.js';
+import { firstLines } from './start.js';
 
 export interface FileSourceOptions {
   readonly id: string;
@@ -58,8 +58,7 @@ export interface FileSourceOptions {
 }
 
 /** What `restore` begins anew. */
-interface Run {
-  readonly processor: LineProcessor;
+interface Run extends Processing {
   readonly reading: Reading;
   readonly writer: CheckpointWriter;
   /** Until the tracker has been given them. */
@@ -69,7 +68,7 @@ interface Run {
 
 /** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to go on. */
 const buffered = { bytes: 4096, waitFactor: 30 };
-/** A trail takes two kilobytes. With this gap between any two, many logs cost no more than few. */
+/** A trail takes up to four kilobytes. With this gap between any two, many logs cost no more than few. */
 const trailGapMs = 200;
 
 /** Bytes that become no record do not fill the output, and must not make a turn endless. */
@@ -188,7 +187,15 @@ export class FileSource implements AgentSource {
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
       const writer = new CheckpointWriter(saved);
-      this.#run = { processor, reading, writer, saved: filesOf(saved, path), mayNeedHeader: true };
+      this.#run = {
+        processor,
+        limits,
+        holdsRepeat: false,
+        reading,
+        writer,
+        saved: filesOf(saved, path),
+        mayNeedHeader: true,
+      };
       this.stored(saved);
       this.#hasEnded = this.#hasBacklog = false;
       this.#isFlushDue ||= this.#isFinished;
@@ -257,8 +264,8 @@ export class FileSource implements AgentSource {
     this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
     if (run.mayNeedHeader) await this.#readHeader(run);
 
-    const consumer = new ProcessorFeed(processor, out, labels, this.#turnBytes);
-    processor.catchUp(out);
+    const consumer = new ProcessorFeed(run, out, labels, this.#turnBytes);
+    consumer.catchUp();
     const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
     const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
     this.#refusal = await run.reading.refusal(tracker);
@@ -281,8 +288,8 @@ export class FileSource implements AgentSource {
       this.#hasEnded = isLast && isDrained && !follower.problem && follower.user === this.#user;
       // A line that waits for its line feed may belong to the unfinished record.
       const mayTimeOut = isDrained || this.#options.format !== 'plain';
-      if (this.#isAtRest) processor.flush(out, true);
-      else if (mayTimeOut && this.#silenceMs(processor) <= 0) processor.flush(out, false);
+      if (this.#isAtRest) consumer.flush(true);
+      else if (mayTimeOut && this.#silenceMs(processor) <= 0) consumer.flush(false);
       if (processor.isBehind) this.#hasEnded = false;
       else if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
       waitMs = Math.min(
@@ -417,53 +424,5 @@ export class FileSource implements AgentSource {
     live.record.trail = (await trailAt(live.file, position)) ?? live.record.trail;
     this.#trail = { position, atMs: performance.now() };
     return Infinity;
-  }
-}
-
-/** Gives the lines of one turn to the processor. */
-class ProcessorFeed implements LineConsumer {
-  hasTaken = false;
-  readonly #processor: LineProcessor;
-  readonly #out: RecordOutput;
-  readonly #labels: Labels;
-  #bytesLeft: number;
-
-  constructor(processor: LineProcessor, out: RecordOutput, labels: Labels, bytesMax: number) {
-    this.#bytesLeft = bytesMax;
-    this.#processor = processor;
-    this.#out = out;
-    this.#labels = labels;
-  }
-
-  get isFull(): boolean {
-    return this.#out.isFull || this.#bytesLeft <= 0;
-  }
-
-  onFile({ facts }: LogFile): void {
-    this.#processor.setWrittenMs(Number(facts.modifiedNs / 1_000_000n));
-  }
-
-  onChunk(bytes: number): void {
-    this.#bytesLeft -= bytes;
-  }
-
-  take(line: LineReader, record: GenerationRecord): void {
-    if (record.lines === 0) {
-      this.#processor.beginFile();
-      dropByteOrderMark(line);
-    } else if (line.holeBytes > 0) {
-      const detail = 'the file has NUL bytes in place of lines, as after a power loss';
-      const { path: file } = record;
-      this.#out.loss({
-        labels: this.#labels,
-        cause: 'damaged',
-        bytes: line.holeBytes,
-        file,
-        offset: line.offset,
-        detail,
-      });
-    }
-    this.#processor.push(line, this.#out);
-    this.hasTaken = true;
   }
 }

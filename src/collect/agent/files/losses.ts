@@ -1,4 +1,4 @@
-import type { Loss as TailerLoss } from '../../tailer/events.js';
+import type { Edit, Loss as TailerLoss } from '../../tailer/events.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
 import type { Entry, Listing, Obstacle } from '../../tailer/paths.js';
 import type { Loss } from '../common/source.js';
@@ -49,6 +49,13 @@ export class Losses {
     const last = this.#pending.length >= pendingMax ? this.#pending.pop() : undefined;
     if (last) this.#pending.push({ loss: { file, cause, bytes: last.loss.bytes + bytes, detail: 'several losses' } });
     else this.#pending.push({ loss, ...(record && { record: { ...record } }) });
+  }
+
+  /** A job that logs some of its last lines again leaves the same file as a tool that removes the others, so the ledger names it. */
+  noteEdit({ file, keptLines, isOldGone }: Edit): void {
+    if (keptLines === undefined || !isOldGone || this.#pending.length >= pendingMax) return;
+    const detail = `the file was rewritten; its first ${keptLines} lines equal stored ones and were not sent again; anything written after the last poll is lost`;
+    this.#pending.push({ loss: { file, cause: 'truncated', bytes: 0, detail } });
   }
 
   /** After a scan. A file that could never be opened has no generation, so the tracker does not miss it. */

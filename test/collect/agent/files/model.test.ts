@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import type { FileCollector } from '../../../../src/collect/agent/files/file-collector.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
+import { ModelJob } from '../../tailer/job-model.js';
 import { ModelLog } from '../../tailer/log-model.js';
 import { scene } from './scene.js';
 
@@ -62,4 +63,21 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
     registry.losses.filter(({ bytes }) => bytes > 0),
     told,
   ).toEqual([]);
+});
+
+test.each(seeds)('every run of a job that repeats itself is stored once: seed %i', async (seed) => {
+  const random = new SeededRandom(seed);
+  const { at, registry, start, stop, drained } = await scene({ turnRecords: 500 });
+  const job = new ModelJob(at('job.log'), random);
+  await start();
+  for (let runs = 0; runs < 6; runs += 1) {
+    const count = expect.poll(() => registry.records.length, { interval: 2, message: job.story.join(', ') });
+    await count.toBe(job.written.length);
+    await registry.idle();
+    const isDown = random.below(2) === 0;
+    if (isDown) await stop().then(() => job.story.push('down'));
+    job.run();
+    if (isDown) await start();
+  }
+  expect(await drained(), job.story.join(', ')).toEqual(job.written);
 });

@@ -1,0 +1,142 @@
+import type { LineReader } from '../../../lib/content/line-reader.js';
+import { mayBeRepeat, repeatMark } from '../../tailer/generation.js';
+import type { GenerationRecord } from '../../tailer/generation.js';
+import type { LogFile } from '../../tailer/log-file.js';
+import type { LineConsumer } from '../../tailer/reader.js';
+import type { LineProcessor } from '../common/line-processor.js';
+import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';
+import { dropByteOrderMark } from './start.js';
+
+/** What lasts from one turn to the next. */
+export interface Processing {
+  readonly processor: LineProcessor;
+  readonly limits: RecordLimits;
+  /** The processor holds back a line that may be a repeat. */
+  holdsRepeat: boolean;
+}
+
+const markValue = Buffer.from(repeatMark.value);
+/** The tags and lengths around an attribute. */
+const attributeOverheadBytes = 12;
+const repeatDetail = `the file was written anew or edited, so these lines may be stored twice; they have the attribute ${repeatMark.key}`;
+const holeDetail = 'the file has NUL bytes in place of lines, as after a power loss';
+
+/** Gives the lines of one turn to the processor. */
+export class ProcessorFeed implements LineConsumer {
+  hasTaken = false;
+  readonly #processing: Processing;
+  readonly #out: RecordOutput;
+  readonly #labels: Labels;
+  #bytesLeft: number;
+
+  constructor(processing: Processing, out: RecordOutput, labels: Labels, bytesMax: number) {
+    this.#bytesLeft = bytesMax;
+    this.#processing = processing;
+    this.#out = out;
+    this.#labels = labels;
+  }
+
+  get isFull(): boolean {
+    return this.#out.isFull || this.#bytesLeft <= 0;
+  }
+
+  onFile({ facts }: LogFile): void {
+    this.#processing.processor.setWrittenMs(Number(facts.modifiedNs / 1_000_000n));
+  }
+
+  onChunk(bytes: number): void {
+    this.#bytesLeft -= bytes;
+  }
+
+  take(line: LineReader, record: GenerationRecord): void {
+    const { processor, holdsRepeat } = this.#processing;
+    if (record.lines === 0) {
+      processor.beginFile();
+      dropByteOrderMark(line);
+    } else if (line.holeBytes > 0) {
+      const { holeBytes: bytes, offset } = line;
+      this.#out.loss({ labels: this.#labels, cause: 'damaged', bytes, file: record.path, offset, detail: holeDetail });
+    }
+    if (holdsRepeat || mayBeRepeat(record, line.offset)) this.#pushMarked(line, record);
+    else processor.push(line, this.#out);
+    this.hasTaken = true;
+  }
+
+  catchUp(): void {
+    this.#release((processor, out) => processor.catchUp(out));
+  }
+
+  flush(isEnd: boolean): void {
+    this.#release((processor, out) => processor.flush(out, isEnd));
+  }
+
+  #release(write: (processor: LineProcessor, out: RecordOutput) => void): void {
+    const { processor, limits, holdsRepeat } = this.#processing;
+    write(processor, holdsRepeat ? new MarkingOutput(this.#out, limits) : this.#out);
+    this.#processing.holdsRepeat &&= holdsLines(processor);
+  }
+
+  #pushMarked(line: LineReader, record: GenerationRecord): void {
+    const { processor, limits } = this.#processing;
+    const [bytes, offset] = [line.end - line.start, line.offset];
+    const isRepeat = mayBeRepeat(record, offset);
+    if (isRepeat)
+      this.#out.loss({
+        labels: this.#labels,
+        cause: 'repeated',
+        bytes,
+        file: record.path,
+        offset,
+        detail: repeatDetail,
+      });
+    const out = new MarkingOutput(this.#out, limits);
+    processor.push(line, out);
+    this.#processing.holdsRepeat = (isRepeat || !out.hasWritten) && holdsLines(processor);
+  }
+}
+
+const holdsLines = (processor: LineProcessor): boolean => processor.isBehind || processor.flushAfterMs !== undefined;
+
+/** Marks each record as a possible repeat. A record without room for that stays whole, and only the ledger tells of it. */
+class MarkingOutput implements RecordOutput {
+  hasWritten = false;
+  readonly #out: RecordOutput;
+  readonly #limits: RecordLimits;
+  #keys: string[] = [];
+  #attributeBytes = 0;
+
+  constructor(out: RecordOutput, limits: RecordLimits) {
+    this.#out = out;
+    this.#limits = limits;
+  }
+
+  get isFull(): boolean {
+    return this.#out.isFull;
+  }
+
+  attribute(key: string, value: Buffer, start: number, end: number): void {
+    this.#keys.push(key);
+    this.#attributeBytes += Buffer.byteLength(key) + end - start;
+    this.#out.attribute(key, value, start, end);
+  }
+
+  write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void {
+    const { recordBytes, attributes, attributeBytes } = this.#limits;
+    const count = this.#keys.length + 1;
+    const bytes = this.#attributeBytes + repeatMark.key.length + markValue.length;
+    const hasRoom =
+      count <= attributes &&
+      bytes <= attributeBytes &&
+      end - start + bytes + count * attributeOverheadBytes <= recordBytes;
+    if (hasRoom && !this.#keys.includes(repeatMark.key))
+      this.#out.attribute(repeatMark.key, markValue, 0, markValue.length);
+    this.#out.write(labels, value, start, end, timeNanos);
+    this.#keys = [];
+    this.#attributeBytes = 0;
+    this.hasWritten = true;
+  }
+
+  loss(loss: Loss): void {
+    this.#out.loss(loss);
+  }
+}

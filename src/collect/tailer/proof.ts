@@ -1,0 +1,133 @@
+/**
+ * A fingerprint only finds the files that may hold a generation. This module decides whether the lines before its position may be
+ * skipped there. Where it says no, the file is read from its start and those lines are marked as possible repeats.
+ */
+import { statSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isRepetitive } from './edits.js';
+import { edgeBytes } from './fingerprint.js';
+import type { Fingerprint } from './fingerprint.js';
+import type { Generation, GenerationRecord } from './generation.js';
+import { diskBlockBytes } from './log-file.js';
+import type { LogFile } from './log-file.js';
+import type { FileFacts } from './paths.js';
+
+/** Less content than this may well be the same in two generations: a header, a line without a time. */
+export const distinctiveBytes = 4096;
+/** More content than this that is the same to the byte was copied, not logged again. */
+const repeatedBytesMax = 1024 * 1024;
+/** Reading more than this again would hold up a log that has only grown or was copied. */
+const comparedBytesMax = 64 * 1024 * 1024;
+/** Growth may hide an overwrite. These bound what the comparisons of one growing file cost. */
+const compareBudget = { bytesPerMs: 64, savedMsMax: 60_000 };
+/** A write sets the time of a file before its size, and the kernel may pause it in between. */
+const writeMsMax = 250;
+/** `copytruncate` has truncated the original by then. */
+const truncationMsMax = 10_000;
+
+/** Without the system call `statx`, Node gives the time of the last change as the time of birth. */
+export const hasBirthTimes = ((): boolean => {
+  const stats = process.platform === 'linux' ? statSync('/proc', { throwIfNoEntry: false }) : undefined;
+  return !stats || stats.birthtimeMs !== stats.ctimeMs;
+})();
+
+const comparisons = new WeakMap<GenerationRecord, { dueMs: number; isOwed: boolean }>();
+
+/** Whether a file that has the edges of a position also has the bytes between them. A comparison that is put off is made later. */
+export async function hasReadBytes(file: LogFile, record: GenerationRecord): Promise<boolean> {
+  const { offset, sum } = record.position;
+  if (sum === undefined || offset <= 2 * edgeBytes) return true;
+  if (file.isCompressed || (await isOverwritten(file, record))) return (await file.sumAt(offset)) === sum;
+  if (offset > comparedBytesMax) return true;
+  if (!isSameFile(file.facts, record)) return (await file.sumAt(offset)) === sum;
+  const comparison = comparisons.get(record) ?? { dueMs: -Infinity, isOwed: false };
+  comparisons.set(record, comparison);
+  comparison.isOwed ||= String(file.facts.modifiedNs) !== record.modified || file.seen.offset !== record.seen.offset;
+  const nowMs = performance.now();
+  if (!comparison.isOwed || nowMs < comparison.dueMs) return true;
+  if ((await file.sumAt(offset)) !== sum) return false;
+  comparison.dueMs = Math.max(comparison.dueMs, nowMs - compareBudget.savedMsMax) + offset / compareBudget.bytesPerMs;
+  comparison.isOwed = false;
+  return true;
+}
+
+/** Whether a file that has the bytes of a generation may have got them from a writer that has logged the same lines again. */
+export async function mayBeWrittenAnew(
+  file: LogFile,
+  isLive: boolean,
+  { record, file: old }: Generation,
+): Promise<boolean> {
+  const { offset, sum } = record.position;
+  // A checkpoint without sums has no reliable times either.
+  if (sum === undefined || offset === 0 || offset > repeatedBytesMax) return false;
+  if (record.copyOf !== undefined || record.owner || !isWrittenSince(file.facts, record)) return false;
+  if (old === file || isSameFile(file.facts, record))
+    return isLive && offset === record.seen.offset && (await isOverwritten(file, record));
+  // Rotation copies a live file and compresses a plain one. It makes no other new files of old lines.
+  if (!isLive) return record.state !== 'live' && !old && (!file.isCompressed || /\.(gz|zstd?)$/.test(record.path));
+  if (record.state !== 'live' || (await file.end()).offset === offset) return true;
+  return old ? !wasMadeBeside(file.facts, old.facts) : offset <= distinctiveBytes;
+}
+
+/**
+ * rsync and editors make the new version before they remove the old one, which sets its time of change. A job that starts afresh
+ * removes the old file first. Within one tick of the clock the order is unknown.
+ */
+export function wasMadeBeside(file: FileFacts, old: FileFacts): boolean {
+  return file.bornNs < old.changedNs || (!hasBirthTimes && file.bornNs === old.changedNs);
+}
+
+/**
+ * Whether a file that was taken for a copy may be a generation of its own. `copytruncate` goes unseen when the writer fills the file
+ * with the same lines again before the next look.
+ */
+export async function mayBeNoCopy({ file, record }: Generation, original: Generation): Promise<boolean> {
+  const { offset, sum } = record.position;
+  if (!file || !original.file || !original.entry || sum === undefined || file.quietMs < truncationMsMax) return false;
+  if (file.isCompressed && !original.entry.isLive) return false;
+  if (original.file.facts.modifiedNs <= latestWriteNs(file.facts)) return false;
+  if (offset === original.file.seen.offset) return offset <= repeatedBytesMax;
+  return isRepetitive(await file.head());
+}
+
+/** Tools that preserve the time of modification may round it down. */
+export function latestWriteNs({ modifiedNs }: FileFacts): bigint {
+  return (
+    modifiedNs + (modifiedNs % 1_000_000_000n === 0n ? 1_000_000_000n : modifiedNs % 1000n === 0n ? 1_000_000n : 1000n)
+  );
+}
+
+/** The end of `part`, if `file` begins with all of it. */
+export async function sharedEnd(file: LogFile, part: LogFile): Promise<Fingerprint | undefined> {
+  const edges = await part.end();
+  if (!(await file.has(edges))) return undefined;
+  if (edges.offset > comparedBytesMax) return edges;
+  const end = await withSum(edges, part);
+  return (await file.sumAt(end.offset)) === end.sum ? end : undefined;
+}
+
+/** Completes a position that was not reached by reading, or that an earlier release has saved. */
+export async function withSum(position: Fingerprint, file: LogFile): Promise<Fingerprint> {
+  if (position.sum !== undefined || position.offset > comparedBytesMax) return position;
+  return { ...position, sum: await file.sumAt(position.offset) };
+}
+
+export function isSameFile({ inode, bornNs }: FileFacts, record: GenerationRecord): boolean {
+  // The number of a device may change when it is mounted again.
+  const isSameInode = inode === record.inode || inode.split(':')[1] === record.inode.split(':')[1];
+  return isSameInode && (!hasBirthTimes || String(bornNs) === record.born);
+}
+
+function isWrittenSince({ modifiedNs }: FileFacts, { modified }: GenerationRecord): boolean {
+  return modified !== undefined && modifiedNs > BigInt(modified);
+}
+
+/** Whether the file of a generation was written, and has the length that it had before. */
+async function isOverwritten(file: LogFile, record: GenerationRecord): Promise<boolean> {
+  const { facts } = file;
+  if (facts.bytes !== record.seen.offset || !isWrittenSince(facts, record) || !isSameFile(facts, record)) return false;
+  // A change of the padding sets the time too.
+  if (!file.isTimeOfWrite || file.isPadded || record.isPadded || facts.bytes % diskBlockBytes === 0) return false;
+  if (file.quietMs < writeMsMax) await sleep(writeMsMax - file.quietMs);
+  return file.endsAt(facts.bytes);
+}

@@ -1,0 +1,35 @@
+import fs from 'node:fs';
+import { expect, test } from 'vitest';
+import { needsLinux } from '../../support/linux.js';
+import { scene } from './scene.js';
+
+test('a follower reads a deleted file to its last byte and closes it, although no new one comes', async (context) => {
+  needsLinux(context, 'the open files in /proc');
+  const { log, follow, stored } = await scene('one\nhalf');
+  const { ino, birthtimeMs } = fs.statSync(log);
+  const isOpen = (): boolean =>
+    fs.readdirSync('/proc/self/fd').some((descriptor) => {
+      const stats = fs.statSync(`/proc/self/fd/${descriptor}`, { throwIfNoEntry: false });
+      return stats?.ino === ino && stats.birthtimeMs === birthtimeMs;
+    });
+  follow({ lingerMs: 0 });
+  await stored('one');
+  expect(isOpen()).toBe(true);
+  fs.rmSync(log);
+  await expect.poll(isOpen, { interval: 5 }).toBe(false);
+  fs.writeFileSync(log, 'one\n');
+  await stored('one', 'half', 'one');
+});
+
+test('a deleted file is followed while its writer has it open', async (context) => {
+  needsLinux(context, 'the open files in /proc');
+  const { log, follow, stored } = await scene('one\n');
+  const writer = fs.openSync(log, 'a');
+  const run = follow({ lingerMs: 0 });
+  await stored('one');
+  fs.rmSync(log);
+  for (let looks = 0; looks < 5; looks += 1) await run.looked();
+  fs.writeSync(writer, 'late\n');
+  fs.closeSync(writer);
+  await stored('one', 'late');
+});
