@@ -145,8 +145,8 @@ groups:
       - alert: LogboomLinesLost
         # Records that were cut or did not parse are stored.
         expr: |
-          increase(logboom_agent_losses_total{cause!~"cut|unparsed"}[30m]) > 0
-          or logboom_agent_losses_total{cause!~"cut|unparsed"} > 0 unless logboom_agent_losses_total offset 30m
+          increase(logboom_agent_losses_total{cause!~"cut|unparsed|repeated"}[30m]) > 0
+          or logboom_agent_losses_total{cause!~"cut|unparsed|repeated"} > 0 unless logboom_agent_losses_total offset 30m
         labels: { severity: warning }
         annotations:
           summary: 'Agent {{ $labels.instance }} has lost lines: {{ $labels.cause }}.'

@@ -36,8 +36,8 @@ export interface RecordOutput {
 /** An entry of the loss ledger. */
 export interface Loss {
   readonly labels: Labels;
-  readonly cause: 'truncated' | 'deleted' | 'damaged' | 'unreadable' | 'cut' | 'unparsed' | 'dropped';
-  /** What is known to be missing; of `unparsed`, the size of the record. */
+  readonly cause: 'truncated' | 'deleted' | 'damaged' | 'unreadable' | 'cut' | 'unparsed' | 'dropped' | 'repeated';
+  /** What is known to be missing; of `unparsed` and `repeated`, the size of the record. */
   readonly bytes: number;
   readonly file?: string | undefined;
   readonly offset?: number | undefined;

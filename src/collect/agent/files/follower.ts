@@ -324,11 +324,12 @@ export class Follower implements Holder, Polled {
 
   #onEvent(event: TailerEvent, record: GenerationRecord | undefined): void {
     const { logger } = this.#options;
+    if (event.type === 'edited') this.losses.noteEdit(event);
     if (event.type === 'loss') this.losses.add(event, record);
     else if (event.type === 'unreadable')
       logger.warn('A file cannot be read', { file: event.file, cause: event.error.message });
     else if (event.type === 'edited' && event.keptLines === undefined)
-      logger.warn('A file was edited among the lines that were sent, and is read again', { file: event.file });
+      logger.warn('A file was written anew or edited, and is read again; lines may be repeated', { file: event.file });
     else logger.debug('A file has changed', { file: event.file, change: event.type });
   }
 }

@@ -49,7 +49,8 @@ const detailLengthMax = 1000;
 const acknowledgementMsMax = 2000;
 
 /** Whether the record is stored, with an attribute that says what is wrong with it. */
-export const isMarked = (cause: Loss['cause']): boolean => cause === 'cut' || cause === 'unparsed';
+export const isMarked = (cause: Loss['cause']): boolean =>
+  cause === 'cut' || cause === 'unparsed' || cause === 'repeated';
 
 export function withLosses(totals: LossTotals, losses: readonly CountedLoss[]): LossTotals {
   const sums = { ...totals };

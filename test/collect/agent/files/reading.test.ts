@@ -212,7 +212,7 @@ test('logs that vanished while the agent was down are drained or put in the ledg
 });
 
 test('a file that was edited while the agent was down is continued, or read again if its new lines cannot be told', async () => {
-  const { write, start, stop, stored } = await scene();
+  const { registry, write, start, stop, stored } = await scene();
   const lines = numbered('line', 600);
   write('app.log', textOf(lines));
   await start();
@@ -221,6 +221,9 @@ test('a file that was edited while the agent was down is continued, or read agai
   write('app.log', textOf([...lines.slice(1), 'new']));
   await start();
   await stored(...lines, 'new');
+  expect(registry.losses).toMatchObject([
+    { cause: 'truncated', detail: expect.stringContaining('599 lines') as string },
+  ]);
   await stop();
   const unclear = [...lines.slice(1, -1), 'changed'];
   write('app.log', textOf(unclear));
