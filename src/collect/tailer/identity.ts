@@ -86,8 +86,11 @@ export async function placeGenerations(
   }
 
   // The longest first, as a short one also fits every file that begins like it. An original comes before its copy.
-  const rankOf = ({ generation, fingerprint }: Claim): number =>
-    2 * fingerprint.offset + Number(generation.record.copyOf === undefined);
+  // One that was deleted under its live name is the least likely to have an archive, even in its former inode.
+  const rankOf = ({ generation: { record }, fingerprint }: Claim): number => {
+    const wasDeleted = record.state !== 'live' && record.path === record.source;
+    return 3 * fingerprint.offset + (record.copyOf !== undefined ? 0 : wasDeleted ? 1 : 2);
+  };
   const open = claims.filter(({ generation }) => !placed.has(generation));
   for (const rank of [...new Set(open.map(rankOf))].sort((a, b) => b - a)) {
     const group = open.filter((claim) => rankOf(claim) === rank);

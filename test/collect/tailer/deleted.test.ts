@@ -1,6 +1,8 @@
 import fs from 'node:fs';
+import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { needsLinux } from '../../support/linux.js';
+import { nextTick } from './job-model.js';
 import { scene } from './scene.js';
 
 test('a follower reads a deleted file to its last byte and closes it, although no new one comes', async (context) => {
@@ -32,4 +34,19 @@ test('a deleted file is followed while its writer has it open', async (context) 
   fs.writeSync(writer, 'late\n');
   fs.closeSync(writer);
   await stored('one', 'late');
+});
+
+test('a deleted file took the archive of a later one with the same lines', async () => {
+  const { log, follow, once, stored } = await scene('ok\n');
+  const run = follow();
+  await stored('ok');
+  nextTick();
+  fs.rmSync(log);
+  fs.writeFileSync(log, 'ok\n');
+  await stored('ok', 'ok');
+  await run.stop();
+  fs.writeFileSync(`${log}.1.gz`, gzipSync('ok\n'));
+  fs.writeFileSync(log, 'new\n');
+  expect((await once()).events).toEqual([]);
+  await stored('ok', 'ok', 'new');
 });

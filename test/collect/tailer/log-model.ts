@@ -6,6 +6,16 @@ import type { SeededRandom } from '../../integration/support/random.js';
 
 export const rotations = ['rename', 'copytruncate', 'symlink'] as const;
 
+const namePairs = [
+  ['a.log', 'b.log'],
+  ['app.log', 'app-2.log'],
+  ['app.log', 'app.error.log'],
+  ['[a] (1)+.log', '-ü*$.log'],
+];
+
+/** Two logs whose names look alike, or are odd. */
+export const namesOf = (seed: number): string[] => namePairs[seed % namePairs.length]!;
+
 export class ModelLog {
   readonly path: string;
   readonly written: string[] = [];
@@ -108,7 +118,7 @@ export class ModelLog {
 
   #open(): void {
     if (this.#rotation === 'symlink') {
-      fs.symlinkSync(`target-${this.#rotated}-of-${path.basename(this.path)}`, `${this.path}-link`);
+      fs.symlinkSync(`target-${this.#rotated}-of-${path.basename(this.path)}.txt`, `${this.path}-link`);
       fs.renameSync(`${this.path}-link`, this.path);
     }
     this.#descriptor = fs.openSync(this.path, 'a');

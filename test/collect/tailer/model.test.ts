@@ -10,7 +10,7 @@ import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { rounds } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ModelJob } from './job-model.js';
-import { ModelLog } from './log-model.js';
+import { ModelLog, namesOf } from './log-model.js';
 import { MemoryStream, TailerRun } from './memory-stream.js';
 import { scene } from './scene.js';
 
@@ -19,7 +19,9 @@ const seeds = Array.from({ length: rounds(5, 300) }, (_, index) => testSeed() * 
 test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   const random = new SeededRandom(seed);
   const directory = await temporaryDirectory();
-  const logs = ['a.log', 'b.log'].slice(random.below(2)).map((name) => new ModelLog(directory, name, random));
+  const logs = namesOf(seed)
+    .slice(random.below(2))
+    .map((name) => new ModelLog(directory, name, random));
   const stream = new MemoryStream();
   stream.batchLinesMax = random.pick([1, 3, 1000]);
   const network = new SeededRandom(seed);

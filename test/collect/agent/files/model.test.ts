@@ -6,7 +6,7 @@ import type { FileCollector } from '../../../../src/collect/agent/files/file-col
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { ModelJob } from '../../tailer/job-model.js';
-import { ModelLog } from '../../tailer/log-model.js';
+import { ModelLog, namesOf } from '../../tailer/log-model.js';
 import { scene } from './scene.js';
 
 const seeds = Array.from({ length: rounds(4, 300) }, (_, index) => testSeed() * 1000 + index);
@@ -19,8 +19,10 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
     timings: { pollMs: random.pick([10, 3_600_000]) },
   };
   const { directory, registry, start, stop, pipeline, drained, known, until } = await scene(options);
-  const logs = ['a.log', 'b.log'].slice(random.below(2)).map((name) => new ModelLog(directory, name, random));
-  const paths = [random.pick(['?.log', '?.log{,.*}'])];
+  const logs = namesOf(seed)
+    .slice(random.below(2))
+    .map((name) => new ModelLog(directory, name, random));
+  const paths = [random.pick(['*.log', '*.log{,.[0-9]*}'])];
   // Files that were rotated before a log was first seen are not read.
   for (const log of logs) log.write();
   let collector: FileCollector | undefined = await start({ paths });
@@ -49,7 +51,7 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
     else if (choice < 18) registry.resume();
     else if (choice === 18) await registry.rewind();
     else await collector?.apply([await pipeline({ paths })]);
-    await pause(`${log.path.slice(-5)}: ${choice}`);
+    await pause(`${log.path.slice(directory.length + 1)}: ${choice}`);
   }
 
   await stop();
