@@ -11,6 +11,7 @@ import { launcher, ServerProcess } from '../integration/support/server-process.j
 import { isSoak } from '../support/rounds.js';
 import { tokensFileOf } from '../support/secured-node.js';
 import { phone, screenshot } from './browser.js';
+import { expectTotal, linesOf, searchFor } from './explore-page.js';
 import { useBrowser, useNode } from './support.js';
 
 const node = useNode((directory) => {
@@ -251,4 +252,31 @@ test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes ba
   await cluster.start();
   await page.getByText('The cluster is healthy.').waitFor();
   await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
+});
+
+test('a dropped file keeps its own times, and what is shown of it can be found', async () => {
+  const page = await signedIn('topics', 'owner', { timezoneId: 'Europe/Berlin' });
+  const upload = async (name: string, text: string): Promise<void> => {
+    await page.getByRole('button', { name: 'Send logs' }).click();
+    await page.locator('[type=file]').setInputFiles({ name, mimeType: 'text/x', buffer: Buffer.from(text) });
+    await page.getByRole('button', { name: 'Append' }).click();
+  };
+  await upload('old.json', JSON.stringify([{ a: 1 }, { a: 2 }], null, 2));
+  await page.getByText('Stored 2 lines.').waitFor();
+  await page.keyboard.press('Escape');
+  const escaped = String.raw`2019-07-01 12:00:00 ERROR no "M\u00fcller"`;
+  await upload('old.log', `${escaped}\n  at pay()\n{"time":"2019-13-45T12:00:00Z"}\n`);
+  await page.getByText('Marked 1 line with').waitFor();
+  await screenshot(page, 'upload');
+  const client = clientOfOwner();
+  const { hits } = await client.search.page('{topic="old"} |= "pay()"');
+  expect(hits.map((hit) => hit.timeNanos)).toEqual([BigInt(Date.parse('2019-07-01T10:00Z')) * 1_000_000n]);
+  await client.append('old', [{ value: 'paid', attributes: { user: 'Müller' }, labels: { file: 'old.log' } }]);
+  await page.getByRole('link', { name: 'Explore them' }).click();
+  await expectTotal(page, '4 records');
+  await searchFor(page, 'müller');
+  await expect.poll(() => linesOf(page)).toEqual(['{user=Müller} paid', escaped]);
+  await expectTotal(page, '2 records');
+  await textsOf(page.locator('.hits mark')).toEqual(['Müller', String.raw`M\u00fcller`]);
+  await screenshot(page, 'found');
 });

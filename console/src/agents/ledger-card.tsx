@@ -14,7 +14,7 @@ const selector = `{topic="${topic}"}`;
 const newestCount = 10;
 
 /** With these causes the record is stored, and marked. */
-const markedCauses = ['cut', 'unparsed'];
+const markedCauses = ['cut', 'unparsed', 'repeated'];
 
 type Labels = Readonly<Record<string, string | undefined>>;
 
@@ -89,7 +89,7 @@ export function LedgerCard(): JSX.Element {
   const loaded = useLoad(loadLedger, [], { refreshMs: 10_000 });
   const { data, error } = loaded;
   const description =
-    'Data that agents could not store in the last 24 hours. Cut and unparsed records are stored, with a mark.';
+    'Data that agents could not store in the last 24 hours. Cut, unparsed and repeated records are stored, with a mark.';
   const link = (data?.newest.length ?? 0) > 0 && <a href={hrefOf(['explore'], { topic, from: 'all' })}>All entries</a>;
   return (
     <Card title="Loss ledger" description={description} actions={link} flush>

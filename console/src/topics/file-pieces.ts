@@ -10,11 +10,13 @@ export interface Piece {
   readonly body: Blob;
   /** How much of the file has been read. */
   readonly readBytes: number;
+  /** It has JSON events that are not one to a line. */
+  readonly isJson?: boolean;
 }
 
 /**
  * Whole lines that end in LF, without a byte order mark, and in UTF-8 if the file is UTF-16. Other bytes stay as they are.
- * A compressed file is one piece, which the node unpacks.
+ * A compressed file is one piece, which the node unpacks. So is a JSON array, or JSON with indentation.
  */
 export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGenerator<Piece> {
   const read = async (start: number, end: number): Promise<Uint8Array<ArrayBuffer>> =>
@@ -27,6 +29,10 @@ export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGene
     return;
   }
   const encoding = beginsWith(0xff, 0xfe) ? 'utf-16le' : beginsWith(0xfe, 0xff) ? 'utf-16be' : unmarkedUtf16(head);
+  if (/^\s*(\[\s*\{\s*"|\{\r?\n\s*")/.test(new TextDecoder(encoding).decode(head))) {
+    yield { body: file.slice(), readBytes: file.size, isJson: true };
+    return;
+  }
   const endsLinesWithCr =
     !head.includes(lineFeed) && head.filter((byte) => byte === carriageReturn).length > 1 && !encoding;
   const decoder = encoding && new TextDecoder(encoding);
@@ -38,11 +44,20 @@ export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGene
     const bytes = new Uint8Array(rest.length + more.length);
     bytes.set(rest);
     bytes.set(endsLinesWithCr ? more.map((byte) => (byte === carriageReturn ? lineFeed : byte)) : more, rest.length);
-    const end = isLast ? bytes.length : bytes.lastIndexOf(lineFeed) + 1;
+    const end = isLast ? bytes.length : endOfPiece(bytes);
     rest = bytes.slice(end);
     if (rest.length > lineBytesMax) throw new Error('A line is longer than 64 MiB. Is this a text file?');
     if (end > 0) yield { body: new Blob([withoutCrlf(bytes, end)]), readBytes: Math.min(file.size, at + pieceBytes) };
   }
+}
+
+/** A line without a time takes the one before it in its request, so the next piece begins with a time if one is near. */
+function endOfPiece(bytes: Uint8Array): number {
+  const end = bytes.lastIndexOf(lineFeed) + 1;
+  const start = Math.max(0, end - headBytes);
+  const tail = new TextDecoder('latin1').decode(bytes.subarray(start, end));
+  const last = [...tail.matchAll(/\n\S.{0,60}\d:\d\d:\d\d/g)].at(-1);
+  return last === undefined ? end : start + last.index + 1;
 }
 
 /** Logs are mostly ASCII, of which every other byte is zero in UTF-16. */

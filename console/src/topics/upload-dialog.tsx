@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { api } from '../lib/api.js';
 import { counted, formatBytes } from '../lib/format.js';
-import { hrefOf } from '../lib/router.js';
+import { hrefOf, type Params } from '../lib/router.js';
 import { sumOf } from '../lib/sum.js';
 import { useAction } from '../lib/use-action.js';
 import { Button, Dialog, Field } from '../ui/controls.js';
@@ -15,9 +15,11 @@ interface AppendResult {
   readonly accepted: number;
   readonly rejected: number;
   readonly problems: readonly { readonly message: string }[];
+  readonly marked?: number;
+  readonly marks?: AppendResult['problems'];
 }
 
-interface Progress extends AppendResult {
+interface Progress extends Required<AppendResult> {
   readonly readBytes: number;
 }
 
@@ -34,18 +36,45 @@ function topicOf(fileName: string): string {
   return (stem.match(/[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._]*/gu) ?? ['upload']).join('-').slice(0, 60);
 }
 
-async function* append(files: readonly File[], topic: string, signal: AbortSignal): AsyncGenerator<Progress> {
+/** The values of the parameter `time`. */
+const timeChoices = {
+  auto: 'From each line',
+  dmy: 'From each line, day first (31/01)',
+  mdy: 'From each line, month first (01/31)',
+  ymd: 'From each line, year first (26/01/31)',
+  none: 'The time of this upload',
+};
+
+function browserZone(): string {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  return timeZone && timeZone !== 'Etc/Unknown' ? timeZone : 'UTC';
+}
+
+async function* append(
+  files: readonly File[],
+  topic: string,
+  times: Params,
+  signal: AbortSignal,
+): AsyncGenerator<Progress> {
   const path = `/v1/topics/${encodeURIComponent(topic)}/records`;
-  let sum: AppendResult = { accepted: 0, rejected: 0, problems: [] };
+  let sum: Required<AppendResult> = { accepted: 0, rejected: 0, problems: [], marked: 0, marks: [] };
   let doneBytes = 0;
   for (const file of files) {
-    for await (const { body, readBytes } of piecesOf(file)) {
-      const params = { format: 'lines', label: `file=${file.name}` };
-      const { accepted, rejected, problems } = await api<AppendResult>(path, { params, body, signal });
+    for await (const { body, readBytes, isJson } of piecesOf(file)) {
+      const params = { format: isJson ? 'json' : 'lines', label: `file=${file.name}`, ...times };
+      const {
+        accepted,
+        rejected,
+        problems,
+        marked = 0,
+        marks = [],
+      } = await api<AppendResult>(path, { params, body, signal });
       sum = {
         accepted: sum.accepted + accepted,
         rejected: sum.rejected + rejected,
         problems: [...sum.problems, ...problems].slice(0, 1),
+        marked: sum.marked + marked,
+        marks: [...sum.marks, ...marks].slice(0, 1),
       };
       yield { ...sum, readBytes: doneBytes + readBytes };
     }
@@ -55,6 +84,8 @@ async function* append(files: readonly File[], topic: string, signal: AbortSigna
 
 export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Element {
   const [topic, setTopic] = useState(props.topic ?? topicOf(files[0]?.name ?? ''));
+  const [time, setTime] = useState('auto');
+  const [zone, setZone] = useState(browserZone);
   const [progress, setProgress] = useState<Progress>();
   const [isDone, setDone] = useState(false);
   const { isRunning, error, run } = useAction();
@@ -62,11 +93,13 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
   const submit = (event: Event): void => {
     event.preventDefault();
     run(async (signal) => {
-      for await (const step of append(files, topic.trim(), signal)) setProgress(step);
+      for await (const step of append(files, topic.trim(), { time, time_zone: zone.trim() }, signal)) setProgress(step);
       setDone(true);
     });
   };
   const stored = counted(progress?.accepted ?? 0, 'line');
+  // In a topic that has newer records, those of an old file would be far down the list.
+  const where = files.length === 1 ? files.map(({ name }) => `file=${name}`) : [];
   // After a lost answer or a later piece, a second try would store lines twice.
   const mayBePartial = error !== undefined && (progress !== undefined || error.retryable);
   return (
@@ -76,13 +109,30 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
           <Text value={files.map(({ name }) => name).join(', ')} max={300} />{' '}
           <span class="muted nowrap">{formatBytes(totalBytes)}</span>
         </p>
-        <Field label="Topic" hint="Created if missing. Each line gets the time of this upload.">
+        <Field label="Topic" hint="Created if missing.">
           <input
             required
             autofocus
             value={topic}
             readOnly={isRunning || isDone}
             onInput={(event) => setTopic(event.currentTarget.value)}
+          />
+        </Field>
+        <Field label="Event time" hint="Lines without one take that of the line before, or of this upload.">
+          <select value={time} disabled={isRunning || isDone} onChange={(event) => setTime(event.currentTarget.value)}>
+            {Object.entries(timeChoices).map(([value, name]) => (
+              <option key={value} value={value}>
+                {name}
+              </option>
+            ))}
+          </select>
+        </Field>
+        <Field label="Time zone" hint="For times that name none.">
+          <input
+            required
+            value={zone}
+            readOnly={isRunning || isDone}
+            onInput={(event) => setZone(event.currentTarget.value)}
           />
         </Field>
         {isRunning && <progress aria-label="Sent" max={totalBytes} value={progress?.readBytes ?? 0} />}
@@ -97,8 +147,18 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
             <Text value={progress.problems[0]?.message ?? ''} />
           </Notice>
         )}
+        {progress !== undefined && progress.marked > 0 && (
+          <Notice tone="warn">
+            Marked {counted(progress.marked, 'line')} with <code>parse_error</code>. The first:{' '}
+            <Text value={progress.marks[0]?.message ?? ''} />
+          </Notice>
+        )}
         {isDone && progress !== undefined && (
-          <a class="button primary" href={hrefOf(['explore'], { topic: topic.trim(), from: 'all' })} onClick={onClose}>
+          <a
+            class="button primary"
+            href={hrefOf(['explore'], { topic: topic.trim(), from: 'all', where })}
+            onClick={onClose}
+          >
             Explore them
           </a>
         )}

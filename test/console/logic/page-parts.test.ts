@@ -55,3 +55,12 @@ test('the picture of a long log keeps the order of LSNs, and shows a small lag',
   for (const at of [1, 2, 3]) expect(places[at]! - places[at - 1]!).toBeGreaterThan(0.1);
   expect(lsnScale([0, 0])(0)).toBe(0);
 });
+
+test('a file is not cut between a line with a time and its stack trace', async () => {
+  const event = '2026-03-14 06:00:00 failed\n  at a()\n  at b()\n';
+  const texts = [];
+  for await (const { body } of piecesOf(new Blob([event.repeat(20)]), 128)) texts.push(await body.text());
+  expect(texts.length).toBeGreaterThan(3);
+  expect(texts.map((text) => text.replaceAll(event, '')).join('')).toBe('');
+  expect(texts.join('')).toBe(event.repeat(20));
+});
