@@ -30,6 +30,17 @@ describe('the time of a line', () => {
     '[2026-03-14 01:00:00 -0500] [7] [INFO] paid',
     '2026-03-14 09:00:00 +03 [7] LOG:  paid',
     '2026-03-14 07:00:00 CET [7] LOG:  paid',
+    '2026-03-14 09:00:00 +03 shop LOG:  paid',
+    '2026-03-14 11:30:00 GMT+5:30 paid',
+    '2026-03-14T11:20:00+05:20 paid',
+    '2026-03-14 08:00:00 (UTC+02:00) paid',
+    '2026-03-14 06:00:00-12-INFO',
+    'Mar 14 06:00:00 pm-01 shop[7]: paid',
+    'Mar 14 06:00:00 pm.example.com shop[7]: paid',
+    '13/03/2026 11:00:00 p. m. -07:00 paid',
+    '=ERROR REPORT==== 14-Mar-2026::06:00:00 ===',
+    '192.0.2.7 - CN=till [14/Mar/2026:06:00:00 +0000] "GET / HTTP/1.1" 200',
+    'till.example.com ident user [14/Mar/2026:06:00:00 +0000] "GET / HTTP/1.1" 200',
     '2026-03-14 06:00:00 -12 degrees',
     '2026-03-14 06:00:00-1234-INFO',
     '2026-03-14 06:00:00 WEST-1 paid',
@@ -41,6 +52,7 @@ describe('the time of a line', () => {
     '2026-03-14 06:00:00 INFO paid time=35 until 2020-01-01 00:00:00',
     '[GIN] 2026/03/14 - 06:00:00 | 200',
     '\x1b[90m2026-03-14T06:00:00Z\x1b[0m INF paid',
+    '07:00:00 shop.1 | 2026-03-14 06:00:00 paid',
     'shop-1  | 2026-03-14 06:00:00 paid',
     'shop.log.2026-03-15_00:00:00 2026-03-14 06:00:00 paid',
     '192.0.2.7 - ann [14/Mar/2026:07:00:00 +0100] "GET /?from=2020-01-01T00:00:00 HTTP/1.1" 200',
@@ -77,6 +89,7 @@ describe('the time of a line', () => {
 
   it.each([
     '2026-03-14 06:00:00,120 INFO paid',
+    '2026-03-14T08:00:00,12+02:00 paid',
     'INFO  [main] 2026-03-14 06:00:00,120 Till.java:7 - paid',
     'I, [2026-03-14T06:00:00.120000 #7]  INFO -- : paid',
     'E0314 06:00:00.120000       1 till.go:12] paid',
@@ -103,6 +116,7 @@ describe('the time of a line', () => {
     '64 bytes from 192.0.2.7: time=0.3 ms',
     'oid 1.3.6.1.10.11.12',
     'score 3/4 10:30',
+    '00:11:22:33:44:55 is up',
     '{"t":"text","record":1234567890}',
   ])('is not in %j, which takes the time before it', (line) => {
     expect(timesOf([line, `${six} failed`, line])).toEqual([undefined, six, six]);
@@ -115,6 +129,13 @@ describe('the time of a line', () => {
     ['2026-02-30 06:00:00 paid', 'does not exist'],
     ['2026-03-14 25:00:00 paid', 'does not exist'],
     ['2026-03-14 06:xx paid', 'cannot be read'],
+    ['14. März 2026 06:00:00 paid', '"14. März 2026 06:00:00" cannot be read'],
+    ['Okt 14 06:00:00 till shop[7]: paid', 'cannot be read'],
+    ['2026年3月14日 06:00:00 paid', 'cannot be read'],
+    ['192.0.2.7 - - [14/Okt/2026:06:00:00 +0000] "GET /"', 'cannot be read'],
+    ['07:00:00.120 [main] INFO paid', 'cannot be read'],
+    ['[07:00:00 INF] Order 2020-01-01 10:00:00', 'cannot be read'],
+    ['Sat Mar 14 11:45:00 NPT 2020 paid', 'set the time zone'],
     ['1970-01-01 00:00:07 booting', 'before 1980'],
     ['{"time":"0001-01-01T00:00:00Z"}', 'before 1980'],
     ['{"time":"9999-12-31T00:00:00Z"}', 'two days ahead'],
@@ -141,6 +162,12 @@ describe('the time of a line', () => {
   it('applies the zone only where the line names none, or an ambiguous one', () => {
     const lines = ['2026-03-14 14:00:00', six, '2026-03-14 14:00:00 CST', '1773468000 paid'];
     expect(timesOf(lines, { zone: 'Asia/Shanghai' })).toEqual([six, six, six, six]);
+  });
+
+  it.each(['09:00:00 +03', '17:00:00 +11', '11:45:00 NPT'])('reads the year that `date` writes behind %s', (clock) => {
+    expect(timesOf([`Sat Mar 14 ${clock} 2020 paid`], { zone: 'Asia/Kathmandu' })).toEqual([
+      '2020-03-14T06:00:00.000Z',
+    ]);
   });
 
   it('follows a log through the hour that clocks show twice', () => {

@@ -4,7 +4,7 @@ import { skipBlanks } from '../fields.js';
 import { offsetSeconds, TimeParser } from '../time.js';
 import { findTimeZone, type TimeZone } from '../time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
-import { findStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
+import { findStamp, findUnknownStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
 
 export { timeKeys } from './time-fields.js';
@@ -50,6 +50,14 @@ const leadingDate = /^\[?(\d{4}[-/]\d\d[-/]\d\d(?: ?\S{1,20})?)/;
 /** Says why no event can have this time, or returns undefined. */
 export function absurdTime(nanos: bigint, nowMs: number): string | undefined {
   return absurdity(Number(nanos) / 1e6, nowMs);
+}
+
+/**
+ * Whether an absurd time that a protocol states stays the record's time, beside its mark. Unset clocks and counts in the wrong unit
+ * end up in 1970 or before; any other time may be what the sender means.
+ */
+export function mayBeMeant(nanos: bigint): boolean {
+  return nanos >= BigInt(Date.UTC(1971, 0)) * 1_000_000n && nanos < 2n ** 63n;
 }
 
 function absurdity(atMs: number, nowMs: number): string | undefined {
@@ -153,7 +161,7 @@ export class EventTimeFinder {
     const lineEnd = written.indexOf('\n', 1);
     const head = (lineEnd < 0 ? written : written.slice(0, lineEnd)).replace(decoration, '');
     const found = findStamp(head);
-    const stamp = found === undefined || isMention(head.slice(0, found.index)) ? undefined : found;
+    const stamp = found === undefined || isMention(head, found) ? undefined : found;
     if (this.#readLeadingEpoch(head, stamp)) return true;
     if (stamp !== undefined) return this.#readStamp(stamp);
     if (/^\s/.test(head) && this.#canContinue()) return false;
@@ -162,7 +170,7 @@ export class EventTimeFinder {
     // Tools such as `docker compose logs` put a name before each line.
     const prefix = /^(?:\xef\xbb\xbf|\S+ +(?:\| )?)(?=\{")/.exec(written)?.[0];
     if (prefix !== undefined) return this.#readFields(jsonTimeFields(bytes, start + prefix.length, end), false);
-    const date = leadingDate.exec(head)?.[1];
+    const date = findUnknownStamp(head) ?? leadingDate.exec(head)?.[1];
     return date !== undefined && (date.includes(':') || !this.#canContinue()) && this.#failToRead(date);
   }
 
@@ -249,8 +257,8 @@ export class EventTimeFinder {
     if (zone === undefined) return this.#localInstant(wallMs, this.#zone);
     if (zone === 'Z') return wallMs;
     if (zone.startsWith('+') || zone.startsWith('-')) {
-      const seconds = zone.length === 2 ? Number(zone) * 3600 : offsetSeconds(Buffer.from(zone), 0, zone.length);
-      return wallMs - (seconds ?? NaN) * 1000;
+      const padded = zone.length === 2 || zone[2] === ':' ? `${zone[0]}0${zone.slice(1)}` : zone;
+      return wallMs - (offsetSeconds(Buffer.from(padded), 0, padded.length) ?? NaN) * 1000;
     }
     if (zone.includes('/')) {
       const zones = this.#namedZones;
@@ -258,6 +266,9 @@ export class EventTimeFinder {
       return zones.get(zone) === undefined ? NaN : this.#localInstant(wallMs, zones.get(zone));
     }
     const instants = zoneOffsetsMs(zone).map((offsetMs) => wallMs - offsetMs);
+    // An unknown abbreviation stands for the log's zone, unless that is UTC, which may be only the default.
+    if (instants.length === 0 && (this.#zone?.(wallMs) ?? wallMs) !== wallMs)
+      return this.#localInstant(wallMs, this.#zone);
     // An hour later, the zone has the offset of the second pass through a repeated hour.
     const isLocal = (atMs: number): boolean =>
       this.#zone?.(wallMs) === atMs || this.#zone?.(wallMs + hourMs) === atMs + hourMs;

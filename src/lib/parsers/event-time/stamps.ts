@@ -25,12 +25,12 @@ const dates = [
   // klog and glog put a letter for the level before the date.
   raw`[IWEF]?${year}[01]\d[0-3]\d|(?:[IWEF]|\d\d)[01]\d[0-3]\d`,
 ];
-const separator = raw`(?:[T_:.|;\t-]|,? {1,2}|,| [-@|] | at |\] ?\[|"[,;]")`;
+const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|,| [-@|] | at |\] ?\[|"[,;]")`;
 const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
-// Behind a comma or a colon, a number of another length is the next field.
-const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9})(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
+// Behind a comma or a colon, a number of another length is the next field, unless a zone follows it.
+const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9}|(?<=,)\d+(?=Z\b|[+-]\d\d:\d\d))(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
 // Java writes a narrow no-break space before AM and PM. The text is UTF-8 that was read as Latin-1.
-const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])\.?m\b\.?)?`;
+const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])(?:\. ?)?m\b(?![-.]\w)\.?)?`;
 /** A date within a name, a path or a version is not a timestamp. */
 const boundary = raw`(?<![\w/]|\w[.-])`;
 const separated = new RegExp(`${boundary}(${dates.join('|')})${separator}${clock}${fraction}${half}`, 'i');
@@ -39,15 +39,17 @@ const compact = new RegExp(
 );
 
 const hours = raw`[+-](?:0\d|1[0-4])`;
-const offset = raw`${hours}:?(?:00|30|45)`;
+const offset = raw`${hours}(?::[0-5]\d|00|30|45)|(?<! )[+-]\d:[0-5]\d`;
 const zones = [
-  raw` ?(?:GMT|UTC)?(${offset}|(?<! )${hours}|${hours}(?=$| ?[[\],:]))`,
+  raw` ?(?:\(?(?:GMT|UTC))?(${offset}|(?<! )${hours}(?!-)|${hours}(?=$| ?[[\],:]| ${year})|[+-]0\d(?= ))`,
   raw` ?(?:GMT|UTC)([+-]\d)`,
   raw`[ []((?:Africa|America|Asia|Atlantic|Australia|Etc|Europe|Indian|Pacific|US)/[\w/+-]+)`,
   raw` ?(${zoneAbbreviations.join('|').toUpperCase()}|(?<! )z)(?![-.]\w)`,
 ];
 const zoneAt = new RegExp(raw`(?:${zones.join('|')})(?!\w)`, 'y');
 const yearAt = new RegExp(raw` ${year}(?![\w./-])`, 'y');
+/** In the output of `date`, the word between the time of day and the year is a zone, known or not. */
+const zoneBeforeYearAt = new RegExp(raw` ([A-Z]{3,5})(?= ${year}\b)`, 'y');
 const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W[a-z]+)$/i;
 
 /** Returns the first timestamp of the text. */
@@ -87,6 +89,7 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
   };
   let zone = take(zoneAt);
   if (lacksYear.test(date)) {
+    if (weekday.test(input.slice(0, index))) zone ??= take(zoneBeforeYearAt);
     date += take(yearAt)?.[0] ?? '';
     zone ??= take(zoneAt);
   }
@@ -103,15 +106,36 @@ const prose = new RegExp(
     raw`: +[A-Za-z][a-z]+ `,
     raw`(?:Exception|Error): `,
     raw`^\s+(?!\d+:$)[^\s[]`,
-    raw`=|": ?"|'$`,
+    raw`^\[?\d\d:\d\d:\d\d\S* +\S+ [^|]*$`,
+    raw`[^=]==?(?!=)|": ?"|'$`,
   ].join('|'),
 );
 
-/** Whether a timestamp behind this text belongs to the message, as in "the token expired at", and not to the line's header. */
-export function isMention(before: string): boolean {
-  if (before.length < 2) return false;
+/** Whether a timestamp of the text belongs to the message, as in "the token expired at", and not to the line's header. */
+export function isMention(text: string, { index, date }: Stamp): boolean {
+  if (index < 2) return false;
+  const before = text.slice(0, index);
+  // In an access log, the name of a user stands before the time, and may be any text.
+  if (/^\d\d\/[a-z]{3}\/\d{4}$/i.test(date) && /^\S*[.:]\S*[^\s:] .* \[$/.test(before)) return false;
   // Rails writes the time of a request at the end of a sentence.
   return prose.test(before.replace(weekday, '')) && !/^Started [A-Z]+ "/.test(before);
+}
+
+const foreignMonth = raw`[a-z\x80-\xff]{3,16}\.?`;
+const unknownDates = [
+  raw`\d\d?\.?[ /-]${foreignMonth}[ /-]\d{4},?[ :]`,
+  raw`(?:[a-z]{3}|[a-z]{0,2}[\x80-\xff]{2,8}[a-z]{0,2})\.? {1,2}\d\d?(?:,? \d{4})? `,
+  raw`${year}\D{1,4}\d\d?\D{1,4}\d\d?\D{1,12}`,
+];
+const unknownStamp = new RegExp(
+  raw`^(?:\[|\S+ - \S+ \[)?((?:${unknownDates.join('|')})?\d\d?:[0-5]\d:[0-5]\d)(?!\d|:\w\w:)`,
+  'i',
+);
+
+/** Returns the time that begins a line, for a line whose date is missing or is in another language. The text is Latin-1. */
+export function findUnknownStamp(text: string): string | undefined {
+  const found = unknownStamp.exec(text)?.[1];
+  return found && Buffer.from(found, 'latin1').toString();
 }
 
 /** Whether the text holds nothing but the timestamp, a weekday, brackets and the name of its zone. */
