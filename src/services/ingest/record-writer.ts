@@ -11,6 +11,7 @@ import {
 } from '../../lib/records/writer.js';
 import { shardOfKey } from '../../lib/base/shards.js';
 import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from '../../lib/base/byte-buffer.js';
+import { mayBeMeant } from '../../lib/parsers/event-time/finder.js';
 import { LabelSets } from './label-sets.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
@@ -153,6 +154,15 @@ export class RecordWriter {
   timestampWords(low: number, high: number): void {
     this.#isTimeSettled = true;
     writeTimestampWords(this.#fields, low, high);
+  }
+
+  /** Takes a count that a protocol defines as nanoseconds, and marks an absurd one. Answers whether the record has got a time. */
+  statedTime(count: bigint): boolean {
+    const nanos = this.times.ofCount(count);
+    if (nanos === undefined) this.mark('time', this.times.problem);
+    if (nanos === undefined && !mayBeMeant(count)) return false;
+    this.timestamp(nanos ?? count);
+    return true;
   }
 
   /**

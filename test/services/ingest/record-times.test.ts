@@ -6,6 +6,7 @@ import { lokiJson } from '../../../src/services/protocols/loki/json-format.js';
 import { lokiProtobuf } from '../../../src/services/protocols/loki/protobuf-format.js';
 import { lumberjackFormat } from '../../../src/services/protocols/lumberjack/format.js';
 import { otlpJson } from '../../../src/services/protocols/otlp/json-format.js';
+import { entryBytes, syslogFormat, writeEntry } from '../../../src/services/protocols/syslog/format.js';
 import { decodeRecords, type PlainRecord } from '../../support/ingest.js';
 import { snappyPush } from '../protocols/loki/requests.js';
 import { eventFrame } from '../../support/tcp-listeners.js';
@@ -16,6 +17,13 @@ const timed = (timing: Partial<Timing> = {}) => ({ timing: { nowMs, ...timing } 
 const named = { labels: [], messageFields: ['m'], timeFields: ['at'], keyFields: [], labelFields: [] };
 const timesOf = ({ records }: { records: PlainRecord[] }) => records.map(({ timestamp }) => timestamp);
 const otlp = (record: object): string => JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: [record] }] }] });
+
+function fromSyslog(message: string) {
+  const entry = { message: Buffer.from(message), missingBytes: 0, peer: '192.0.2.7' };
+  const body = Buffer.alloc(entryBytes(entry));
+  writeEntry(entry, body, 0);
+  return decodeRecords(syslogFormat, body, { timeZone: 'UTC', nowMs }, timed());
+}
 
 type Send = (
   line: string,
@@ -58,7 +66,7 @@ describe.each<[string, Send]>([
     expect([timesOf(result), result.marks]).toEqual([[six], []]);
   });
 
-  it.each([12_345n, 3n * six, 2n ** 64n - 1n])('marks the absurd time %s, and keeps it as an attribute', (count) => {
+  it.each([12_345n, 6n * six, 2n ** 64n - 1n])('marks the absurd time %s, and keeps it as an attribute', (count) => {
     const { records, marks } = send('x', count, timed());
     expect([timesOf({ records }), marks]).toMatchObject([[undefined], [{ kind: 'time' }]]);
     expect(records[0]?.attributes).toHaveProperty('parse_error');
@@ -84,6 +92,28 @@ it.each([
 ])('time_field reads or marks %s', (at, timestamp, mark) => {
   const [record] = decodeRecords(jsonFormat, JSON.stringify({ at }), named, timed()).records;
   expect([record?.timestamp, record?.attributes['parse_error']]).toEqual([timestamp, mark]);
+});
+
+it.each(['1975-01-01T00:00:00Z', '2025-06-08T00:00:00Z'])('marks the stated time %s, and still uses it', (date) => {
+  const timestamp = BigInt(Date.parse(date)) * 1_000_000n;
+  const time = { seconds: String(timestamp / 10n ** 9n), nanos: 0 };
+  const push = (at: string): string => JSON.stringify({ streams: [{ values: [[at, 'x']] }] });
+  for (const result of [
+    decodeRecords(jsonFormat, JSON.stringify({ at: date }), named, timed()),
+    decodeRecords(lokiJson, push(date), undefined, timed()),
+    decodeRecords(lokiJson, push(String(timestamp)), undefined, timed()),
+    decodeRecords(lokiProtobuf, snappyPush({ labels: '{}', entries: [{ line: 'x', time }] }), undefined, timed()),
+    decodeRecords(otlpJson, otlp({ timeUnixNano: String(timestamp) }), undefined, timed()),
+    decodeRecords(lumberjackFormat, eventFrame(1, JSON.stringify({ '@timestamp': date })), { nowMs }, timed()),
+    fromSyslog(`<14>1 ${date} till shop - - - paid`),
+  ])
+    expect(result).toMatchObject({ records: [{ timestamp }], marks: [{ kind: 'time' }] });
+});
+
+it('does not take a syslog host that is a number for the year', () => {
+  expect(fromSyslog('<14>Mar 14 06:00:00 2001 CRON[7]: paid').records).toMatchObject([
+    { timestamp: six, labels: { host: '2001' } },
+  ]);
 });
 
 it('finds the time beside a message field', () => {

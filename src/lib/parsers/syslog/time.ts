@@ -37,7 +37,7 @@ const bsdDatePattern =
 const numericDatePattern = /(\d{4})[-/:](\d\d?)[-/:](\d\d?)([Tt -])/y;
 const clockPattern = /(\d\d?):(\d\d):(\d\d)(?:[.,](\d+)|:(\d{3}))?(?: ([AP])M(?=[ :]|$))?/y;
 const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?=[ :]|$)/y;
-const yearPattern = / ((?:19[7-9]|20\d)\d)(?=:? |$)(?! [a-z][^ ]*: )/y;
+const yearPattern = / ((?:19[7-9]|20\d)\d)(?=:? |$)(?! [a-z][^ ]*: | [^ ]+\]: )/y;
 const zoneNamePattern = / ([A-Za-z][\w+/-]{0,31})(?=(: %)|(:)| |$)/y;
 
 /** Undefined when no time begins at `start`, an impossible one, or one that 64 bits of nanoseconds do not hold. */

@@ -1,6 +1,8 @@
 /** What the two encodings of a push have in common. */
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
+import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
+import { causeBytes } from '../common/malformed.js';
 import { parseSelector } from './selector.js';
 
 export interface Source {
@@ -20,13 +22,50 @@ export function unparsedSource(text: string, why: string, out: RecordWriter): So
 }
 
 export function writeTime(count: bigint, out: RecordWriter): void {
-  const nanos = out.times.ofCount(count);
-  if (nanos !== undefined) return out.timestamp(nanos);
-  out.attribute('timestamp_unix_nanos', String(count));
-  out.mark('time', out.times.problem);
+  if (!out.statedTime(count)) out.attribute('timestamp_unix_nanos', String(count));
 }
 
-export function endEntry({ labels, problem }: Source, out: RecordWriter): void {
+/** It takes the line and the metadata of an entry. */
+export type EntryContent = Pick<RecordWriter, 'value' | 'rawAttribute'>;
+
+/** Answers false for an entry over a limit, which is left to `keepOversize`. */
+export function endEntry({ labels, problem }: Source, out: RecordWriter): boolean {
   if (problem !== undefined) out.mark('syntax', problem);
+  return out.tryEnd(labels) === undefined;
+}
+
+/**
+ * Stores as much of an entry as fits, because a sender takes 204 to mean that all its entries are stored.
+ *
+ * @param read begins the record again, and writes its time
+ */
+export function keepOversize(source: Source, out: RecordWriter, read: (content: EntryContent) => void): void {
+  const excess = out.problemWith(source.labels)?.message;
+  out.begin();
+  const labelsFit =
+    out.problemWith(source.labels) === undefined && fieldsFit(out, source.labels.count, source.labels.encoded.length);
+  const labels = labelsFit ? source.labels : undefined;
+  // A time that is not used takes an attribute, and makes the mark longer.
+  let count = (labels?.count ?? 0) + 1;
+  let fieldBytes = (labels?.encoded.length ?? 0) + 2 * causeBytes;
+  let line = Buffer.alloc(0);
+  let leftOut = 0;
+  read({
+    value(bytes, start, end) {
+      line = Buffer.from(bytes.subarray(start, end));
+    },
+    rawAttribute(key, keyStart, keyEnd, value, start, end) {
+      const bytes = fieldBytes + keyEnd - keyStart + end - start + fieldOverheadBytes;
+      if (fieldsFit(out, count + 1, bytes)) {
+        out.rawAttribute(key, keyStart, keyEnd, value, start, end);
+        count += 1;
+        fieldBytes = bytes;
+      } else leftOut += 1;
+    },
+  });
+  out.mark('size', `the entry is cut: ${excess}`);
+  if (!labelsFit) out.mark('size', 'its labels are left out');
+  if (leftOut > 0) out.mark('size', `${leftOut} of its metadata are left out`);
+  writeFittingValue(out, line, fieldBytes);
   out.end(labels);
 }

@@ -5,7 +5,15 @@ import type { RecordWriter } from '../../ingest/record-writer.js';
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/json-scanner.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
-import { endEntry, sourceOfSelector, unparsedSource, writeTime, type Source } from './entries.js';
+import {
+  endEntry,
+  keepOversize,
+  sourceOfSelector,
+  unparsedSource,
+  writeTime,
+  type EntryContent,
+  type Source,
+} from './entries.js';
 import type { Label } from './selector.js';
 
 export const lokiJson: Format<undefined> = {
@@ -107,11 +115,15 @@ class PushDecoder {
   #entries(source: Source): void {
     const scanner = this.#scanner;
     for (scanner.enterArray(); scanner.nextItem();) {
-      const error = this.#isolated(scanner.peek() === 'object' ? this.#oldEntry : this.#entry);
-      if (error === undefined) endEntry(source, this.#out);
-      else {
+      const read = scanner.peek() === 'object' ? this.#oldEntry : this.#entry;
+      const { position } = scanner;
+      const error = this.#isolated(read);
+      if (error !== undefined) {
         const entry = scanner.bytes.subarray(scanner.start, scanner.end);
         keepUnread(this.#out, entry, `an entry is malformed: ${error.message}`, source.labels);
+      } else if (!endEntry(source, this.#out)) {
+        this.#fields.scanner.reset(this.#body, position);
+        keepOversize(source, this.#out, read);
       }
     }
   }
@@ -132,7 +144,7 @@ class PushDecoder {
     }
   }
 
-  readonly #entry = (): void => {
+  readonly #entry = (content: EntryContent = this.#out): void => {
     const out = this.#out;
     const fields = this.#fields;
     const { scanner } = fields;
@@ -142,12 +154,12 @@ class PushDecoder {
       if (items < 2) {
         scanner.readValue();
         if (items === 0) this.#timestamp(scanner);
-        else out.value(scanner.bytes, scanner.start, scanner.end);
+        else content.value(scanner.bytes, scanner.start, scanner.end);
       } else if (scanner.peek() === 'object') {
         fields.read();
         for (let at = 0; at < fields.count; at += 1) {
           const [key, value] = [fields.keyBytes(at), fields.valueBytes(at)];
-          out.rawAttribute(
+          content.rawAttribute(
             key,
             fields.keyStart(at),
             fields.keyEnd(at),
@@ -164,7 +176,7 @@ class PushDecoder {
     if (items < 2) throw new JsonError('syntax', 'expected a time and a line', scanner.position);
   };
 
-  readonly #oldEntry = (): void => {
+  readonly #oldEntry = (content: EntryContent = this.#out): void => {
     const out = this.#out;
     const { scanner } = this.#fields;
     let [hasLine, hasTime] = [false, false];
@@ -173,7 +185,7 @@ class PushDecoder {
       const key = scanner.text();
       scanner.readValue();
       if (key === 'line' && !hasLine) {
-        out.value(scanner.bytes, scanner.start, scanner.end);
+        content.value(scanner.bytes, scanner.start, scanner.end);
         hasLine = true;
       } else if ((key === 'ts' || key === 'timestamp') && !hasTime) {
         this.#timestamp(scanner);
@@ -188,7 +200,9 @@ class PushDecoder {
     const { times } = out;
     if (times.read(scanner.bytes, scanner.start, scanner.end)) return out.timestampWords(times.low, times.high);
     if (/^-?\d{1,30}$/.test(scanner.text())) return writeTime(BigInt(scanner.text()), out);
-    out.attribute('unparsed_time', scanner.text());
+    const written = times.ofWrittenDate(scanner.text());
+    if (written === undefined) out.attribute('unparsed_time', scanner.text());
+    else out.timestamp(written);
     out.mark('time', times.problem);
   }
 }

@@ -11,7 +11,7 @@ import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
-import { endEntry, sourceOfSelector, writeTime, type Source } from './entries.js';
+import { endEntry, keepOversize, sourceOfSelector, writeTime, type EntryContent, type Source } from './entries.js';
 
 const require = createRequire(import.meta.url);
 
@@ -64,28 +64,32 @@ function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWrit
 }
 
 function decodeEntry(bytes: Buffer, start: number, end: number, source: Source, out: RecordWriter): void {
-  const entry = new ProtobufReader(bytes, start, end);
-  let time: ProtobufReader | undefined;
-  let lineStart = 0;
-  let lineEnd = 0;
-  out.begin();
   try {
-    while (entry.next()) {
-      if (entry.field === 1) time = entry.message();
-      else if (entry.field === 2) {
-        lineStart = entry.range();
-        lineEnd = entry.position;
-      } else if (entry.field === 3) decodeMetadata(bytes, entry.message(), out);
-      else entry.skip();
-    }
-    if (time !== undefined) decodeTime(time, out);
+    readEntry(bytes, start, end, out, out);
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
     countMalformed(out);
     return keepUnread(out, bytes.subarray(start, end), `an entry is malformed: ${error.message}`, source.labels);
   }
-  out.value(bytes, lineStart, lineEnd);
-  endEntry(source, out);
+  if (!endEntry(source, out)) keepOversize(source, out, (content) => readEntry(bytes, start, end, out, content));
+}
+
+function readEntry(bytes: Buffer, start: number, end: number, out: RecordWriter, content: EntryContent): void {
+  const entry = new ProtobufReader(bytes, start, end);
+  let time: ProtobufReader | undefined;
+  let lineStart = 0;
+  let lineEnd = 0;
+  out.begin();
+  while (entry.next()) {
+    if (entry.field === 1) time = entry.message();
+    else if (entry.field === 2) {
+      lineStart = entry.range();
+      lineEnd = entry.position;
+    } else if (entry.field === 3) decodeMetadata(bytes, entry.message(), content);
+    else entry.skip();
+  }
+  if (time !== undefined) decodeTime(time, out);
+  content.value(bytes, lineStart, lineEnd);
 }
 
 function decodeTime(time: ProtobufReader, out: RecordWriter): void {
@@ -102,7 +106,7 @@ function decodeTime(time: ProtobufReader, out: RecordWriter): void {
   else writeTime(seconds >= 1e12 ? BigInt(seconds) : count, out);
 }
 
-function decodeMetadata(bytes: Buffer, pair: ProtobufReader, out: RecordWriter): void {
+function decodeMetadata(bytes: Buffer, pair: ProtobufReader, out: EntryContent): void {
   let nameStart = 0;
   let nameEnd = 0;
   let valueStart = 0;

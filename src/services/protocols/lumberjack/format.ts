@@ -65,6 +65,7 @@ class EventWriter {
     let message: Buffer | undefined;
     let [hasTime, fieldBytes] = [false, 0];
     let timeProblem: string | undefined;
+    let absurdDate: bigint | undefined;
     out.begin();
     for (let index = 0; index < fields.count; index += 1) {
       const key = fields.keyText(index);
@@ -72,7 +73,9 @@ class EventWriter {
       if (key === 'message' && message === undefined && !fields.isNull(index)) message = value.subarray(from, to);
       else if (key === '@timestamp' && !hasTime && this.#time.read(value, from, to)) hasTime = true;
       else fieldBytes += this.#writeField(key, index, pairs);
-      if (key === '@timestamp') timeProblem = hasTime ? undefined : this.#time.problem;
+      if (key !== '@timestamp') continue;
+      timeProblem = hasTime ? undefined : this.#time.problem;
+      absurdDate = hasTime ? undefined : this.#time.ofWrittenDate(fields.valueText(index));
     }
     fieldBytes += Buffer.byteLength(timeProblem ?? '');
     const labels = this.#labels(pairs);
@@ -80,6 +83,7 @@ class EventWriter {
     if (timeProblem !== undefined) {
       out.attribute('parse_error', timeProblem);
       out.onUnparsed?.(timeProblem, 'time');
+      if (absurdDate !== undefined) out.timestamp(absurdDate);
     }
     // An event without a message, such as one of Metricbeat, is its own value.
     writeFittingValue(out, message ?? event, fieldBytes);

@@ -161,11 +161,7 @@ export class RecordFields {
       out.timestampWords(low, high);
       return true;
     }
-    if (low === 0 && high === 0) return false;
-    const nanos = out.times.ofCount((BigInt(high) << 32n) | BigInt(low));
-    if (nanos === undefined) out.mark('time', out.times.problem);
-    else out.timestamp(nanos);
-    return nanos !== undefined;
+    return (low !== 0 || high !== 0) && out.statedTime((BigInt(high) << 32n) | BigInt(low));
   }
 
   #id(of: Name, { start, end }: Range): void {

@@ -4,6 +4,7 @@
  *     length of the message (4 bytes) | missing bytes (4) | unfinished (1) | length of the peer (1) | peer | message
  */
 import { assert } from '../../../lib/base/assert.js';
+import { mayBeMeant } from '../../../lib/parsers/event-time/finder.js';
 import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time-zone.js';
@@ -101,7 +102,11 @@ class MessageWriter {
     // Without a priority the message may be any program's line, so nothing is taken out of it.
     const text = parsed.priority === undefined ? entry.message : entry.message.subarray(parsed.textStart);
     writeFittingValue(out, text, fieldBytes, entry.missingBytes);
-    if (parsed.timeNanos !== undefined && absurd === undefined) out.timestamp(parsed.timeNanos);
+    if (
+      parsed.timeNanos !== undefined &&
+      (absurd === undefined || (parsed.header === 'rfc5424' && mayBeMeant(parsed.timeNanos)))
+    )
+      out.timestamp(parsed.timeNanos);
     for (const [key, value] of attributes) out.attribute(key, value);
     // A mere doubt stays out of an agent's ledger: all of the message was read.
     const unread = unparsed ?? absurd;

@@ -36,12 +36,44 @@ describe('the text of labels', () => {
     },
   );
 
-  test('a very long one costs its own entries only', () => {
+  test('a very long one costs no line', () => {
     const streams = [`{a="${'\\n'.repeat(500_000)}"}`, '{a="b"}'].map((labels) => ({
       labels,
       entries: [{ line: 'x' }],
     }));
-    expect(fromProtobuf(snappyPush(...streams))).toMatchObject({ accepted: 1, rejected: 1 });
+    expect(fromProtobuf(snappyPush(...streams)).records).toMatchObject([
+      { text: 'x', attributes: { parse_error: expect.stringContaining('its labels are left out') as string } },
+      { text: 'x', labels: { a: 'b' } },
+    ]);
+  });
+});
+
+describe.each([true, false])('an entry over a limit, with the label codec: %s', (hasLabelCodec) => {
+  const long = 'a\n'.repeat(600_000);
+  const decode = (line: string, metadata: Record<string, string>): Decoded[] => {
+    const more = { routing: { hasLabelCodec } };
+    const streams = [{ stream: { a: 'b' }, values: [['1700000000000000000', line, metadata]] }];
+    const pairs = Object.entries(metadata).map(([name, value]) => ({ name, value }));
+    const entries = [{ time: { seconds: '1700000000', nanos: 0 }, line, metadata: pairs }];
+    return [
+      decodeRecords(lokiJson, JSON.stringify({ streams }), undefined, more),
+      decodeRecords(lokiProtobuf, snappyPush({ labels: '{a="b"}', entries }), undefined, more),
+    ];
+  };
+
+  test.each([
+    ['a long line', long, {}, 'limits.recordBytes'],
+    ['long metadata', 'paid', { trace: long }, '1 of its metadata are left out'],
+    ['many metadata', 'paid', Object.fromEntries(Array.from({ length: 1100 }, (_, n) => [`k${n}`, 'v'])), 'left out'],
+  ])('is cut and marked for %s', (_, line, metadata, cause) => {
+    for (const { records, marks } of decode(line, { id: '\t7', ...metadata })) {
+      const { text, timestamp, labels, attributes } = records[0]!;
+      expect([timestamp, marks]).toMatchObject([1700000000000000000n, [{ kind: 'size' }]]);
+      expect({ ...labels, ...attributes }).toMatchObject({ a: 'b', id: '\t7' });
+      expect(attributes['parse_error']).toContain(cause);
+      expect(text.startsWith(line.slice(0, 1_000_000))).toBe(true);
+      expect(text.length + Number(attributes['truncated_bytes'] ?? 0)).toBe(line.length);
+    }
   });
 });
 

@@ -35,7 +35,7 @@ test('pushes are stored and answered as Loki senders expect', async () => {
   expect(await push(inJson(['1700000009', 'equal'], ['1700000009', 'equal'], ['1700000002', 'older']), json)).toEqual(
     success,
   );
-  expect(await push(inJson(['1'], ['1', 'x'.repeat(2 ** 20)], ['1', 'neighbour']), json)).toEqual([204, '', '1']);
+  expect(await push(inJson(['1'], ['1', 'x'.repeat(2 ** 20)], ['1', 'neighbour']), json)).toEqual(success);
   expect(await push(inJson(['1']), json)).toEqual([400, expect.stringContaining('expected a time and a line'), '1']);
   expect(await push(Buffer.from([0xff, 0xff, 0xff, 0x7f, 0]))).toEqual([
     413,
@@ -60,6 +60,7 @@ test('pushes are stored and answered as Loki senders expect', async () => {
     'equal',
     'older',
     '["1"]',
+    expect.stringMatching(/^x{1000000}/),
     'neighbour',
   ]);
   expect(await metrics()).toMatch(
