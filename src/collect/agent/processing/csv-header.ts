@@ -12,14 +12,16 @@ export interface Cells {
 const usualNames: ReadonlySet<string> = new Set(
   `action address age amount app application bytes category city class code comment component count country date datetime description
   detail details duration email event file host hostname id ip key kind label level logger message method module msg name note number
-  path pid port price priority qty quantity reason result role service severity size source state status subject text thread time timestamp title
+  owner path pid port price priority qty quantity reason region result role server service severity size source state status subject text thread time timestamp title
   ts type uri url user username value version`.split(/\s+/),
 );
 /** A number, a date, a time of day, an address, a path or an id. */
 const value =
   /^[-+$€£#]?\d[\d\s.,:/TZ+%-]*$|\d:\d\d|^\d+[-/. ]\w+[-/. ]\d|^[a-z]{3,9} \d\d?,? \d{4}|^\/\w|:\/\/|\w@\w+\.|^[\da-f]{8}-/i;
 /** A row has these in place of a number or a time. */
-const placeholder = /^(|\W+|n\/?a|nan|null|nil|none|never|unknown|missing|pending|timeout|failed|error|true|false)$/i;
+const placeholder =
+  /^(|\W+|n\/?a|nan|null|nil|none|never|unknown|missing|unset|pending|timeout|timed out|refused|failed|error|true|false)$/i;
+const time = /\d:\d\d\b|^\d{4}-\d\d-/;
 const level = /^(DEBUG|INFO|WARN|WARNING|ERROR|FATAL)$/;
 
 const split = new Fields();
@@ -77,12 +79,39 @@ export function areUsualNames(cells: readonly string[]): boolean {
   return usualShare(cells) > 0.5 && !hasValues(cells) && !cells.some((cell) => level.test(cell));
 }
 
-/** Two rows often agree in a column, which a header and a row hardly do. */
+/** Two rows often agree in a column, which a header and a row hardly do. `web-1` agrees with `web-2`. */
 export function areAlike(first: readonly string[], second: readonly string[]): boolean {
+  const stemOf = (cell = ''): string => cell.replace(/(?<=[a-z][-_]?)\d+/gi, '0');
   return first.some(
     (cell, index) =>
-      (cell.length > 1 && cell === second[index]) || (level.test(cell) && level.test(second[index] ?? '')),
+      (cell.length > 1 && stemOf(cell) === stemOf(second[index])) ||
+      (level.test(cell) && level.test(second[index] ?? '')),
   );
+}
+
+/** A header has each name once, and none of the words that are typical of rows. */
+export function couldAllBeNames(cells: readonly string[]): boolean {
+  const names = cells.slice(0, widthOf(cells));
+  const isOfRow = (cell: string): boolean => placeholder.test(cell) || level.test(cell);
+  return new Set(names).size === names.length && !names.some(isOfRow);
+}
+
+/**
+ * The bits of a row's shape. `columns` has one for each of the first columns, which is set where the cell is a number, a time or the like.
+ * A row `isTyped` with a time or several such cells, and a line of words alone is then hardly of the same table.
+ */
+export const Shape = { isKnown: 1, isTyped: 2, columns: 0xffffc } as const;
+
+export function shapeOf(row: readonly string[]): number {
+  const isNumeric = (cell: string): boolean => /^\d/.test(cell) && isValue(cell);
+  const values = row.filter(isNumeric);
+  const bits = row.slice(0, 18).reduce((sum, cell, index) => sum | (isNumeric(cell) ? 4 << index : 0), 0);
+  return Shape.isKnown | (values.length > 1 || time.test(values[0] ?? '') ? Shape.isTyped : 0) | bits;
+}
+
+/** Whether each of two shapes has a value where the other has none. */
+export function haveValuesMoved(before: number, after: number): boolean {
+  return (before & ~after & Shape.columns) !== 0 && (after & ~before & Shape.columns) !== 0;
 }
 
 /** The values that a row has where the line above it has words. */
@@ -97,7 +126,7 @@ export function valuesBelowWords(names: readonly string[], row: readonly string[
 export function showsHeader(names: readonly string[], row: readonly string[]): boolean {
   const [first, second] = valuesBelowWords(names, row);
   if (first === undefined || second !== undefined) return second !== undefined;
-  return !areAlike(names, row) && (/\d:\d\d\b|^\d{4}-\d\d-/.test(first) || usualShare(names) >= 1 / 3);
+  return !areAlike(names, row) && (time.test(first) || usualShare(names) >= 1 / 3);
 }
 
 /** A column without a name is `column_3`, and one whose name is taken `name_3`. */
@@ -115,29 +144,48 @@ function withByte(hash: number, byte: number): number {
   return byte <= 0x22 ? hash : (Math.imul(hash, 31) + (byte | 0x20)) & 0x3fffffff;
 }
 
-export function hashOfName(name: string): number {
+function hashOfName(name: string): number {
   return Buffer.from(name).reduce(withByte, 0);
 }
 
 const usualHashes: ReadonlySet<number> = new Set([...usualNames].map(hashOfName));
 
+export interface HashedNames {
+  readonly hashes: readonly number[];
+  /** A name begins with a digit, as `5xx` does. */
+  readonly hasDigit: boolean;
+}
+
+export function hashNames(names: readonly string[]): HashedNames {
+  return { hashes: names.map(hashOfName), hasDigit: names.some((name) => /^\d/.test(name)) };
+}
+
 /**
- * Tells most rows from a new header without making strings: a cell begins with a digit, or the line has a cell for each of the current
- * names, and at most one of them is such a name or a usual one.
+ * Tells most rows from a new header without making strings: a cell begins with a digit, or the table is one of words and the line
+ * has a cell for each of the current names, of which at most one is such a name or a usual one.
  */
-export function isPlainRow({ buffer, start, end }: Entry, delimiter: number, nameHashes: readonly number[]): boolean {
+export function isPlainRow(
+  { buffer, start, end }: Entry,
+  delimiter: number,
+  names: HashedNames,
+  shape: number,
+): boolean {
+  let hasDigit = false;
   let cellCount = 0;
   let nameCount = 0;
   for (let at = start, hash = 0, isQuoted = false; at <= end; at += 1) {
     const byte = at < end ? (buffer[at] as number) : delimiter;
-    if (hash === 0 && byte >= 0x30 && byte <= 0x39) return true;
+    if (hash === 0 && byte >= 0x30 && byte <= 0x39) {
+      if (!names.hasDigit) return true;
+      hasDigit = true;
+    }
     if (byte === 0x22) isQuoted = !isQuoted;
     else if (byte !== delimiter || isQuoted) hash = withByte(hash, byte);
     else {
       cellCount += 1;
-      if (hash !== 0 && (usualHashes.has(hash) || nameHashes.includes(hash))) nameCount += 1;
+      if (hash !== 0 && (usualHashes.has(hash) || names.hashes.includes(hash))) nameCount += 1;
       hash = 0;
     }
   }
-  return cellCount === nameHashes.length && nameCount < 2;
+  return nameCount < 2 && (hasDigit || (cellCount === names.hashes.length && shape <= Shape.isKnown));
 }

@@ -12,12 +12,16 @@ import {
   areUsualNames,
   bestSplit,
   cellsOf,
+  couldAllBeNames,
   declaredColumns,
   hasValues,
-  hashOfName,
+  hashNames,
+  haveValuesMoved,
   isPlainRow,
   keysOf,
   mayBeNames,
+  Shape,
+  shapeOf,
   showsHeader,
   usualShare,
   valuesBelowWords,
@@ -57,6 +61,10 @@ const isGuess = 32;
 const hasSeparator = 64;
 /** The file began with a row, and has had no header since. */
 const lacksHeader = 128;
+/** Another header may have come since this one, so the rows are marked. */
+const isDoubted = 256;
+/** A saved phase has the shape above its own bits. That of a table of words is saved as 0, or release 0.2.0 would expect a header. */
+const shapeShift = 10;
 
 const mayBeRow = 'the line is taken for the header, but may be a row; name the columns';
 
@@ -73,7 +81,9 @@ export class CsvRows implements Joiner {
   /** As it was written. */
   #header: Buffer | undefined;
   #names: readonly string[] = [];
-  #nameHashes: readonly number[] = [];
+  #hashedNames = hashNames([]);
+  /** That of the first row below the header, or 0. */
+  #shape = 0;
   #hasUsualNames = false;
   /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
   #isDeclared = false;
@@ -102,7 +112,7 @@ export class CsvRows implements Joiner {
     // A runtime rotates its files at any line, and the program in the container does not know of it.
     if (this.#isContainer && this.#keys !== undefined && this.#delimiters.length === 1) return;
     if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
-    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess));
+    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted));
   }
 
   push(line: Entry, out: RecordOutput): void {
@@ -138,19 +148,22 @@ export class CsvRows implements Joiner {
     const delimiter = Buffer.of(this.#delimiters.length === 1 ? (this.#delimiters[0] as number) : 0);
     const memory = this.#header === undefined ? delimiter : Buffer.concat([delimiter, this.#header]);
     const held = [this.#candidate, this.#row].filter(({ isOpen }) => isOpen);
-    return { held, phase: this.#phase | (this.#candidate.isOpen ? hasCandidate : 0), memory };
+    const shape = this.#header === undefined ? 0 : this.#shape ^ Shape.isKnown;
+    const phase = this.#phase | (this.#candidate.isOpen ? hasCandidate : 0) | (shape << shapeShift);
+    return { held, phase, memory };
   }
 
   restore({ held, phase, memory }: JoinerState): void {
     const [candidate, row] = phase & hasCandidate ? held : [undefined, ...held];
     if (candidate !== undefined) this.#candidate.hold(candidate);
     if (row !== undefined) this.#row.hold(row);
-    this.#phase = phase & ~hasCandidate;
+    this.#phase = phase & ~hasCandidate & ((1 << shapeShift) - 1);
     const delimiter = memory?.[0];
     if (!delimiter) return;
     this.#delimiters = [delimiter];
     if (memory.length === 1) return;
     this.#setHeader(memory.subarray(1), delimiter);
+    this.#shape = (phase >> shapeShift) ^ Shape.isKnown;
     // Version 0.2.0 took rows, and other directives than that of the fields, for headers.
     const isWrong = !mayBeNames(this.#names) || isOtherDirective(memory.subarray(1));
     if (isWrong && !this.#isDeclared && this.#options.columns === undefined) this.#forgetHeader();
@@ -170,8 +183,10 @@ export class CsvRows implements Joiner {
       fields.count -= 1;
     if (fields.count < this.#namedCount || fields.count > keys.length)
       problem ??= `the row has ${plural(fields.count, 'cell')} for ${plural(keys.length, 'column')}`;
-    if (problem === undefined)
+    if (problem === undefined) {
+      if (this.#phase & isDoubted) return 'the header may have changed at or above this line; name the columns';
       return this.#phase & isGuess ? 'the names of the fields are a guess; name the columns' : undefined;
+    }
     fields.clear();
     return `not CSV: ${problem}`;
   };
@@ -184,24 +199,32 @@ export class CsvRows implements Joiner {
       end - start <= headerBytesMax &&
       skipBlanks(buffer, start, end) < end;
     if (this.#candidate.isOpen) this.#settle(isPlain && !isComment(row) ? textOf(row) : undefined, out);
-    const isSettled = (this.#phase & ~isShown) === 0 && this.#delimiters.length === 1;
+    const isSettled = (this.#phase & ~(isShown | isDoubted)) === 0 && this.#delimiters.length === 1;
     const header = this.#header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
     if (isRepeated && !this.#isDeclared) {
-      this.#phase &= ~(awaitsHeader | hasSeparator);
+      this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted);
       if (this.#isHeaderSure()) return;
       row.problem = mayBeRow;
     } else if (
       isPlain &&
-      (!isSettled || buffer[start] === hash || !isPlainRow(row, this.#delimiters[0] as number, this.#nameHashes))
+      (!isSettled ||
+        buffer[start] === hash ||
+        !isPlainRow(row, this.#delimiters[0] as number, this.#hashedNames, this.#shape))
     ) {
       const kind = this.#examine(row);
       if (kind === 'header') return;
       if (kind === 'candidate') return this.#candidate.hold(row);
       if (kind === 'title') return this.#writer.write(row, undefined, out);
     }
+    if (isPlain && !isRepeated && this.#shape === 0) this.#learnShape(textOf(row));
     this.#writer.write(row, this.#parse, out);
+  }
+
+  #learnShape(line: Buffer): void {
+    if (this.#header === undefined) return;
+    this.#shape = shapeOf(cellsOf(line, this.#delimiters[0] as number));
   }
 
   #examine(row: Entry): 'header' | 'candidate' | 'title' | 'row' {
@@ -267,7 +290,25 @@ export class CsvRows implements Joiner {
     if (this.#phase & (awaitsHeader | mayBeTitle)) return true;
     if (hasValues(cells) || this.#isDeclared) return false;
     if (this.#keys === undefined) return (this.#phase & lacksHeader) !== 0;
-    return !fits || this.#sharesNames(cells) || (areUsualNames(cells) && cells.some((cell) => cell.length > 1));
+    if (!fits || this.#sharesNames(cells) || this.#standsOut(cells)) return true;
+    return areUsualNames(cells) && cells.some((cell) => cell.length > 1);
+  }
+
+  /** Whether these words come among rows that have values. */
+  #standsOut(words: readonly string[]): boolean {
+    return this.#shape > Shape.isKnown && couldAllBeNames(words) && words.some((word) => word.length > 1);
+  }
+
+  /** Judges a line of words in the middle of a file that would also fit as a row. */
+  #judgeFitting(cells: readonly string[], row: readonly string[]): 'header' | 'doubt' | 'row' {
+    const [isKnown, isUsual, below] = [this.#sharesNames(cells), areUsualNames(cells), shapeOf(row)];
+    const isTyped = ((this.#shape | below) & Shape.isTyped) !== 0;
+    if (isKnown && (isTyped || showsHeader(cells, row) || this.#names.every((name) => cells.includes(name))))
+      return 'header';
+    if (isUsual && (!this.#isHeaderSure() || (isTyped && showsHeader(cells, row)))) return 'header';
+    if (!this.#standsOut(cells) || areAlike(cells, row)) return isKnown ? 'doubt' : 'row';
+    if (isKnown || haveValuesMoved(this.#shape, below)) return 'header';
+    return isTyped || isUsual ? 'doubt' : 'row';
   }
 
   /** Decides what the candidate is. @param next the line after it, if one has come that may be a row */
@@ -282,17 +323,20 @@ export class CsvRows implements Joiner {
     const followsTitle = (this.#phase & mayBeTitle) !== 0;
     const fits = !followsTitle && delimiter === this.#delimiters[0] && this.#fits(cells);
     const isFirst = (this.#phase & (awaitsHeader | mayBeTitle)) !== 0;
+    const verdict = fits && !isFirst ? this.#judgeFitting(cells, row) : undefined;
     const isHeader = isFirst
       ? isShownByRow ||
         isUsual ||
         isKnown ||
-        !(areAlike(cells, row) || (fits && valuesBelowWords(cells, row).length === 0))
-      : isShownByRow || isKnown || (isUsual && (!this.#isHeaderSure() || (!fits && row.length === cells.length)));
+        !(areAlike(cells, row) || (fits && !couldAllBeNames(cells) && valuesBelowWords(cells, row).length === 0))
+      : fits
+        ? verdict === 'header'
+        : isShownByRow || isKnown || (isUsual && (!this.#isHeaderSure() || row.length === cells.length));
 
     if (isFirst && !isShownByRow && !fits && this.#isTitle(cells, next)) this.#writer.write(candidate, undefined, out);
     else if (isHeader) {
-      const isSure = isShownByRow || (isUsual && !areAlike(cells, row));
-      const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || isUsual);
+      const isSure = (isShownByRow || isUsual) && !areAlike(cells, row);
+      const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || (isUsual && !fits));
       this.#setHeader(line, delimiter);
       const isLikely =
         isKnown ||
@@ -305,6 +349,9 @@ export class CsvRows implements Joiner {
     } else {
       if (isFirst && !fits) this.#forgetHeader();
       this.#phase &= ~awaitsHeader;
+      if (verdict === 'doubt') this.#phase |= isDoubted;
+      // Two rows of words show that the values of the first row were chance.
+      else if (fits && (this.#shape === 0 || (row.length > 0 && !hasValues(row)))) this.#learnShape(line);
       this.#writer.write(candidate, this.#parse, out);
     }
     candidate.close();
@@ -349,7 +396,8 @@ export class CsvRows implements Joiner {
     this.#header = Buffer.from(line);
     this.#delimiters = [delimiter];
     this.#names = names;
-    this.#nameHashes = names.map(hashOfName);
+    this.#hashedNames = hashNames(names);
+    this.#shape = 0;
     this.#hasUsualNames = areUsualNames(names);
     this.#isDeclared = declared !== undefined;
     this.#keys = this.#options.columns ?? keysOf(names);
@@ -359,7 +407,9 @@ export class CsvRows implements Joiner {
 
   #forgetHeader(): void {
     this.#header = undefined;
-    this.#names = this.#nameHashes = [];
+    this.#names = [];
+    this.#hashedNames = hashNames([]);
+    this.#shape = 0;
     this.#keys = this.#options.columns;
     this.#hasUsualNames = this.#isDeclared = this.#isSpaced = false;
     this.#phase = lacksHeader | (this.#phase & (hasSeparator | fileHasEnded));

@@ -91,6 +91,48 @@ test.each([
     ],
   ],
   [
+    'rows of usual names',
+    ['key,value\nhost,a\ntype,file\nsize,3'],
+    [
+      { key: 'host', value: 'a' },
+      { key: 'type', value: 'file' },
+      { key: 'size', value: '3' },
+    ],
+  ],
+  [
+    'a first row that is like the second',
+    ['web-1,down,closed\nweb-2,12,200'],
+    [marked('may be a row'), { 'web-1': 'web-2', down: '12', closed: '200' }],
+  ],
+  [
+    'new names above values that have moved',
+    ['id,text\n1,x\nOrt,Menge\nUlm,4'],
+    [{ id: '1', text: 'x' }, marked('may be a row'), { Ort: 'Ulm', Menge: '4' }],
+  ],
+  [
+    'words that may be new names',
+    ['time,bar\n06:00,1\nZeit,Grad\n06:01,2\ntime,bar\n06:02,3'],
+    [
+      { time: '06:00', bar: '1' },
+      { time: 'Zeit', bar: 'Grad', ...marked('may have changed') },
+      { time: '06:01', bar: '2', ...marked('may have changed') },
+      { time: '06:02', bar: '3' },
+    ],
+  ],
+  [
+    'new names above words after a rotation',
+    ['id,text\n1,x', 'Ort,Art\nUlm,rot'],
+    [{ id: '1', text: 'x' }, marked('may be a row'), { Ort: 'Ulm', Art: 'rot', ...marked('a guess') }],
+  ],
+  [
+    'names with digits that change places',
+    ['time,2xx,5xx\n06:00,1,2\ntime,5xx,2xx\n06:01,3,4'],
+    [
+      { time: '06:00', '2xx': '1', '5xx': '2' },
+      { time: '06:01', '2xx': '4', '5xx': '3' },
+    ],
+  ],
+  [
     'IIS',
     ['#Software: IIS, 10\n#Fields: c-ip cs(Agent) \n::1 A;B,C\n#Version: 1.0\n#Fields: s-port c-ip\n80 ::1'],
     [{}, {}, { 'c-ip': '::1', 'cs(Agent)': 'A;B,C' }, {}, {}, { 's-port': '80', 'c-ip': '::1' }],
