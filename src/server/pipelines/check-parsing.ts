@@ -25,11 +25,13 @@ export interface CompiledTime {
   readonly read: TimeReader;
 }
 
-interface CompiledParsing {
+export interface CompiledParsing {
   readonly rule: LineRule | undefined;
   /** Undefined also for CSV, whose parser depends on the file, and for a module. */
   readonly parser: FieldParser | undefined;
   readonly time: CompiledTime | undefined;
+  /** In release 0.2.0, `time: ymd` named a field. A field that is named like the mode therefore still gives the time. */
+  readonly namesake: CompiledTime | undefined;
   readonly zone: TimeZone;
 }
 
@@ -69,6 +71,7 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
     rule: multiline && compileRule(multiline),
     parser: compiled.parser,
     time: compileTime(time, compiled, zone),
+    namesake: parser && time?.field === undefined ? compileTime({ field: time?.mode }, {}, zone) : undefined,
   };
 }
 

@@ -6,7 +6,7 @@ import { severityNames } from '../../../lib/parsers/syslog.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
 import type { PreparedPipeline } from '../common/parts.js';
-import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';
+import type { Labels, Loss, RecordLimits, RecordOutput, TopicTime } from '../common/source.js';
 import { textOf } from './export-format.js';
 import type { JournalEntry, JournalField } from './export-format.js';
 import { priorityOf, subjectOf } from './selection.js';
@@ -59,6 +59,7 @@ export class EntryWriter {
     const joined = new JoinedOutput(out, fields, timeOf(entry, receivedMicros), this.limits);
     // Neighbours in a journal come from different programs, so no processor sees two entries.
     const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state: undefined });
+    processor.setWrittenMs(receivedMicros / 1000);
     const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
     processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined }, joined);
     processor.flush(joined, true);
@@ -93,10 +94,15 @@ function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined
   return micros === undefined ? undefined : BigInt(micros) * 1000n;
 }
 
-/** journald gives `info` to all that a service prints, so there a level that the line states is the better one. */
+/**
+ * journald gives `info` to all that a service prints. Docker and Podman give `info` to a container's stdout and `error` to its stderr.
+ * A level that the line states is better than these.
+ */
 function levelOf(entry: JournalEntry, message: Buffer): string | undefined {
   const given = severityNames[priorityOf(entry) ?? severityNames.length];
-  if (given !== 'info' || textOf(entry, '_TRANSPORT') !== 'stdout') return given;
+  if (given !== 'info' && given !== 'error') return given;
+  const isOfService = given === 'info' && textOf(entry, '_TRANSPORT') === 'stdout';
+  if (!isOfService && textOf(entry, 'CONTAINER_ID') === undefined) return given;
   const stated = levelOfLine(message, 0, message.length, given);
   return stated === 'warn' ? 'warning' : stated;
 }
@@ -135,6 +141,8 @@ function cutTo({ name, value, cutBytes }: JournalField, bytes: number): JournalF
 /** Adds the fields and the time of an entry to the records that a processor writes. */
 class JoinedOutput implements RecordOutput {
   readonly isFull = false;
+  /** It has only the zone, because the topic's mode is for records that come without a time. */
+  readonly topicTime: TopicTime | undefined;
   hasWritten = false;
   readonly #out: RecordOutput;
   readonly #fields: readonly JournalField[];
@@ -145,6 +153,8 @@ class JoinedOutput implements RecordOutput {
   #messageCutBytes = 0;
 
   constructor(out: RecordOutput, fields: readonly JournalField[], timeNanos: bigint | undefined, limits: RecordLimits) {
+    const timeZone = out.topicTime?.timeZone;
+    this.topicTime = timeZone === undefined ? undefined : { time: undefined, timeZone };
     this.#out = out;
     this.#fields = fields;
     this.#timeNanos = timeNanos;

@@ -2,8 +2,7 @@
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
 import type { FieldKey, Fields } from '../../../lib/parsers/fields.js';
-import type { TimeZone } from '../../../lib/parsers/time-zone.js';
-import type { CompiledTime } from '../../../server/pipelines/check-parsing.js';
+import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';
 import type { TopicTime } from '../common/source.js';
 import type { Entry } from './entry.js';
@@ -13,7 +12,9 @@ export interface TimePlan {
   readonly given: EventTime | undefined;
   /** The finder knows JSON and logfmt itself, but not the fields of other parsers. */
   readonly looksAtFields: boolean;
-  inZone(topicZone: string | undefined): { readonly zone: TimeZone; readonly named: CompiledTime | undefined };
+  /** A row of CSV is an event of its own, and continues no other. */
+  readonly hasRows: boolean;
+  inZone(topicZone: string | undefined): Pick<CompiledParsing, 'zone' | 'time' | 'namesake'>;
 }
 
 /** Nanoseconds, or what is wrong with the time, or undefined for a record that has none. */
@@ -30,6 +31,7 @@ export class EventTimes {
   readonly #plan: TimePlan;
   #topic: TopicTime | undefined;
   #named: CompiledTime | undefined;
+  #namesake: CompiledTime | undefined;
   #finder: EventTimeFinder | undefined;
   /** It waits for the finder, which may come only with the topic's setting. */
   #restored: Buffer | undefined;
@@ -42,13 +44,15 @@ export class EventTimes {
   /** Whether `find` may answer anything. */
   isActive(topic: TopicTime | undefined): boolean {
     if (topic !== this.#topic) this.#configure(topic);
-    return this.#finder !== undefined;
+    return this.#finder !== undefined || this.#namesake !== undefined;
   }
 
   /** @param fields undefined for text that is not parsed */
   find({ buffer, start, end, timeNanos }: Entry, fields: Fields | undefined): Found {
-    const finder = this.#finder as EventTimeFinder;
-    const { given, looksAtFields } = this.#plan;
+    const finder = this.#finder;
+    const ofNamesake = fields && this.#namesake && readIfPresent(this.#namesake, fields);
+    if (ofNamesake !== undefined || finder === undefined) return ofNamesake;
+    const { given, looksAtFields, hasRows } = this.#plan;
     finder.nowMs = Date.now();
     finder.writtenMs = this.writtenMs;
     if (this.#restored !== undefined) this.#remember(finder, this.#restored);
@@ -60,6 +64,7 @@ export class EventTimes {
     }
     // The topic's setting is for records that come without a time.
     if (given?.mode === undefined && timeNanos !== undefined) return undefined;
+    if (hasRows && fields?.count) finder.previous = undefined;
     const found = looksAtFields && fields !== undefined ? this.#findInFields(finder, fields) : undefined;
     return found ?? (finder.findInLine(buffer, start, end) ? finder.nanos : finder.problem);
   }
@@ -86,10 +91,11 @@ export class EventTimes {
   #configure(topic: TopicTime | undefined): void {
     const wanted = this.#plan.given?.mode ?? topic?.time;
     const mode = timeModes.find((known) => known === wanted);
-    const { zone, named } = this.#plan.inZone(topic?.timeZone);
+    const { zone, time: named, namesake } = this.#plan.inZone(topic?.timeZone);
     const saved = this.save();
     this.#topic = topic;
     this.#named = named;
+    this.#namesake = namesake;
     this.#finder =
       wanted !== 'none' && (mode ?? named) ? new EventTimeFinder({ zone, mode, nowMs: Date.now() }) : undefined;
     this.#restored = this.#finder && saved;
@@ -136,6 +142,13 @@ export class EventTimes {
     const isUtc = this.#plan.given?.zone === undefined && names.some((name) => /^(cs|sc|c|s)-/.test(name));
     return `${fields.text(names.indexOf('date'))} ${text}${isUtc ? 'Z' : ''}`;
   }
+}
+
+function readIfPresent({ field, read }: CompiledTime, fields: Fields): bigint | undefined {
+  const index = fields.indexOf(field);
+  if (index < 0) return undefined;
+  const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
+  return nanos === undefined || absurdTime(nanos, Date.now()) !== undefined ? undefined : nanos;
 }
 
 function readText(finder: EventTimeFinder, text: string): bigint | undefined {

@@ -22,7 +22,7 @@ export async function loadProcessor(
   pipeline: Parsing & Partial<Pick<PipelineSpec, 'source'>>,
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
-  const { rule, time, zone, ...compiled } = compileParsing(pipeline);
+  const { rule, ...compiled } = compileParsing(pipeline);
   const parser =
     given?.type === 'module' ? await loadModuleParser(given.path, jsonFields(jsonNestingMax)) : compiled.parser;
   const csv = given?.type === 'csv' ? given : undefined;
@@ -39,7 +39,7 @@ export async function loadProcessor(
   const plan: Plan = {
     configuration: createHash('sha256').update(joining).digest().readUInt32LE(),
     parser,
-    time: timePlanOf(pipeline, { zone, named: time }),
+    time: timePlanOf(pipeline, compiled),
     pieceBytes: json && jsonPieceBytes,
     joiner(writer, isContainer) {
       if (csv !== undefined) return new CsvRows(writer, csvOptions, isContainer);
@@ -58,11 +58,12 @@ function timePlanOf(pipeline: Parsing, own: ReturnType<TimePlan['inZone']>): Tim
   return {
     given,
     looksAtFields: parser?.type !== 'json' && parser?.type !== 'logfmt',
+    hasRows: parser?.type === 'csv',
     inZone(topicZone) {
       if (topicZone === undefined || given?.zone !== undefined) return own;
       if (topicZone !== last.topicZone) {
-        const { zone, time } = compileParsing({ ...pipeline, time: { ...given, zone: topicZone } });
-        last = { topicZone, compiled: { zone, named: time } };
+        const compiled = compileParsing({ ...pipeline, time: { ...given, zone: topicZone } });
+        last = { topicZone, compiled };
       }
       return last.compiled;
     },

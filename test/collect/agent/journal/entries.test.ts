@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { RecordOutput } from '../../../../src/collect/agent/common/source.js';
+import type { RecordOutput, TopicTime } from '../../../../src/collect/agent/common/source.js';
 import { EntryWriter } from '../../../../src/collect/agent/journal/entry-writer.js';
 import { ExportReader } from '../../../../src/collect/agent/journal/export-format.js';
 import type { JournalEntry } from '../../../../src/collect/agent/journal/export-format.js';
@@ -18,13 +18,19 @@ const entryOf = (fields: Fields): JournalEntry => new ExportReader(limits.record
 const pipelineOf = (settings: object) =>
   parsePipeline({ name: 'j', topic: 'j', journald: 'all', ...settings }) as PipelineSpec & { source: JournaldSource };
 
-async function recordOf(fields: Fields, settings = {}): Promise<Omit<KeptRecord, 'source' | 'topic'>> {
+async function recordOf(
+  fields: Fields,
+  settings = {},
+  topicTime?: TopicTime,
+  micros = firstMicros,
+): Promise<Omit<KeptRecord, 'source' | 'topic'>> {
   const pipeline = pipelineOf(settings);
   const prepared = { ...pipeline, processor: await loadProcessor(pipeline), mayRead: () => true };
   const attributes: Record<string, string> = {};
   const records: Omit<KeptRecord, 'source' | 'topic'>[] = [];
   const out: RecordOutput = {
     isFull: false,
+    topicTime,
     attribute(key, value, start, end) {
       expect(Object.keys(attributes)).not.toContain(key);
       attributes[key] = value.toString('utf8', start, end);
@@ -33,7 +39,7 @@ async function recordOf(fields: Fields, settings = {}): Promise<Omit<KeptRecord,
       void records.push({ labels, text: value.toString('utf8', start, end), attributes, timeNanos }),
     loss() {},
   };
-  new EntryWriter(prepared, { host: 'agent' }, limits).write(entryOf(fields), firstMicros, out);
+  new EntryWriter(prepared, { host: 'agent' }, limits).write(entryOf(fields), micros, out);
   expect(records).toHaveLength(1);
   return records[0]!;
 }
@@ -108,6 +114,32 @@ test.each([
 ])('by %s with priority %s, %s has the level %s', async (transport, priority, message, level) => {
   const { attributes } = await recordOf({ _TRANSPORT: transport, PRIORITY: priority, MESSAGE: message });
   expect(attributes['level']).toBe(level);
+});
+
+test.each([
+  ['3', 'level=info msg=listening', 'info'],
+  ['6', 'level=error msg=failed', 'error'],
+  ['3', 'listening', 'error'],
+])("with priority %s, a container's %s has the level %s", async (priority, message, level) => {
+  const { attributes } = await recordOf({ CONTAINER_ID: 'c0ffee', PRIORITY: priority, MESSAGE: message });
+  expect(attributes['level']).toBe(level);
+});
+
+test.each([
+  [{ time: 'auto' }, '2021-03-04 07:00:00 up', 6, false],
+  [{ time: 'auto' }, 'Mar  4 07:00:00 gate up', 6, false],
+  [{ time: 'auto' }, 'up', 9, false],
+  [{ time: 'auto' }, '04/03/2021 07:00:00 up', 9, true],
+  [{}, '2021-03-04 07:00:00 up', 9, false],
+])('%j dates %j, received at 9:00 UTC for a topic in Berlin, to %i:00', async (settings, message, hour, isMarked) => {
+  const microsAt = (at: number): number => Date.UTC(2021, 2, 4, at) * 1000;
+  const record = await recordOf(
+    { MESSAGE: message },
+    settings,
+    { time: 'auto', timeZone: 'Europe/Berlin' },
+    microsAt(9),
+  );
+  expect([record.timeNanos, 'parse_error' in record.attributes]).toEqual([BigInt(microsAt(hour)) * 1000n, isMarked]);
 });
 
 test("a parser's level and time win, and its fields hide none of the journal's", async () => {

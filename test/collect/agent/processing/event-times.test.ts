@@ -27,6 +27,10 @@ test.each<[object, string, unknown[], TopicTime?]>([
   [{}, '2021-03-04 07:00:00 failed\n\tat A.b', [six, six], topic],
   [{ time: { zone: 'UTC' } }, '2021-03-04 06:00:00 up', [six], topic],
   [{ time: 'at', parser: 'json' }, '{"ts":1,"at":"2021-03-04 07:00:00"}', [six], topic],
+  [{ time: 'auto', parser: 'csv' }, 'seen,text\n2021-03-04T06:00:00Z,x\n-,y', [six, undefined]],
+  [{ time: 'ymd', parser: 'json' }, '{"ts":1714837600,"ymd":"2021-03-04T06:00:00Z"}', [six]],
+  [{ time: 'none', parser: 'logfmt' }, 'none=1614837600\nts=1614837600', [six, undefined]],
+  [{ time: 'auto', parser: 'logfmt' }, 'auto=1 ts=1614837600', [six]],
   [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
 ])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
   const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));
