@@ -20,6 +20,9 @@ export const blankDraft = {
   groups: '',
 };
 
+/** As `timeField` it stands for `time: auto`. No field can be chosen by a name with a line break. */
+export const detectedTime = '\nauto';
+
 export type Draft = Readonly<typeof blankDraft>;
 
 const listOf = (text: string, separator = /,/): string[] =>
@@ -33,6 +36,8 @@ export function parserOf({ parser, sample }: Draft): string {
   const line = sample.trimStart().slice(0, 1000);
   if (line.startsWith('{')) return 'json';
   if (/^\S+ \S+ \S+ \[\d\d\/\w+\/.*?\] "/.test(line)) return 'nginx';
+  if (/^([A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d|\d{4}-\d\d-\d\dT\S+) [a-z][\w.-]* [\w./-]+\[\d+\]: /.test(line))
+    return 'syslog';
   if (/^[\w.]+=.* [\w.]+=/.test(line)) return 'logfmt';
   // A header of three or more names, with one delimiter.
   return /^"?\p{L}[\p{L}\w .-]*"?([,;\t])("?\p{L}[\p{L}\w .-]*"?(\1|\r?\n)){2,}(?<=\n)/u.test(line) ? 'csv' : 'none';
@@ -52,11 +57,12 @@ export function parsingOf(draft: Draft): Record<'multiline' | 'parser' | 'time',
   const { multiline, start, timeField: field, layout, zone } = draft;
   const parser = writtenParser(draft);
   const joins = multiline !== '' && parserOf(draft) !== 'csv';
-  const hasTime = parser !== undefined && field !== '';
+  const hasTime = field === detectedTime || (parser !== undefined && field !== '');
+  const time = field === detectedTime ? { mode: 'auto' } : { field, layout: layout.trim() || undefined };
   return {
     multiline: joins ? (multiline === 'start' ? { start } : multiline) : undefined,
     parser,
-    time: hasTime ? { field, layout: layout.trim() || undefined, zone: zone.trim() || undefined } : undefined,
+    time: hasTime ? { ...time, zone: zone.trim() || undefined } : undefined,
   };
 }
 

@@ -9,7 +9,7 @@ import { Card, Page } from '../ui/layout.js';
 import { ErrorNotice, Notice } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
 import type { Pipeline } from './agents.js';
-import { agentCommandOf, blankDraft, definitionOf, parserOf, type Draft } from './draft.js';
+import { agentCommandOf, blankDraft, definitionOf, detectedTime, parserOf, type Draft } from './draft.js';
 import { definitionText } from './pipelines-card.js';
 import { fieldNamesOf, Preview, usePreview } from './preview.js';
 
@@ -97,7 +97,11 @@ export function Wizard({ groups, pipelines }: WizardProps): JSX.Element {
 
 function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames: readonly string[] }): JSX.Element {
   const parser = parserOf(draft);
-  const timeFields = [...new Set([...fieldNames, draft.timeField])].filter(Boolean);
+  const timeFields = [...new Set(parser === 'none' ? [] : [...fieldNames, draft.timeField])].filter(
+    (name) => name !== '' && name !== detectedTime,
+  );
+  const hasTimeField = timeFields.includes(draft.timeField);
+  const hasTime = hasTimeField || draft.timeField === detectedTime;
   const isAccessLog = parser === 'nginx' || parser === 'apache';
   return (
     <>
@@ -111,6 +115,7 @@ function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames:
               ['csv', 'CSV'],
               ['nginx', 'nginx access log'],
               ['apache', 'Apache access log'],
+              ['syslog', 'Syslog file'],
               ['regex', 'Regular expression'],
             ])}
           </select>
@@ -149,21 +154,22 @@ function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames:
           <input class="mono" required placeholder="^\d{4}-\d\d-\d\d" {...bind('start')} />
         </Field>
       )}
-      {parser !== 'none' && (
-        <Field label="Event time">
-          <select {...bind('timeField')}>
-            {options([
-              ['', isAccessLog ? 'The time in the line' : 'When the record is stored'],
-              ...timeFields.map((name) => [name, `The field ${visible(name, 80)}`] as const),
-            ])}
-          </select>
-        </Field>
-      )}
-      {parser !== 'none' && draft.timeField !== '' && (
+      <Field label="Event time">
+        <select {...bind('timeField')} value={hasTime ? draft.timeField : ''}>
+          {options([
+            ['', isAccessLog || parser === 'syslog' ? 'The time in the line' : 'When the record is stored'],
+            [detectedTime, 'Detect it in each line'],
+            ...timeFields.map((name) => [name, `The field ${visible(name, 80)}`] as const),
+          ])}
+        </select>
+      </Field>
+      {hasTime && (
         <div class="wizard-fields">
-          <Field label="Layout" hint="Common layouts are detected.">
-            <input class="mono" placeholder="%d.%m.%Y %H:%M:%S" {...bind('layout')} />
-          </Field>
+          {hasTimeField && (
+            <Field label="Layout" hint="Common layouts are detected.">
+              <input class="mono" placeholder="%d.%m.%Y %H:%M:%S" {...bind('layout')} />
+            </Field>
+          )}
           <Field label="Zone" hint="For times without a zone. Default: the agent’s zone.">
             <input placeholder="Europe/Berlin" {...bind('zone')} />
           </Field>

@@ -1,7 +1,7 @@
 /** The parts of Topics, Cluster and Agents that need no browser. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { blankDraft, parserOf } from '../../../console/src/agents/draft.js';
+import { blankDraft, detectedTime, parserOf, parsingOf } from '../../../console/src/agents/draft.js';
 import { lsnScale } from '../../../console/src/cluster/lsn-scale.js';
 import { piecesOf } from '../../../console/src/topics/file-pieces.js';
 
@@ -42,10 +42,16 @@ test('bytes that are not UTF-8, and a CR within a line, stay', async () => {
 test.each([
   ['csv', 'time,level,message\n2026-01-02,info,a'],
   ['csv', '\uFEFF"Zeit";"Größe";"Host name"\r\n1;2;3'],
+  ['syslog', 'Mar  4 07:00:00 gate sshd[7]: up'],
   ['none', 'Started, listening, ready\nStopped'],
   ['none', '2026-01-02 10:00:00,123 INFO a,b\n'],
 ])('the wizard guesses the parser %s for %j', (parser, sample) => {
   expect(parserOf({ ...blankDraft, sample })).toBe(parser);
+});
+
+test('the wizard detects times without a parser, and leaves out a layout that was typed before', () => {
+  const draft = { ...blankDraft, timeField: detectedTime, layout: 'unix', zone: 'UTC' };
+  expect(parsingOf(draft)).toEqual({ time: { mode: 'auto', zone: 'UTC' } });
 });
 
 test('the picture of a long log keeps the order of LSNs, and shows a small lag', () => {
