@@ -1,5 +1,6 @@
 /** Finds the level in a line of JSON, logfmt or text. Nothing is validated, because a line that was cut has a level too. */
 import { decodeEscapes, endOfControlSequence } from './escapes.js';
+import { hasAt } from './fields.js';
 import * as levels from './level.js';
 import type { Level } from './level.js';
 
@@ -17,6 +18,7 @@ const space = 0x20;
 const colon = 0x3a;
 const equals = 0x3d;
 const brace = 0x7b;
+const dockerStart = Buffer.from('{"log":"');
 
 /** Bytes between words that have no meaning here. */
 const isPlain = folded.map((letter, byte) =>
@@ -79,16 +81,19 @@ function levelOfJson(bytes: Buffer, start: number, lineEnd: number): Level | und
     if (key.isMessage) message = value > at ? at : message;
     else if (ofJson.add(key, bytes, value, endOfValue(bytes, value, end))) break;
   }
-  return ofJson.level() ?? (message < 0 ? undefined : levelOfWrapped(bytes, message, end));
+  return (
+    ofJson.level() ??
+    (message < 0 ? undefined : levelOfWrapped(bytes, message, end, hasAt(bytes, start, end, dockerStart)))
+  );
 }
 
 /** Docker and shippers put the line of a logger into a string, whose quote is at `start`. */
-function levelOfWrapped(bytes: Buffer, start: number, lineEnd: number): Level | undefined {
+function levelOfWrapped(bytes: Buffer, start: number, lineEnd: number, isDocker: boolean): Level | undefined {
   if (isKlog(bytes, start + 1, lineEnd)) return levelOfName(bytes, start + 1, start + 2);
-  if (bytes[start + 1] !== brace || bytes === messageRoom) return undefined;
+  if ((bytes[start + 1] !== brace && !isDocker) || bytes === messageRoom) return undefined;
   const end = endOfString(bytes, start + 1, Math.min(lineEnd, start + messageRoom.length));
   const inner = decodeEscapes({ bytes, start, end }, () => messageRoom);
-  return inner && levelOfJson(inner.bytes, 1, inner.end);
+  return inner && (isDocker ? levelOfLine : levelOfJson)(inner.bytes, 1, inner.end);
 }
 
 /** One pass over the words. The header of a line ends at its first field. */

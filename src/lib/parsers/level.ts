@@ -77,6 +77,8 @@ export interface Key {
   readonly value?: string;
   /** It counts only if it begins with one of these characters. */
   readonly initials?: string;
+  /** It counts only when no other field gives a level, because journald sets it for programs that state their own. */
+  readonly isFallback?: boolean;
   /** It may hold the whole line of another logger. */
   readonly isMessage?: boolean;
 }
@@ -93,7 +95,7 @@ const keyList: readonly (readonly [names: string, key: Key])[] = [
   ['severity.number', { scale: otlp }],
   ['level.no level.number', { scale: python }],
   ['level.value', { scale: log4j }],
-  ['priority', { scale: levelOfSyslog, initials: 'P' }],
+  ['priority', { scale: levelOfSyslog, initials: 'P', isFallback: true }],
   ['facility short.message', { shows: Format.syslog }],
   ['version', { shows: Format.gelf, value: '1.1' }],
   ['provider.name', { shows: Format.windows }],
@@ -199,9 +201,10 @@ export class StatedLevel {
   #scale: Key['scale'];
   #number = 0;
   #formats = 0;
+  #fallback: Level | undefined;
 
   clear(): void {
-    this.#name = this.#scale = undefined;
+    this.#name = this.#scale = this.#fallback = undefined;
     this.#rank = noRank;
     this.#formats = 0;
   }
@@ -226,7 +229,8 @@ export class StatedLevel {
     const isBetter =
       this.#scale === undefined || key.rank === undefined || this.#scale(this.#number, this.#formats) === undefined;
     const number = key.scale !== undefined && isBetter ? numberAt(bytes, start, end) : -1;
-    if (number >= 0) {
+    if (key.isFallback) this.#fallback = key.scale?.(number, 0);
+    else if (number >= 0) {
       this.#scale = key.scale;
       this.#number = number;
     }
@@ -236,7 +240,11 @@ export class StatedLevel {
   level(): Level | undefined {
     if (this.#name !== undefined && (this.#needs & ~this.#formats) === 0) return this.#name;
     // Serilog's compact format leaves out the level Information.
-    return this.#scale?.(this.#number, this.#formats) ?? (this.#formats & Format.serilog ? 'info' : undefined);
+    return (
+      this.#scale?.(this.#number, this.#formats) ??
+      this.#fallback ??
+      (this.#formats & Format.serilog ? 'info' : undefined)
+    );
   }
 }
 

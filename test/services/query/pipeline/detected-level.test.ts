@@ -72,6 +72,9 @@ it.each([
   ['warn', '[W 260314 06:00:00 web:9] error'],
   ['info', '[06:00:00] [main/INFO]: error'],
   ['error', '<3>no info'],
+  ['error', JSON.stringify({ log: '06:00:00\tERROR\tno info\n' })],
+  ['error', JSON.stringify({ log: '\u001b[31mERROR\u001b[0m no info\n' })],
+  ['error', JSON.stringify({ log: 'msg="no info" level="error"\n' })],
   ['error', '[HTTP] ERROR closed'],
   ['error', "{'msg': 'no INFO', 'levelname': 'ERROR'}"],
   ['error', 'ERROR cannot send {"level":30}'],
@@ -80,6 +83,11 @@ it.each([
   ['unknown', '06:00:00 I think that all is FINE'],
 ])('%s is the level of %s', (level, line) => {
   expect(detectLevel(recordOf(line))).toBe(level);
+});
+
+it("prefers a logger's number to the priority that journald gave its line", () => {
+  const levelOf = (level: string): string => detectLevel(recordOf('', {}, { level, PRIORITY: '6' }));
+  expect([levelOf('50'), levelOf('2')]).toEqual(['error', 'info']);
 });
 
 it('finds a level behind a long message', () => {
