@@ -143,7 +143,8 @@ const areas = {
     ],
   },
   collect: {
-    tailer: [...basics, 'content', 'zstd', 'client'],
+    sending: [...basics, 'records', 'client'],
+    tailer: [...basics, 'records', 'parsers', 'sending', 'content', 'zstd', 'client'],
     agent: [
       ...basics,
       'records',
@@ -151,6 +152,7 @@ const areas = {
       'kubernetes',
       'proto',
       'client',
+      'sending',
       'tailer',
       'parsers',
       'pipelines',

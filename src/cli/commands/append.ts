@@ -2,7 +2,8 @@ import { devNull } from 'node:os';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { Labels, LogboomClient } from '../../client/index.js';
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import type { Labels, LogboomClient, StreamInfo } from '../../client/index.js';
 import { historyOf, isAbsence } from '../../collect/tailer/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
@@ -18,9 +19,11 @@ import { NameArgument } from '../common/name-arguments.js';
 import { Progress } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
 import type { InputSource } from '../input/sources.js';
+import { lineTimesOf, parseTimeZone, timeCounter, timeHinter } from '../input/times.js';
+import type { TimeOptions } from '../input/times.js';
 import { AppendTotals } from '../input/totals.js';
 
-interface AppendCommandOptions extends CommonOptions {
+interface AppendCommandOptions extends CommonOptions, TimeOptions {
   readonly follow?: boolean;
   readonly producer?: string;
   readonly key?: string;
@@ -47,16 +50,21 @@ their order. Otherwise batches are spread over the shards round-robin.
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
 to UTF-8. Both are recognized by the first bytes, not by the file name.
 
+With --time auto, each record gets the time that its line states, so that it is
+found by that time. dmy, mdy and ymd also give the order of dates such as
+03/04/2026. Without --time, the topic's setting applies.
+
 With --producer, repeating the command appends only the missing lines, even
-after a crash or any number of rotations. The checkpoint is kept in --state-dir
-($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A last line without LF may
-be unfinished, so it is left for the next run unless you give --complete.
+after a crash or any number of rotations. The position is stored with the
+records, and a copy in --state-dir ($XDG_STATE_HOME/logboom or
+~/.local/state/logboom). A last line without LF may be unfinished, so it is
+left for the next run unless you give --complete.
 
 With --follow, the files are followed as they grow and are rotated, until
 Ctrl-C. The command waits for a missing file and for an unreachable server.
 
 Examples:
-  logboom append web access.log
+  logboom append web access.log --time auto
   logboom append web access.log.2.gz access.log.1 access.log --producer web-1
   logboom append old export.txt --encoding latin1 --long-lines cut
   logboom append web access.log --attribute host=web-1 --attribute env=prod
@@ -72,9 +80,13 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .argument('[files...]', 'files to read; - or none for standard input')
     .option('-f, --follow', 'keep appending as the files grow, until interrupted')
     .option('-p, --producer <id>', 'producer id; appends each line exactly once, even across runs')
+    .addOption(
+      new Option('--time <mode>', 'take the time of each record from its line').choices([...timeModes, 'none']),
+    )
+    .option('--time-zone <zone>', 'zone of times that name none, such as Europe/Berlin', parseTimeZone)
     .option('--key <key>', 'append to the shard of this key')
     .option('--attribute <key=value>', 'label for every record; can be repeated', addLabel)
-    .option('--state-dir <dir>', 'with --producer: where checkpoints are kept')
+    .option('--state-dir <dir>', 'with --producer: where local checkpoints are kept')
     .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
     .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
     .addOption(
@@ -126,13 +138,19 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     onResumption: () => notice(palette.green('resumed')),
   };
   const reading = { encoding, binary, longLines, complete: complete || files.at(-1) === devNull, onNotice: notice };
-  const settings = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...retryPolicy };
+  // They follow the summary, and must not bury an error. A follower has no end to wait for.
+  const hints: string[] = [];
+  const onHint = (hint: string): void => (follow ? notice(hint) : void hints.push(hint));
+  const common = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...retryPolicy };
   const startedMs = performance.now();
   let failed = false;
   try {
     await withClient(options, async (client) => {
-      const create = (): Promise<void> => createIfMissing(client, stream, signal);
-      if (options.create) await withRetries(create, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
+      const describe = (): Promise<StreamInfo> => describeOrCreate(client, stream, options.create, signal);
+      const topic = await withRetries(describe, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
+      const times = lineTimesOf(options, topic);
+      const hinter = options.time === undefined && !binary ? timeHinter(onHint) : undefined;
+      const settings = { ...common, times, onLine: times ? timeCounter(times, totals, notice) : hinter };
       if (options.progress && options.output === 'text') progress.start();
       if (history) await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
       else await appendLines(client, stream, sources, settings, totals);
@@ -159,15 +177,21 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
       `at least ${formatBytes(totals.lostBytes)} of the input could no longer be read; everything else was appended`,
       'Keep rotated files next to the log until a run has read them. The next run continues normally.',
     );
+  for (const hint of hints) context.note(hint);
 }
 
 /** Asked first: a token that may append to what is there need not be one that may create. */
-async function createIfMissing(client: LogboomClient, stream: string, signal: AbortSignal): Promise<void> {
+async function describeOrCreate(
+  client: LogboomClient,
+  stream: string,
+  mayCreate: boolean,
+  signal: AbortSignal,
+): Promise<StreamInfo> {
   try {
-    await client.streams.get(stream, { signal });
+    return await client.streams.get(stream, { signal });
   } catch (error) {
-    if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-    await client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
+    if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    return client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
       const hint = `${stream} does not exist yet. Run \`logboom topic create ${stream}\` with a token that has the admin right.`;
       if (isLogboomError(refusal, 'PERMISSION_DENIED')) setHint(refusal, hint);
       throw refusal;
@@ -225,6 +249,7 @@ async function report(
 ): Promise<void> {
   const { appendedRecords: records, appendedBytes: bytes, firstSeq, lastSeq } = totals.stored;
   const { shards, skipped, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes } = totals;
+  const { linesWithoutTime, markedLines } = totals;
   const seconds = elapsedMs / 1000;
   if (context.format === 'json') {
     const producer = options.producer;
@@ -242,10 +267,12 @@ async function report(
     };
     const longLines = totals.longLines.length > 0 ? totals.longLines : undefined;
     const losses = totals.losses.length > 0 ? totals.losses : undefined;
-    const unusual = Object.entries({ leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes }).filter(
-      ([, count]) => count > 0,
+    const marks = markedLines > 0 ? totals.marks : undefined;
+    const counts = { leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes };
+    const unusual = Object.entries({ ...counts, linesWithoutTime, markedLines }).filter(([, count]) => count > 0);
+    await context.output.write(
+      toJsonLine({ ...summary, ...rates, ...Object.fromEntries(unusual), longLines, losses, marks }),
     );
-    await context.output.write(toJsonLine({ ...summary, ...rates, ...Object.fromEntries(unusual), longLines, losses }));
     return;
   }
   const { palette } = context;
@@ -261,6 +288,8 @@ async function report(
   if (longLinesSkipped > 0) parts.push(`${plural(longLinesSkipped, 'long line')} skipped`);
   if (longLinesCut > 0) parts.push(`${plural(longLinesCut, 'long line')} cut`);
   if (unconvertedLines > 0) parts.push(`${plural(unconvertedLines, 'line')} not converted`);
+  if (linesWithoutTime > 0) parts.push(`${plural(linesWithoutTime, 'line')} without a time`);
+  if (markedLines > 0) parts.push(`${plural(markedLines, 'line')} marked with parse_error`);
   if (lostBytes > 0) parts.push(`at least ${formatBytes(lostBytes)} lost`);
   await context.output.write(`${parts.join(', ')}\n`);
   if (leftBytes === 0) return;

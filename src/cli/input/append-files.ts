@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { noCheckpoints } from '../../collect/tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../collect/tailer/events.js';
 import type { Loss, TailerEvent } from '../../collect/tailer/events.js';
+import { lineBytesMaxWith } from '../../collect/tailer/line-times.js';
 import type { History } from '../../collect/tailer/paths.js';
 import { withRetries, StreamSink } from '../../collect/tailer/stream-sink.js';
 import { tailFiles } from '../../collect/tailer/tailer.js';
@@ -31,7 +31,7 @@ export async function appendFiles(
   options: AppendFilesOptions,
   totals: AppendTotals,
 ): Promise<void> {
-  const { producerId = `auto-${randomUUID()}`, follow, signal, onNotice } = options;
+  const { producerId = `auto-${randomUUID()}`, follow, signal, times, onLine, onNotice } = options;
   const giveUpAfterMs = follow ? Infinity : 60_000;
   const source = { producerId: options.producerId, key: options.key, labels: options.labels };
   const { stream, shard, shardCount, topicEpoch } = await withRetries(
@@ -39,13 +39,15 @@ export async function appendFiles(
     { ...options, giveUpAfterMs: follow ? Infinity : 0 },
     signal,
   );
-  const sink = await StreamSink.open(client, { ...options, stream, producerId, giveUpAfterMs });
+  const isResumable = options.producerId !== undefined;
+  const sink = await StreamSink.of(client, { ...options, isResumable, stream, producerId, giveUpAfterMs });
   totals.stored = sink;
   // The topic's: a producer that the server has forgotten may get another shard, and must not read its files anew.
   const key = shard === 0 ? sink.key : { ...sink.key, stream: topic, streamEpoch: topicEpoch };
-  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(client, key, options);
+  const checkpoints = isResumable ? await openCheckpoints(client, key, options) : undefined;
   // Messages name a file as the user did.
-  const nameOf = (file: string): string => paths.find((given) => path.resolve(given) === file) ?? file;
+  const names = new Map(paths.map((given) => [path.resolve(given), given]));
+  const nameOf = (file: string): string => names.get(file) ?? file;
   try {
     await tailFiles(
       {
@@ -58,8 +60,16 @@ export async function appendFiles(
         encoding: options.encoding,
         binary: options.binary,
         isComplete: options.complete,
+        times,
+        onLine: (line, file, lineNumber, hasTime) => onLine?.(line, nameOf(file), lineNumber, hasTime),
         judgeLine: (line, file, lineNumber) =>
-          admitLine(line, { file: nameOf(file), line: lineNumber }, sink.lineBytesMax, options, totals),
+          admitLine(
+            line,
+            { file: nameOf(file), line: lineNumber },
+            lineBytesMaxWith(times, sink.lineBytesMax),
+            options,
+            totals,
+          ),
         contentFailure: (error, file, lines) => contentFailure(error, nameOf(file), lines) as Error,
         onEvent: (event) => {
           const file = nameOf(event.file);

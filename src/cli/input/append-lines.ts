@@ -4,12 +4,15 @@ import { shardName } from '../../lib/base/shards.js';
 import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../../client/index.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import { MismatchError } from '../../collect/tailer/events.js';
+import { lineBytesMaxWith, markKey } from '../../collect/tailer/line-times.js';
+import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import { admitLine, contentFailure } from './content.js';
 import type { LongLinePolicy } from './content.js';
 import type { InputSource } from './sources.js';
+import type { LineObserver } from './times.js';
 import { storedBy, usedShards } from './totals.js';
 import type { AppendTotals } from './totals.js';
 
@@ -24,6 +27,9 @@ export interface AppendLinesOptions {
   readonly longLines: LongLinePolicy;
   /** The user says that the last line of the last source is whole, also without LF. */
   readonly complete: boolean;
+  /** With this, records get the times of their lines. */
+  readonly times?: LineTimes | undefined;
+  readonly onLine?: LineObserver | undefined;
   readonly onNotice: (message: string) => void;
   /** Aborts to end in good order: what was read is appended. */
   readonly signal: AbortSignal;
@@ -49,7 +55,7 @@ export async function appendLines(
   // A new epoch fences what an earlier run, killed a moment ago, may still have in flight.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
-  const lineBytesMax = lineBytesMaxOf(await client.cluster.limits(), labels);
+  const lineBytesMax = lineBytesMaxWith(options.times, lineBytesMaxOf(await client.cluster.limits(), labels));
   const appender = await client.topicAppender(topic, {
     producer,
     key,
@@ -98,19 +104,29 @@ interface Run {
 /** @param toEnd whether an incomplete last line is a record once the source ends */
 async function appendSource(source: InputSource, toEnd: boolean, run: Run): Promise<void> {
   const { appender, stored, lineBytesMax, options, totals } = run;
-  const { encoding, binary, signal } = options;
+  const { encoding, binary, signal, times, onLine } = options;
   const reader = new LineReader({ lineBytesMax, encoding, binary });
   const take = (): void => {
     const isUsual = reader.oversizeBytes === 0 && reader.warning === undefined;
     if (!isUsual && !admitLine(reader, { file: source.name, line: reader.lineNumber }, lineBytesMax, options, totals))
       return;
-    if (stored.isPassed) return appender.enqueueBytes(reader.buffer, reader.start, reader.end);
-    stored.pass(reader, source.name, reader.lineNumber);
-    if (stored.isPassed) totals.skipped = stored.count;
+    // Also in a line that is stored, because the next one may continue it.
+    const timestampNanos = times?.find(reader)?.nanos;
+    if (!stored.isPassed) {
+      stored.pass(reader, source.name, reader.lineNumber);
+      if (stored.isPassed) totals.skipped = stored.count;
+      return;
+    }
+    const { buffer, start, end } = reader;
+    const attributes = times?.problem === undefined ? undefined : { [markKey]: times.problem };
+    if (timestampNanos === undefined && attributes === undefined) appender.enqueueBytes(buffer, start, end);
+    else appender.enqueue({ value: buffer.subarray(start, end), timestampNanos, attributes });
+    onLine?.(reader, source.name, reader.lineNumber, timestampNanos !== undefined);
   };
   try {
     for await (const chunk of source.chunks(signal)) {
       totals.readBytes += chunk.length;
+      times?.select(source.name, source.modifiedMs);
       reader.push(chunk);
       while (reader.next()) {
         if (appender.full) await appender.ready();

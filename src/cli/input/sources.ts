@@ -14,6 +14,8 @@ export interface InputSource {
   readonly mayGrow: boolean;
   /** Whether it can be read again at any offset, under its name. */
   readonly isRegularFile: boolean;
+  /** When a file was last written. */
+  readonly modifiedMs?: number | undefined;
   /** A chunk is valid until the next one is asked for. */
   chunks(signal: AbortSignal): AsyncIterable<Buffer>;
 }
@@ -35,6 +37,7 @@ export async function fileSource(path: string, binary: boolean): Promise<InputSo
     name: path,
     totalBytes: isPlainFile ? facts.size : undefined,
     mayGrow: isPlainFile,
+    modifiedMs: facts.isFile() ? facts.mtimeMs : undefined,
     // Those of the kernel have no size, and a redirected standard input may have no name.
     isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
     chunks: (signal) => contentOf(readFile(path, signal), binary, signal),

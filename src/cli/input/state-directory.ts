@@ -30,8 +30,8 @@ export async function openCheckpoints(
     const problem = `checkpoints cannot be written: ${(error as Error).message}`;
     if (stateDir !== undefined)
       throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
-    // A job in a read-only container, or on a full disk, still runs. Each batch tries again.
-    if (!isTold) onNotice(`${problem}; without a --state-dir the next run cannot resume after a rotation`);
+    // A job in a read-only container, or on a full disk, still runs. Each save tries again.
+    if (!isTold) onNotice(`${problem}; without a --state-dir the next run relies on what the server remembers`);
     isTold = true;
   };
   let directory: string;
@@ -51,6 +51,6 @@ export async function openCheckpoints(
   );
   return {
     load: () => file.load().catch(onFailure),
-    save: (checkpoint, isDue) => file.save(checkpoint, isDue).catch(onFailure),
+    save: (checkpoint) => file.save(checkpoint).catch(onFailure),
   };
 }

@@ -51,6 +51,11 @@ export class AppendTotals implements TailerTotals {
   readonly longLines: { file: string; line: number; bytes: number }[] = [];
   /** Lines that are not valid in their encoding. */
   unconvertedLines = 0;
+  /** Lines in which a time was looked for, and that have none. */
+  linesWithoutTime = 0;
+  /** Lines that are stored with `parse_error`, and the first of them. */
+  markedLines = 0;
+  readonly marks: { file: string; line: number; problem: string }[] = [];
   /** Bytes that are known to be lost, and the first losses. */
   lostBytes = 0;
   readonly losses: { file: string; cause: string; bytes: number }[] = [];

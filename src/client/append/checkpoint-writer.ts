@@ -33,6 +33,8 @@ export interface CheckpointWriterOptions {
   /** How long to go on while nothing is stored; 60,000 ms by default. */
   readonly giveUpAfterMs?: number | undefined;
   readonly fencingToken?: string | undefined;
+  /** For batches that say that they have no label sets. Without it, every batch gets the codec with labels. */
+  readonly codec?: 'zstd' | 'none' | undefined;
   /** Closes the writer: what is pending is rejected with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** As of an appender. */
@@ -47,15 +49,18 @@ export interface EncodedRecords {
   /** A `RecordSet`, with or without label sets. */
   readonly payload: Uint8Array;
   readonly recordCount: number;
+  readonly hasLabelSets?: boolean;
 }
 
-export interface CheckpointWriterSetup extends CheckpointWriterOptions {
+export interface CheckpointWriterSetup<KnownLimits = CheckpointingLimits> extends CheckpointWriterOptions {
   readonly calls: SessionCalls;
   readonly compressor: ClientCompressor;
   readonly stream: string;
   readonly producerId: string;
   readonly saved: ProducerCheckpoint;
-  readonly limits: CheckpointingLimits;
+  readonly limits: KnownLimits;
+  /** Only records are sent. */
+  readonly isPlain?: boolean;
   readonly onEnd: () => void;
 }
 
@@ -68,16 +73,19 @@ interface PendingBatch extends OutgoingBatch {
  * Pipelines the batches of one producer, each with a change of its checkpoint. They are stored in the order they were given, none
  * twice and none left out. The first failure is final: open another writer, and go on from what that has `saved`.
  */
-export class CheckpointWriter {
+export class CheckpointWriter<KnownLimits = CheckpointingLimits> {
   /** What the server had when this writer took over. */
   readonly saved: ProducerCheckpoint;
-  readonly limits: CheckpointingLimits;
-  readonly #setup: CheckpointWriterSetup;
+  readonly limits: KnownLimits;
+  /** The positions of the first and the last record that it has stored. */
+  firstSeq: number | undefined;
+  lastSeq: number | undefined;
+  readonly #setup: CheckpointWriterSetup<KnownLimits>;
   readonly #session: AppendSession<PendingBatch>;
   #nextRecordNumber: number;
   #version: number;
 
-  constructor(setup: CheckpointWriterSetup) {
+  constructor(setup: CheckpointWriterSetup<KnownLimits>) {
     const { stream, saved, inFlightBatchesMax = 4, giveUpAfterMs = 60_000 } = setup;
     this.#setup = setup;
     this.saved = saved;
@@ -88,7 +96,10 @@ export class CheckpointWriter {
       setup.calls,
       { stream, idempotent: true, inFlightBatchesMax, giveUpAfterMs, gatherBytes: 64 * 1024, idleMsMax: 30_000 },
       {
-        stored: (batch) => batch.resolve(),
+        stored: (batch, { firstSeq, lastSeq }) => {
+          if (batch.payloadBytes > 0) [this.firstSeq, this.lastSeq] = [this.firstSeq ?? firstSeq, lastSeq];
+          batch.resolve();
+        },
         failed: (batch, error) => {
           batch.reject(error);
           this.close(error);
@@ -119,7 +130,7 @@ export class CheckpointWriter {
    */
   send(records: EncodedRecords | undefined, edit: CheckpointEdit = {}): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { stream, producerId, fencingToken } = this.#setup;
+      const { stream, producerId, fencingToken, isPlain } = this.#setup;
       const { payload, recordCount = 0 } = records ?? {};
       const checkpoint = changeMessage({ ...edit, version: this.#version + 1 });
       const producer = { id: producerId, epoch: this.saved.epoch, firstRecordNumber: this.#nextRecordNumber };
@@ -133,13 +144,17 @@ export class CheckpointWriter {
         resolve,
         reject,
       };
-      const encode = (checkpointedBatch: RecordBatchMessage | undefined): void => {
+      const encode = (message: RecordBatchMessage | undefined): void => {
         const conditions = { fencingToken, expectedEpoch: this.saved.streamEpoch, expectedNextSeq: undefined };
-        const append = { stream, producer, checkpoint, checkpointedBatch, batch: undefined, ...conditions };
+        const content = isPlain
+          ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
+          : { checkpoint, checkpointedBatch: message, batch: undefined };
+        const append = { stream, producer, ...content, ...conditions };
         batch.request = sessionAppend.encode({ requestId, append });
       };
+      const codec = Codec[(records?.hasLabelSets === false && this.#setup.codec) || 'zstdLabels'];
       if (payload === undefined || recordCount === 0) encode(undefined);
-      else this.#compress(payload, (frame) => encode(compressedBatch(frame, recordCount, payload.length)));
+      else this.#compress(codec, payload, (bytes) => encode(batchMessage(codec, bytes, recordCount, payload.length)));
       this.#session.offer(batch);
     });
   }
@@ -153,12 +168,12 @@ export class CheckpointWriter {
 
   readonly #onAbort = (): void => this.close(abortError(this.#setup.signal as AbortSignal));
 
-  #compress(payload: Uint8Array, done: (frame: Uint8Array) => void): void {
+  #compress(codec: Codec, payload: Uint8Array, done: (frame: Uint8Array) => void): void {
     const { compressor } = this.#setup;
-    const frame = compressor.compressNow(payload);
+    const frame = codec === Codec.none ? payload : compressor.compressNow(payload);
     if (frame) return done(frame);
     compressor
-      .compress(Codec.zstdLabels, payload)
+      .compress(codec, payload)
       // The server takes it as it is; only bytes are lost.
       .catch(() => storedZstdFrame(payload))
       .then(done)
@@ -169,7 +184,13 @@ export class CheckpointWriter {
   }
 }
 
-function compressedBatch(frame: Uint8Array, recordCount: number, uncompressedBytes: number): RecordBatchMessage {
-  const compressed = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
-  return { codec: Codec.zstdLabels, recordCount, uncompressedBytes, compressed, records: undefined };
+function batchMessage(
+  codec: Codec,
+  bytes: Uint8Array,
+  recordCount: number,
+  uncompressedBytes: number,
+): RecordBatchMessage {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const [records, compressed] = codec === Codec.none ? [buffer, undefined] : [undefined, buffer];
+  return { codec, recordCount, uncompressedBytes, compressed, records };
 }

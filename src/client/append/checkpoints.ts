@@ -1,7 +1,12 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import { methods } from '../../lib/proto/methods.js';
 import { CheckpointWriter } from './checkpoint-writer.js';
-import type { CheckpointingLimits, CheckpointWriterOptions, ProducerCheckpoint } from './checkpoint-writer.js';
+import type {
+  CheckpointingLimits,
+  CheckpointWriterOptions,
+  CheckpointWriterSetup,
+  ProducerCheckpoint,
+} from './checkpoint-writer.js';
 import type { SessionCalls } from './session-calls.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
@@ -9,7 +14,7 @@ import { abortError, expectListeners } from '../common/retry.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange } from '../wire/checkpoint-change.js';
-import type { Cluster } from '../admin/cluster.js';
+import type { Cluster, Limits } from '../admin/cluster.js';
 import { bounds } from '../admin/streams.js';
 
 export interface CheckpointOptions extends CallOptions {
@@ -30,7 +35,7 @@ interface CheckpointsSetup {
   readonly compressor: ClientCompressor;
   readonly cluster: Cluster;
   /** Those that are open; the client closes them. */
-  readonly writers: Set<CheckpointWriter>;
+  readonly writers: Set<Pick<CheckpointWriter, 'close'>>;
 }
 
 /** Two that take over at the same time must not draw the same epoch. Epochs last for billions of such steps. */
@@ -38,7 +43,7 @@ const epochStepMax = 2 ** 20;
 
 /**
  * The checkpoints of producers; `client.checkpoints`. A checkpoint is a map that changes atomically with its producer's appends.
- * Every call throws FEATURE_LEVEL_UNSUPPORTED below feature level 2.
+ * Every call but `plainWriter` throws FEATURE_LEVEL_UNSUPPORTED below feature level 2.
  */
 export class Checkpoints {
   readonly #setup: CheckpointsSetup;
@@ -80,7 +85,7 @@ export class Checkpoints {
     await checkpointingLimits(this.#setup.cluster, options);
     const how = { ...bounds(options), stream, idempotent: true };
     const before = await this.#connection.unary(methods.GetProducer, { stream, producerId }, how);
-    const epoch = before.epoch + 1 + Math.floor(this.#connection.options.random() * epochStepMax);
+    const epoch = this.#epochAfter(before.epoch);
     const { fencingToken, expectedEpoch = before.streamEpoch } = options;
     await this.#connection.unary(
       methods.FenceProducer,
@@ -108,18 +113,49 @@ export class Checkpoints {
 
   /** Takes over as {@link takeOver} does, for one who encodes batches by itself and sends several at a time. */
   async writer(stream: string, producerId: string, options: CheckpointWriterOptions = {}): Promise<CheckpointWriter> {
-    const { calls, compressor, writers } = this.#setup;
+    const { compressor } = this.#setup;
     const { signal, fencingToken } = options;
     expectListeners(signal);
     // Its owner cuts batches by them, and may be here because they were lowered.
     const limits = await checkpointingLimits(this.#setup.cluster, { signal }, true);
     const [saved] = await Promise.all([this.takeOver(stream, producerId, { signal, fencingToken }), compressor.load()]);
+    return this.#open({ ...options, stream, producerId, saved, limits });
+  }
+
+  /** A writer that neither reads nor changes a checkpoint, for any feature level. Its first append fences earlier runs. */
+  async plainWriter(
+    stream: string,
+    producerId: string,
+    options: CheckpointWriterOptions = {},
+  ): Promise<CheckpointWriter<Limits>> {
+    const { signal } = options;
+    expectListeners(signal);
+    const [producer, limits] = await Promise.all([
+      this.#connection.unary(methods.GetProducer, { stream, producerId }, { signal, stream, idempotent: true }),
+      this.#setup.cluster.limits({ signal }),
+      this.#setup.compressor.load(),
+    ]);
+    const { known, nextRecordNumber, streamEpoch } = producer;
+    const epoch = this.#epochAfter(producer.epoch);
+    const saved = { entries: new Map<string, Buffer>(), version: 0, known, epoch, nextRecordNumber, streamEpoch };
+    return this.#open({ ...options, stream, producerId, saved, limits, isPlain: true });
+  }
+
+  #epochAfter(epoch: number): number {
+    return epoch + 1 + Math.floor(this.#connection.options.random() * epochStepMax);
+  }
+
+  async #open<KnownLimits>(
+    setup: Omit<CheckpointWriterSetup<KnownLimits>, 'calls' | 'compressor' | 'onEnd'>,
+  ): Promise<CheckpointWriter<KnownLimits>> {
+    const { calls, compressor, writers } = this.#setup;
+    const { stream, signal } = setup;
     // A session stays where it is opened until it is at rest.
     await this.#connection.ready(stream);
     if (signal?.aborted) throw abortError(signal);
     if (this.#connection.closed) throw new ClientError('CLOSED', 'the client is closed');
     const onEnd = (): void => void writers.delete(writer);
-    const writer = new CheckpointWriter({ ...options, calls, compressor, stream, producerId, saved, limits, onEnd });
+    const writer = new CheckpointWriter({ ...setup, calls, compressor, onEnd });
     writers.add(writer);
     return writer;
   }

@@ -1,22 +1,63 @@
 import { createHash, randomInt, randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { Batch } from './batch.js';
+import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { TakenOverError } from './events.js';
 import { isAbsence } from './paths.js';
-import type { TrackedFiles } from './tracker.js';
+import type { FilesPosition } from './position.js';
 
-/**
- * Written before its batch is sent. Whether a crash came before or after the batch was stored, the next run sends the same
- * lines under the same numbers, and goes on from the same positions, even if the files are gone by then.
- */
+/** The local checkpoint. With its lines the next run can send what the server lacks, even if the files are gone by then. */
 export interface TailerCheckpoint {
-  /** The record number of the batch's first line. */
+  /** The record number of the first of `lines`. */
   readonly firstNumber: number;
-  /** Empty once everything is acknowledged. */
-  readonly batch: Batch;
-  /** Positions behind the batch. */
-  readonly files: TrackedFiles;
+  readonly lines: SavedLines;
+  /** The position behind the lines. */
+  readonly files: FilesPosition;
+}
+
+/** Two lists in which each item follows its length: the values of lines, and their other encoded fields. */
+export class SavedLines {
+  readonly values = new ByteBuffer(0);
+  /** It ends with the last line that has any. */
+  readonly fields = new ByteBuffer(0);
+  #linesWithoutFields = 0;
+
+  constructor(values: Buffer = Buffer.alloc(0), fields: Buffer = Buffer.alloc(0)) {
+    this.values.reserve(values.length);
+    this.values.copy(values, 0, values.length);
+    this.fields.reserve(fields.length);
+    this.fields.copy(fields, 0, fields.length);
+  }
+
+  add(source: Buffer, start: number, end: number, fieldsStart = end, fieldsEnd = end): void {
+    addItem(this.values, source, start, end);
+    if (fieldsStart === fieldsEnd) this.#linesWithoutFields += 1;
+    else {
+      for (; this.#linesWithoutFields > 0; this.#linesWithoutFields -= 1) addItem(this.fields, source, 0, 0);
+      addItem(this.fields, source, fieldsStart, fieldsEnd);
+    }
+  }
+
+  all(): { value: Buffer; fields: Buffer }[] {
+    const [fields, none] = [itemsOf(this.fields.written), Buffer.alloc(0)];
+    return itemsOf(this.values.written).map((value, index) => ({ value, fields: fields[index] ?? none }));
+  }
+}
+
+function addItem(list: ByteBuffer, source: Buffer, start: number, end: number): void {
+  list.reserve(4 + end - start);
+  list.length = list.bytes.writeUInt32LE(end - start, list.length);
+  list.copy(source, start, end);
+}
+
+function itemsOf(list: Buffer): Buffer[] {
+  const items: Buffer[] = [];
+  for (let start = 4; start <= list.length;) {
+    const end = start + list.readUInt32LE(start - 4);
+    items.push(list.subarray(start, end));
+    start = end + 4;
+  }
+  return items;
 }
 
 export interface Checkpoints {
@@ -25,13 +66,12 @@ export interface Checkpoints {
   /**
    * Durable when it resolves.
    *
-   * @param isDue the former checkpoint stays until this resolves, and is kept if it resolves to false
    * @throws TakenOverError
    */
-  save(checkpoint: TailerCheckpoint, isDue?: Promise<boolean>): Promise<void>;
+  save(checkpoint: TailerCheckpoint): Promise<void>;
 }
 
-/** For a run that nobody will resume. */
+/** For a run that has no place for them. */
 export const noCheckpoints: Checkpoints = { load: () => Promise.resolve(undefined), save: () => Promise.resolve() };
 
 const formatVersion = 1;
@@ -41,7 +81,7 @@ const suffix = '.checkpoint';
 const unusedMs = 24 * 3_600_000;
 const askedMax = 20;
 
-/** One file, replaced atomically: the SHA-256 of the rest, a line of JSON, and the batch. */
+/** One file, replaced atomically: the SHA-256 of the rest, a line of JSON, and the values of the lines. */
 export class CheckpointFile implements Checkpoints {
   readonly #path: string;
   readonly #key: object;
@@ -70,12 +110,14 @@ export class CheckpointFile implements Checkpoints {
     return decoded(bytes);
   }
 
-  async save({ firstNumber, files, batch }: TailerCheckpoint, isDue = Promise.resolve(true)): Promise<void> {
-    const json = Buffer.from(`\n${JSON.stringify({ version: formatVersion, key: this.#key, firstNumber, files })}\n`);
-    const checksum = sha256(json, batch.encoded);
+  async save({ firstNumber, files, lines }: TailerCheckpoint): Promise<void> {
+    const fields = lines.fields.written.toString('base64') || undefined;
+    const json = Buffer.from(
+      `\n${JSON.stringify({ version: formatVersion, key: this.#key, firstNumber, files, fields })}\n`,
+    );
+    const checksum = sha256(json, lines.values.written);
     if (checksum === this.#checksum) return;
-    const temporary = await this.#writeTemporary([Buffer.from(checksum), json, batch.encoded]);
-    if (!(await isDue)) return rm(temporary, { force: true });
+    const temporary = await this.#writeTemporary([Buffer.from(checksum), json, lines.values.written]);
     // A file that was deleted meanwhile is simply written again.
     const found = await this.#checksumOnDisk().catch(absentAs(this.#checksum));
     if (found !== this.#checksum) {
@@ -84,7 +126,7 @@ export class CheckpointFile implements Checkpoints {
     }
     // A missing temporary file proves no takeover: whoever cleans the directory removes it too.
     const isRenamed = await rename(temporary, this.#path).then(() => true, absentAs(false));
-    if (!isRenamed) return this.save({ firstNumber, files, batch });
+    if (!isRenamed) return this.save({ firstNumber, files, lines });
     this.#checksum = checksum;
     // Windows cannot sync a directory.
     if (process.platform === 'win32') return;
@@ -137,11 +179,18 @@ function decoded<Key>(bytes: Buffer): (TailerCheckpoint & { key: Key }) | undefi
   const body = bytes.subarray(checksumLength);
   if (sha256(body) !== bytes.toString('latin1', 0, checksumLength)) return undefined;
   const end = body.indexOf(10, 1);
-  const { version, ...saved } = JSON.parse(body.toString('utf8', 0, end)) as TailerCheckpoint & {
+  const {
+    version,
+    fields = '',
+    ...saved
+  } = JSON.parse(body.toString('utf8', 0, end)) as TailerCheckpoint & {
     key: Key;
     version: number;
+    fields?: string;
   };
-  return version === formatVersion ? { ...saved, batch: new Batch(body.subarray(end + 1)) } : undefined;
+  return version === formatVersion
+    ? { ...saved, lines: new SavedLines(body.subarray(end + 1), Buffer.from(fields, 'base64')) }
+    : undefined;
 }
 
 function sha256(...parts: Buffer[]): string {

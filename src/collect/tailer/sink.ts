@@ -1,29 +1,34 @@
-import type { Batch } from './batch.js';
+import type { LabelSet } from '../../client/append/labels.js';
+import type { BatchWriter } from '../sending/batcher.js';
+
+/** One producer's writer, from the moment that it is opened until its first failure. */
+export interface SinkWriter extends BatchWriter {
+  /** The record number that the server expected next; 0 also when it has forgotten the producer. */
+  readonly nextNumber: number;
+  /** The producer's checkpoint on the server. */
+  readonly saved: ReadonlyMap<string, Buffer>;
+}
 
 /** Where lines go: one producer of one stream. It numbers its records from 0, and stores each number once. */
 export interface Sink {
-  /** The number that the sink expected next when it was opened; 0 also when it has forgotten the producer. */
-  readonly nextNumber: number;
   readonly lineBytesMax: number;
-  /** One call of `send` takes at most so many lines. */
-  readonly batchLinesMax: number;
-  /** The values of one call end with the line that takes them to this size, each counted with four bytes more. */
+  /** A batch ends with the line that takes it to this size. */
   readonly batchBytes: number;
+  readonly labels: LabelSet | undefined;
+  /** Without label sets, which need feature level 2, labels are each record's first attributes. */
+  readonly hasLabelSets: boolean;
+  /** How large the checkpoint may be. Undefined when the server keeps none for this producer. */
+  readonly checkpointLimits: { readonly entries: number; readonly bytes: number } | undefined;
 
-  /**
-   * Stores all values or none, and waits for an absent server. Values that it has under these numbers are not stored again.
-   *
-   * @returns `forgotten` when it expects number 0, because the producer has expired
-   * @throws why they cannot be stored, or the reason of the signal; then they may be stored or not
-   */
-  send(firstNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<'stored' | 'forgotten'>;
+  open(signal: AbortSignal): Promise<SinkWriter>;
 
-  /**
-   * The quick way for several parts: all are in flight at once, each as `send` would send it. It does not wait long for a server.
-   *
-   * @returns how many parts were acknowledged. The others may be stored or not, and `send` tells why.
-   */
-  sendTogether(firstNumber: number, parts: readonly Batch[], signal: AbortSignal): Promise<number>;
+  /** @throws the failure of the last writer, unless another writer can go on after it */
+  reopen(failure: unknown, signal: AbortSignal): Promise<SinkWriter>;
+
+  /** Whether the server takes this run for the producer's newest. */
+  isCurrent(): Promise<boolean>;
+
+  onStored(recordCount: number, valueBytes: number): void;
 
   /** The producer's newest records, oldest first; none when retention has deleted them. */
   lastValues(): Promise<Buffer[]>;

@@ -1,12 +1,12 @@
-import { randomInt } from 'node:crypto';
-import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs } from '../../lib/async/backoff.js';
-import { isLogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { encodeLabels } from '../../client/append/labels.js';
+import type { LabelSet } from '../../client/append/labels.js';
 import { isRetryable } from '../../client/common/errors.js';
-import type { Appender, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
-import type { Batch } from './batch.js';
-import type { Sink } from './sink.js';
+import type { CheckpointWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
+import { TakenOverError } from './events.js';
+import type { Sink, SinkWriter } from './sink.js';
 
 export interface RetryPolicy {
   /** For one call; Infinity waits without end. */
@@ -18,10 +18,12 @@ export interface RetryPolicy {
 export interface StreamSinkOptions extends RetryPolicy {
   readonly stream: string;
   readonly producerId: string;
+  /** A later run may go on with this producer, so its position is worth storing. */
+  readonly isResumable: boolean;
   readonly labels?: Labels | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
-  /** Ends the wait for everything but `send`. */
+  /** Ends the wait for everything but the writer. */
   readonly signal: AbortSignal;
 }
 
@@ -37,15 +39,11 @@ const encodingBytesMax = 6;
 const comparedRecordsMax = 5000;
 /** Shorter interruptions, such as an election, are not worth a notice. */
 const quietMs = 1000;
-/** The caller cuts and bounds the batches, and waits for an absent server. */
-const appenderLimits = {
-  batchBytesMax: Infinity,
-  batchRecordsMax: Infinity,
-  pendingBytesMax: Infinity,
-  pendingRecordsMax: Infinity,
-  inFlightBatchesMax: 8,
-  giveUpAfterMs: 3000,
-};
+const batchBytesMax = 1024 * 1024;
+/** A follower then opens another writer. */
+const writerPatienceMs = 60_000;
+
+const mayPass = (error: unknown): boolean => isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
 /** What labels add to each record where the cluster takes them only as attributes. */
 const labelBytesOf = (labels: Labels | undefined): number => encodeLabels(labels)?.bytes.length ?? 0;
@@ -69,8 +67,7 @@ export async function withRetries<Result>(
       return result;
     } catch (error) {
       const waitedMs = performance.now() - startedMs;
-      const mayPass = isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
-      if (!mayPass || waitedMs >= policy.giveUpAfterMs) throw error;
+      if (!mayPass(error) || waitedMs >= policy.giveUpAfterMs) throw error;
       signal.throwIfAborted();
       if (!isTold && waitedMs >= quietMs) {
         isTold = true;
@@ -82,10 +79,11 @@ export async function withRetries<Result>(
 
 /** A producer of a Logboom stream. */
 export class StreamSink implements Sink {
-  readonly nextNumber: number;
   readonly lineBytesMax: number;
-  readonly batchLinesMax: number;
   readonly batchBytes: number;
+  readonly labels: LabelSet | undefined;
+  readonly hasLabelSets: boolean;
+  readonly checkpointLimits: Limits['checkpoints'];
   /** Whose numbers these are: a checkpoint holds for no other cluster, and for no later stream of the same name. */
   readonly key: SinkKey;
   /** What this sink has stored. */
@@ -95,13 +93,10 @@ export class StreamSink implements Sink {
   lastSeq: number | undefined;
   readonly #client: LogboomClient;
   readonly #options: StreamSinkOptions;
-  readonly #streamEpoch: number;
-  readonly #epoch: number;
-  readonly #lastSeqAtOpen: number | undefined;
-  /** Aborted by the signal that it was opened with. */
-  #appender: Appender | undefined;
+  #writer: CheckpointWriter<Limits> | undefined;
+  #isInterrupted = false;
 
-  static async open(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
+  static async of(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
     const { stream, producerId, signal } = options;
     const [cluster, producer] = await withRetries(
       () => Promise.all([client.cluster.describe({ signal }), client.producer(stream, producerId, { signal })]),
@@ -116,119 +111,95 @@ export class StreamSink implements Sink {
     client: LogboomClient,
     options: StreamSinkOptions,
     { clusterId, limits }: { clusterId: string; limits: Limits },
-    producer: ProducerState,
+    { streamEpoch }: ProducerState,
   ) {
     this.#client = client;
-    this.#options = options;
-    this.#streamEpoch = producer.streamEpoch;
-    // Fences earlier runs. The step is random so that two runs that start together do not get the same epoch.
-    this.#epoch = producer.epoch + randomInt(1, 1001);
-    this.#lastSeqAtOpen = producer.lastSeq;
-    this.nextNumber = producer.nextRecordNumber;
+    // One outage is told once, however many writers it takes.
+    this.#options = {
+      ...options,
+      onInterruption: (error) => {
+        if (!this.#isInterrupted) options.onInterruption(error);
+        this.#isInterrupted = true;
+      },
+      onResumption: () => {
+        if (this.#isInterrupted) options.onResumption();
+        this.#isInterrupted = false;
+      },
+    };
     this.lineBytesMax = lineBytesMaxOf(limits, options.labels);
-    // Halved, because a record's framing may take more than the four bytes that are counted for it.
-    const batchBytes = Math.max(
-      1,
-      Math.min(4 * 1024 * 1024, (limits.batchBytes - limits.recordBytes - encodingBytesMax) / 2),
-    );
-    // Half of a batch is left for the labels of its lines.
-    const labelBytes = labelBytesOf(options.labels);
-    this.batchBytes = labelBytes === 0 ? batchBytes : Math.ceil(batchBytes / 2);
-    this.batchLinesMax = Math.min(limits.batchRecords, Math.max(1, Math.floor(this.batchBytes / labelBytes)));
-    this.key = { clusterId, stream: options.stream, streamEpoch: producer.streamEpoch, producer: options.producerId };
+    // The last line may be of the largest size. Half of the rest is left for the position.
+    this.batchBytes = Math.max(1, Math.min(batchBytesMax, Math.floor((limits.batchBytes - limits.recordBytes) / 2)));
+    this.labels = encodeLabels(options.labels);
+    this.hasLabelSets = limits.labels !== undefined;
+    this.checkpointLimits = options.isResumable ? limits.checkpoints : undefined;
+    this.key = { clusterId, stream: options.stream, streamEpoch, producer: options.producerId };
   }
 
-  async send(
-    firstRecordNumber: number,
-    values: readonly Buffer[],
-    signal: AbortSignal,
-  ): Promise<'stored' | 'forgotten'> {
-    try {
-      await withRetries(() => this.#append(firstRecordNumber, values, signal), this.#options, signal);
-    } catch (error) {
-      const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : NaN;
-      if (isLogboomError(error, 'PRODUCER_GAP') && next === 0) return 'forgotten';
-      if (!isLogboomError(error, 'PRODUCER_OVERLAP') || !(next >= firstRecordNumber + values.length)) throw error;
-      // An attempt whose answer was lost has stored them, and retention has deleted them since. Records that are still there
-      // would have been answered as a repeat: they are another process's.
-      if (await withRetries(() => this.#hasRecords(signal), this.#options, signal)) throw error;
-    }
-    this.appendedRecords += values.length;
-    for (const value of values) this.appendedBytes += value.length;
-    return 'stored';
+  async open(signal: AbortSignal): Promise<SinkWriter> {
+    const { stream, producerId, fencingToken, codec, onInterruption, onResumption } = this.#options;
+    const { checkpoints } = this.#client;
+    const patience = { giveUpAfterMs: writerPatienceMs, onInterruption, onResumption };
+    const options = { fencingToken, codec, signal, inFlightBatchesMax: 8, ...patience };
+    const open = (): Promise<CheckpointWriter<Limits>> =>
+      this.checkpointLimits
+        ? checkpoints.writer(stream, producerId, options)
+        : checkpoints.plainWriter(stream, producerId, options);
+    const writer = (this.#writer = await withRetries(open, this.#options, signal));
+    const { saved, limits } = writer;
+    this.#checkStream(saved);
+    return {
+      nextNumber: saved.nextRecordNumber,
+      saved: saved.entries,
+      limits: { ...limits, changeEntries: limits.checkpoints?.changeEntries ?? 0 },
+      send: (records, edit) => writer.send(records, edit),
+      close: () => writer.close(),
+    };
   }
 
-  async sendTogether(firstNumber: number, parts: readonly Batch[], signal: AbortSignal): Promise<number> {
-    if (this.#appender?.nextRecordNumber !== firstNumber) {
-      this.#appender?.abort();
-      this.#appender = await this.#openAppender(signal).catch(() => undefined);
-    }
-    const appender = this.#appender;
-    if (appender?.nextRecordNumber !== firstNumber) return 0;
-    const { appendedRecords, appendedBytes } = appender;
-    try {
-      let flushed: Promise<void> | undefined;
-      for (const part of parts) {
-        // Filled and flushed in one turn, so that the appender makes one batch of it.
-        part.forEach((buffer, start, end) => appender.enqueueBytes(buffer, start, end));
-        flushed = appender.flush();
-        // The last flush fails too.
-        flushed.catch(() => {});
-        // Lets this part leave while the next is encoded.
-        await turn();
-      }
-      await flushed;
-    } catch {
-      appender.abort();
-      this.#appender = undefined;
-    }
-    this.#notePositions(appender);
-    let records = appender.appendedRecords - appendedRecords;
-    this.appendedRecords += records;
-    this.appendedBytes += appender.appendedBytes - appendedBytes;
-    return parts.filter(({ count }) => (records -= count) >= 0).length;
+  async reopen(failure: unknown, signal: AbortSignal): Promise<SinkWriter> {
+    const isOutage = mayPass(failure) && this.#options.giveUpAfterMs === Infinity;
+    const isForgotten =
+      (isLogboomError(failure, 'PRODUCER_GAP') || isLogboomError(failure, 'CHECKPOINT_MISMATCH')) &&
+      Number(failure.facts['next_record_number']) === 0;
+    // An attempt whose answer was lost may have stored the batch, and retention may have deleted it since.
+    const isOverlap = isLogboomError(failure, 'PRODUCER_OVERLAP');
+    if (!isOutage && !isForgotten && !isOverlap) throw failure;
+    const now = await this.#producer(signal);
+    this.#checkStream(now);
+    const { epoch = 0, nextRecordNumber = 0 } = this.#writer?.saved ?? {};
+    if (now.epoch > epoch || (now.epoch < epoch && now.nextRecordNumber > nextRecordNumber))
+      throw isOutage ? new TakenOverError('another process has appended during the outage') : failure;
+    if (now.nextRecordNumber > nextRecordNumber) this.lastSeq = now.lastSeq;
+    return this.open(signal);
   }
 
-  lastValues(): Promise<Buffer[]> {
+  async isCurrent(): Promise<boolean> {
+    return (await this.#producer(this.#options.signal)).epoch === this.#writer?.saved.epoch;
+  }
+
+  onStored(recordCount: number, valueBytes: number): void {
+    this.appendedRecords += recordCount;
+    this.appendedBytes += valueBytes;
+    this.firstSeq ??= this.#writer?.firstSeq;
+    this.lastSeq = this.#writer?.lastSeq ?? this.lastSeq;
+    this.#options.onResumption();
+  }
+
+  async lastValues(): Promise<Buffer[]> {
     const { stream, signal } = this.#options;
-    const lastSeq = this.lastSeq ?? this.#lastSeqAtOpen;
+    const { lastSeq } = await this.#producer(signal);
     return withRetries(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
   }
 
-  async #append(firstRecordNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<void> {
-    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
-    const producer = { id, epoch: this.#epoch, firstRecordNumber };
-    const options = { producer, labels, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
-    this.#notePositions(await this.#client.append(stream, values, options));
-  }
-
-  #notePositions({ firstSeq, lastSeq }: Pick<Appender, 'firstSeq' | 'lastSeq'>): void {
-    this.firstSeq ??= firstSeq;
-    if (lastSeq !== undefined) this.lastSeq = Math.max(lastSeq, this.lastSeq ?? lastSeq);
-  }
-
-  async #openAppender(signal: AbortSignal): Promise<Appender | undefined> {
-    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
-    const producer = { id, epoch: this.#epoch };
-    const appender = await this.#client.appender(stream, {
-      producer,
-      labels,
-      fencingToken,
-      codec,
-      signal,
-      ...appenderLimits,
-    });
-    // It is bound to the stream of that name as it is now, which may be a later one.
-    const state = await this.#client.producer(stream, id, { signal }).catch(() => undefined);
-    if (state?.streamEpoch === this.#streamEpoch) return appender;
-    appender.abort();
-    return undefined;
-  }
-
-  async #hasRecords(signal: AbortSignal): Promise<boolean> {
+  #producer(signal: AbortSignal): Promise<ProducerState> {
     const { stream, producerId } = this.#options;
-    const { lastSeq } = await this.#client.producer(stream, producerId, { signal });
-    return (await lastValuesOf(this.#client, stream, lastSeq, signal)).length > 0;
+    return withRetries(() => this.#client.producer(stream, producerId, { signal }), this.#options, signal);
+  }
+
+  #checkStream({ streamEpoch }: { readonly streamEpoch: number }): void {
+    if (streamEpoch === this.key.streamEpoch) return;
+    const message = `The stream ${JSON.stringify(this.key.stream)} was restored or created again; run the command again.`;
+    throw new LogboomError('STREAM_EPOCH_MISMATCH', message);
   }
 }
 

@@ -1,16 +1,19 @@
 /** Sends every line of some log files once: through rotations, restarts and outages. */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert, InvariantViolation } from '../../lib/base/assert.js';
-import { Batch } from './batch.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { writeAttributes, writeTimestampWords } from '../../lib/records/writer.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineReaderOptions } from '../../lib/content/line-reader.js';
-import { batchBytes, Delivery, partsMax } from './delivery.js';
+import { Delivery } from './delivery.js';
 import type { TailerEvent } from './events.js';
 import type { Generation, GenerationRecord } from './generation.js';
+import { lineBytesMaxWith, markKey } from './line-times.js';
+import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
+import type { FilesPosition } from './position.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
 import { Reading } from './reading.js';
 import type { Sink } from './sink.js';
@@ -23,7 +26,12 @@ export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 
   /** Which rotated files are passed over when a path is new. Default: all that are there at the start. */
   readonly history?: History;
   readonly sink: Sink;
-  readonly checkpoints: Checkpoints;
+  /** Undefined for a run that nobody will resume. */
+  readonly checkpoints: Checkpoints | undefined;
+  /** With this, records get the times of their lines. */
+  readonly times?: LineTimes | undefined;
+  /** Told of each line that is sent, after `times` has looked at it. */
+  readonly onLine?: (line: LineReader, file: string, lineNumber: number, hasTime: boolean) => void;
   /** Go on until the signal aborts, rather than to the end of the files. */
   readonly follow: boolean;
   /** Without `follow`: the last file is complete too, so that its end ends a line. */
@@ -70,21 +78,27 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
   const delivery = new Delivery(options.sink, options.checkpoints, givingUp.signal);
   const run = new Run(options, delivery, totals);
   try {
-    await run.start(await delivery.resume());
-    await run.toEnd();
+    const { files, hasLocalCopy } = await delivery.resume();
+    if (await run.start(files, hasLocalCopy)) await run.toEnd();
   } catch (error) {
-    if (!givingUp.signal.aborted || error instanceof InvariantViolation) throw error;
-    totals.unsentLines = delivery.pendingLines + run.batch.count;
+    if (!givingUp.signal.aborted || error instanceof InvariantViolation) {
+      await delivery.close().catch(() => {});
+      throw error;
+    }
+    totals.unsentLines = delivery.pendingLines;
   } finally {
     signal.removeEventListener('abort', onStop);
     clearTimeout(grace);
     givingUp.abort();
     await run.close();
   }
+  await delivery.close();
 }
 
+/** So many batches are read between two looks at the files. Two such rounds may wait for the server. */
+const roundBatches = 16;
+
 class Run implements LineConsumer {
-  batch = new Batch();
   readonly #options: TailerOptions;
   readonly #paths: readonly string[];
   readonly #lastLiveIndex: number;
@@ -92,9 +106,10 @@ class Run implements LineConsumer {
   readonly #totals: TailerTotals;
   readonly #reading: Reading;
   #tracker: Tracker;
-  #sending: Promise<void> = Promise.resolve();
-  #batchBytes = 0;
-  #isProved = true;
+  /** The file that `times` was last told of. */
+  #timedFile: GenerationRecord | undefined;
+  /** Events wait here until it is known that the saved position is about these files. */
+  #heldEvents: TailerEvent[] | undefined;
 
   constructor(options: TailerOptions, delivery: Delivery, totals: TailerTotals) {
     this.#options = options;
@@ -107,7 +122,7 @@ class Run implements LineConsumer {
     this.#tracker = this.#newTracker(undefined);
     const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
     this.#reading = new Reading({
-      lineBytesMax: sink.lineBytesMax,
+      lineBytesMax: lineBytesMaxWith(options.times, sink.lineBytesMax),
       encoding,
       binary,
       halfLineMs,
@@ -122,59 +137,46 @@ class Run implements LineConsumer {
   }
 
   get isFull(): boolean {
-    const { sink, signal } = this.#options;
-    return this.batch.count >= partsMax * sink.batchLinesMax || this.#batchBytes >= batchBytes || signal.aborted;
+    return this.#delivery.isFull || this.#options.signal.aborted;
   }
 
   take(line: LineReader, record: GenerationRecord): void {
     if (!this.#accepts(line, record)) return;
-    this.batch.add(line.buffer, line.start, line.end);
-    this.#batchBytes += line.end - line.start + 4;
+    const { times, onLine } = this.#options;
+    const delivery = this.#delivery;
+    const time = this.#timeOf(line, record);
+    if (time !== undefined) writeTimestampWords(delivery.fields, time.low, time.high);
+    else if (times?.problem !== undefined) writeAttributes(delivery.fields, [[markKey, times.problem]]);
+    delivery.add(line.buffer, line.start, line.end);
+    onLine?.(line, record.path, record.lines + 1, time !== undefined);
   }
 
-  /** Finds the positions to go on from: by the checkpoint if that is about these files, otherwise by the stored records. */
-  async start(saved: TrackedFiles | undefined): Promise<void> {
-    if (saved) {
-      this.#tracker = this.#newTracker(saved);
-      await this.#scan();
-      const known = this.#tracker.generations.filter(({ entry, record }) => record.lines > 0 && entry);
-      for (const { entry, record } of known) {
-        if (entry?.givenIndex === undefined) continue;
-        this.#totals.skipped += record.lines;
-        this.#totals.readBytes += record.position.offset;
-      }
-      this.#totals.skipped = Math.max(0, this.#totals.skipped - this.#delivery.resumedLines);
-      if (known.length > 0 || this.#paths.some((given) => saved.sources.includes(given))) return;
-      await this.#tracker.close();
-      this.#tracker = this.#newTracker(undefined);
-    }
-    const { sink } = this.#options;
+  /**
+   * Finds where to go on: by the saved position if that is about these files, otherwise by the stored records.
+   *
+   * @returns false when it was stopped before that was proved
+   */
+  async start(saved: FilesPosition | undefined, hasLocalCopy: boolean): Promise<boolean> {
+    if (saved && (await this.#restore(saved, hasLocalCopy))) return true;
+    await this.#tracker.close();
+    this.#tracker = this.#newTracker(undefined);
     const count = this.#delivery.nextNumber;
-    await this.#passStored(new StoredLines(count, count === 0 ? [] : await sink.lastValues()));
+    return this.#passStored(new StoredLines(count, count === 0 ? [] : await this.#options.sink.lastValues()));
   }
 
   async toEnd(): Promise<void> {
     const { follow, signal, pollMs = 200 } = this.#options;
-    while (!signal.aborted) {
-      let outcome: ReadOutcome | 'waiting';
-      try {
-        await this.#scan();
-        outcome = await this.#reading.readAll(this.#tracker, this);
-      } catch (error) {
-        // Positions that a bug may have moved must not reach a checkpoint.
-        if (!(error instanceof InvariantViolation)) await this.#settle();
-        throw error;
-      }
+    const delivery = this.#delivery;
+    await delivery.begin(this.#position());
+    // The first round does not wait for the position at the start.
+    for (let before = 0; !signal.aborted; before = delivery.batchCount) {
+      const outcome = await this.#readRound();
       if (outcome === 'end' && !follow) break;
-      const isIdle = this.batch.count === 0;
-      await this.#send();
+      await this.#waitFor(before);
       if (outcome === 'full' || (outcome === 'stale' && !follow)) continue;
-      if (isIdle) await this.#sending;
-      // A refusal ends the wait at once.
-      const pause = sleep(pollMs, undefined, { signal }).catch(() => {});
-      await Promise.all([pause, Promise.race([pause, this.#sending])]);
+      await sleep(pollMs, undefined, { signal }).catch(() => {});
     }
-    await this.#settle();
+    await delivery.confirmed(delivery.batchCount);
     for (const generation of this.#tracker.readable())
       if (generation.entry) this.#totals.leftBytes += this.#reading.incompleteBytes(generation);
     // Rotated files that cannot be read may hold lines, which the exit code must not hide.
@@ -184,9 +186,33 @@ class Run implements LineConsumer {
     if (!follow && obstacle) throw obstacle.error;
   }
 
-  async close(): Promise<void> {
-    await this.#sending.catch(() => {});
-    await this.#tracker.close();
+  close(): Promise<void> {
+    return this.#tracker.close();
+  }
+
+  /** False when the position is about other files. */
+  async #restore(saved: FilesPosition, hasLocalCopy: boolean): Promise<boolean> {
+    const events: TailerEvent[] = (this.#heldEvents = []);
+    this.#tracker = this.#newTracker(saved);
+    await this.#scan();
+    this.#heldEvents = undefined;
+    const inodes = new Set(saved.generations.map(({ inode, born }) => `${inode} ${born}`));
+    const known = this.#tracker.generations.filter(({ entry, record }) => record.lines > 0 && entry);
+    // A path alone proves nothing: another machine may have used the same id for its own file of that name.
+    const isThisMachine =
+      hasLocalCopy ||
+      this.#tracker.generations.some(({ entry, record }) => entry && inodes.has(`${record.inode} ${record.born}`));
+    if (known.length === 0 && !(isThisMachine && this.#paths.some((given) => saved.sources.includes(given))))
+      return false;
+    for (const { entry, record } of known) {
+      if (entry?.givenIndex === undefined) continue;
+      this.#totals.skipped += record.lines;
+      this.#totals.readBytes += record.position.offset;
+    }
+    this.#totals.skipped = Math.max(0, this.#totals.skipped - this.#delivery.resumedLines);
+    this.#options.times?.restore(saved.times ?? {}, sourcesOf(this.#paths).values());
+    for (const event of events) this.#options.onEvent(event);
+    return true;
   }
 
   #newTracker(saved: TrackedFiles | undefined): Tracker {
@@ -198,7 +224,7 @@ class Run implements LineConsumer {
         decompress: !binary,
         isImport: !this.#options.follow,
         lingerMs,
-        onEvent: (event) => onEvent(event),
+        onEvent: (event) => (this.#heldEvents ? this.#heldEvents.push(event) : onEvent(event)),
       },
       saved,
     );
@@ -212,7 +238,7 @@ class Run implements LineConsumer {
     this.#options.onScan?.();
   }
 
-  async #passStored(stored: StoredLines): Promise<void> {
+  async #passStored(stored: StoredLines): Promise<boolean> {
     const { signal } = this.#options;
     const consumer: LineConsumer = {
       get isFull() {
@@ -220,6 +246,7 @@ class Run implements LineConsumer {
       },
       take: (line, record) => {
         if (!this.#accepts(line, record)) return;
+        this.#timeOf(line, record);
         stored.pass(line, record.path, record.lines + 1);
       },
     };
@@ -227,10 +254,9 @@ class Run implements LineConsumer {
     for (const generation of this.#tracker.readable())
       // A last line without a line feed that is stored already is compared too.
       if (!consumer.isFull && (await this.#reading.read(generation, consumer, true)) === 'stale') break;
-    // Positions that are not proved must not reach a checkpoint.
-    this.#isProved = stored.isPassed;
     if (stored.isPassed) this.#totals.skipped = stored.count;
     if (!signal.aborted) stored.checkPassed();
+    return stored.isPassed;
   }
 
   #accepts(line: LineReader, { path: file, lines }: GenerationRecord): boolean {
@@ -245,27 +271,41 @@ class Run implements LineConsumer {
     return !follow && givenIndex !== undefined && (isComplete || !isLast);
   }
 
-  /** Hands the batch over, and waits until the one before it is stored. The next one is read while this one is in flight. */
-  async #send(): Promise<void> {
-    const { pollMs = 200, signal } = this.#options;
-    const { batch } = this;
-    assert(this.#isProved, () => `${batch.count} lines are sent before the stored ones are passed`);
-    const sent = this.#sending.then(() => true);
-    this.#sending = this.#delivery.deliver(batch, this.#tracker.snapshot());
-    // Its failure is thrown by the next wait for it.
-    this.#sending.catch(() => {});
-    this.batch = new Batch();
-    // Growing step by step would copy the lines again.
-    this.batch.reserve(Math.ceil(1.1 * this.#batchBytes));
-    this.#batchBytes = 0;
-    // Files that come and go during an outage are opened, so that they can be read afterwards.
-    while (!(await Promise.race([sent, sleep(pollMs, false)]))) if (!signal.aborted) await this.#scan();
+  #timeOf(line: LineReader, record: GenerationRecord): ReturnType<LineTimes['find']> {
+    const { times } = this.#options;
+    if (times === undefined) return undefined;
+    if (record !== this.#timedFile) times.select(record.source, Number(record.modified) / 1e6 || undefined);
+    this.#timedFile = record;
+    return times.find(line);
   }
 
-  async #settle(): Promise<void> {
-    if (!this.#isProved) return;
-    if (this.batch.count > 0) await this.#send();
-    await this.#sending;
-    await this.#delivery.settle(this.#tracker.snapshot());
+  #position(): FilesPosition {
+    return { ...this.#tracker.snapshot(), times: this.#options.times?.snapshot() };
+  }
+
+  async #readRound(): Promise<ReadOutcome | 'waiting'> {
+    const delivery = this.#delivery;
+    try {
+      await this.#scan();
+      for (let batches = 1; ; batches += 1) {
+        this.#timedFile = undefined;
+        const outcome = await this.#reading.readAll(this.#tracker, this);
+        delivery.commit(this.#position());
+        if (outcome !== 'full' || batches === roundBatches || this.#options.signal.aborted) return outcome;
+      }
+    } catch (error) {
+      // Positions that a bug may have moved must not reach a checkpoint.
+      if (error instanceof InvariantViolation) throw error;
+      delivery.commit(this.#position());
+      await delivery.confirmed(delivery.batchCount);
+      throw error;
+    }
+  }
+
+  /** Files that come and go during an outage are opened, so that they can be read afterwards. */
+  async #waitFor(batchCount: number): Promise<void> {
+    const { pollMs = 200, signal } = this.#options;
+    const confirmed = this.#delivery.confirmed(batchCount).then(() => true);
+    while (!(await Promise.race([confirmed, sleep(pollMs, false)]))) if (!signal.aborted) await this.#scan();
   }
 }

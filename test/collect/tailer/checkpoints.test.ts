@@ -1,24 +1,22 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { Batch } from '../../../src/collect/tailer/batch.js';
-import { CheckpointFile } from '../../../src/collect/tailer/checkpoints.js';
+import { CheckpointFile, SavedLines } from '../../../src/collect/tailer/checkpoints.js';
 import { TakenOverError } from '../../../src/collect/tailer/events.js';
 import type { TrackedFiles } from '../../../src/collect/tailer/tracker.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const at = (firstNumber: number) => ({ firstNumber, batch: new Batch(), files: {} as TrackedFiles });
+const at = (firstNumber: number) => ({ firstNumber, lines: new SavedLines(), files: {} as TrackedFiles });
 
 /** Saves a checkpoint, and calls `meanwhile` when only its temporary file exists. */
 async function saveWhile(meanwhile: (directory: string) => unknown) {
   const directory = await temporaryDirectory();
   const file = new CheckpointFile(directory, {});
-  const isDue = async () => {
-    await expect.poll(() => readdirSync(directory)).toHaveLength(1);
-    await meanwhile(directory);
-    return true;
-  };
-  await file.save(at(7), isDue());
+  const saving = file.save(at(7));
+  // Blocking this thread holds the save up after its first step, which another thread does.
+  while (readdirSync(directory).length === 0);
+  meanwhile(directory);
+  await saving;
   return file.load();
 }
 
@@ -33,10 +31,8 @@ test('a state directory that is deleted during a save is not taken for another p
 });
 
 test('a process that saves meanwhile takes over', async () => {
-  const saving = saveWhile(async (directory) => {
-    const other = new CheckpointFile(directory, {});
-    await other.prepare();
-    await other.save(at(9));
-  });
+  const other = await temporaryDirectory();
+  await new CheckpointFile(other, {}).save(at(9));
+  const saving = saveWhile((directory) => cpSync(other, directory, { recursive: true }));
   await expect(saving).rejects.toThrow(TakenOverError);
 });

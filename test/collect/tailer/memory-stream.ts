@@ -2,9 +2,12 @@
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { CheckpointFile } from '../../../src/collect/tailer/checkpoints.js';
 import type { TailerEvent } from '../../../src/collect/tailer/events.js';
-import type { Sink } from '../../../src/collect/tailer/sink.js';
+import { TakenOverError } from '../../../src/collect/tailer/events.js';
+import type { Sink, SinkWriter } from '../../../src/collect/tailer/sink.js';
 import { tailFiles } from '../../../src/collect/tailer/tailer.js';
 import type { TailerOptions, TailerTotals } from '../../../src/collect/tailer/tailer.js';
+import type { CheckpointEdit, EncodedRecords } from '../../../src/client/index.js';
+import { RecordReader } from '../../../src/lib/records/reader.js';
 
 export class MemoryStream {
   /** Everything that was ever stored, also what retention has deleted. */
@@ -13,12 +16,16 @@ export class MemoryStream {
   /** Appends are stored, and not answered. */
   losesAnswers = false;
   batchLinesMax = 1000;
-  /** How many of the appends that are sent together arrive, and then how many of their answers. */
+  /** Undefined plays feature level 1. */
+  checkpointLimits: Sink['checkpointLimits'] = { entries: 10_000, bytes: 10_000_000 };
+  /** How many of so many messages the network lets pass. When it says none, the connection breaks. */
   passing = (count: number): number => count;
+  /** While answers are lost, no append arrives once the stream has so many lines. */
+  linesMax = Infinity;
   /** By record number; undefined once deleted. */
   #numbered: (string | undefined)[] = [];
-  /** The appends by their first numbers: only the very same one is a repeat. */
-  readonly #cuts = new Map<number, string>();
+  #checkpoint = new Map<string, Buffer>();
+  #newest: Sink | undefined;
 
   trim(): void {
     this.#numbered.fill(undefined);
@@ -26,41 +33,66 @@ export class MemoryStream {
 
   expireProducer(): void {
     this.#numbered = [];
-    this.#cuts.clear();
+    this.#checkpoint = new Map();
   }
 
-  sink(): Sink {
+  /** Appends without a position, as a pipe and a released version do. */
+  append(...lines: string[]): void {
+    this.#numbered.push(...lines);
+    this.lines.push(...lines);
+  }
+
+  sink(isKilled: () => boolean): Sink {
+    const sink: Sink = {
+      lineBytesMax: 100_000,
+      batchBytes: 1_000_000,
+      labels: undefined,
+      hasLabelSets: true,
+      checkpointLimits: this.checkpointLimits,
+      open: async () => this.#writer((this.#newest = sink), isKilled),
+      reopen: async () => {
+        if (this.#newest !== sink) throw new TakenOverError('fenced');
+        return this.#writer(sink, isKilled);
+      },
+      isCurrent: async () => this.#newest === sink,
+      onStored: () => {},
+      lastValues: async () => this.#numbered.flatMap((line) => (line === undefined ? [] : [Buffer.from(line)])),
+    };
+    return sink;
+  }
+
+  #writer(sink: Sink, isKilled: () => boolean): SinkWriter {
+    const checkpoint = this.#checkpoint;
+    let isClosed = false;
+    let arrived = Promise.resolve();
+    let answered = Promise.resolve();
+    const pass = async (isHeld: () => boolean): Promise<void> => {
+      await turn();
+      while (isHeld() && !isClosed) await sleep(1);
+      if (this.passing(8) === 0) throw new Error('the connection broke');
+    };
+    const arrive = async (records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void> => {
+      await pass(() => this.isAway || (this.losesAnswers && this.lines.length >= this.linesMax));
+      if (isClosed || isKilled() || this.#newest !== sink || this.#checkpoint !== checkpoint)
+        throw new Error('refused');
+      const payload = Buffer.from(records?.payload ?? []);
+      for (const record = new RecordReader().open(payload, true); record.next();) {
+        record.enter();
+        this.append(payload.toString('utf8', record.valueStart, record.valueEnd));
+      }
+      for (const [key, value] of edit.set as [string, Buffer][]) checkpoint.set(key, value);
+      for (const key of edit.remove ?? []) checkpoint.delete(key);
+    };
     return {
       nextNumber: this.#numbered.length,
-      lineBytesMax: 100_000,
-      batchLinesMax: this.batchLinesMax,
-      batchBytes: 1_000_000,
-      send: async (firstNumber, values, signal) => {
-        while (this.isAway) await sleep(1, undefined, { signal });
-        signal.throwIfAborted();
-        if (firstNumber > 0 && this.#numbered.length === 0) return 'forgotten';
-        if (firstNumber === this.#numbered.length) this.#store(values);
-        else if (this.#cuts.get(firstNumber) !== values.join('\n'))
-          throw new Error(`got ${firstNumber}, expected ${this.#numbered.length}`);
-        while (this.losesAnswers) await sleep(1, undefined, { signal });
-        return 'stored';
+      saved: new Map(checkpoint),
+      limits: { batchBytes: 8_000_000, batchRecords: this.batchLinesMax, changeEntries: 4096 },
+      send: (records, edit) => {
+        arrived = arrived.then(() => arrive(records, edit));
+        return (answered = Promise.all([arrived, answered]).then(() => pass(() => this.losesAnswers)));
       },
-      sendTogether: async (firstNumber, parts, signal) => {
-        if (this.isAway || signal.aborted || firstNumber !== this.#numbered.length) return 0;
-        const stored = parts.slice(0, this.passing(parts.length));
-        for (const part of stored) this.#store(part.values());
-        await turn();
-        return this.losesAnswers ? 0 : this.passing(stored.length);
-      },
-      lastValues: () =>
-        Promise.resolve(this.#numbered.flatMap((line) => (line === undefined ? [] : [Buffer.from(line)]))),
+      close: () => void (isClosed = true),
     };
-  }
-
-  #store(values: readonly Buffer[]): void {
-    this.#cuts.set(this.#numbered.length, values.join('\n'));
-    this.#numbered.push(...values.map(String));
-    this.lines.push(...values.map(String));
   }
 }
 
@@ -83,14 +115,9 @@ export class TailerRun {
     const run = async (): Promise<void> => {
       const file = new CheckpointFile(stateDirectory, {});
       await file.prepare();
-      const sink = stream.sink();
       await tailFiles(
         {
-          sink: {
-            ...sink,
-            send: (...args) => alive(() => sink.send(...args)),
-            sendTogether: (...args) => alive(() => sink.sendTogether(...args)),
-          },
+          sink: stream.sink(() => this.#isKilled),
           checkpoints: { load: () => file.load(), save: (...args) => alive(() => file.save(...args)) },
           follow: true,
           signal: this.#stop.signal,

@@ -1,48 +1,63 @@
-import { expect, onTestFinished, test } from 'vitest';
-import { LogboomClient } from '../../../src/client/index.js';
-import { Batch } from '../../../src/collect/tailer/batch.js';
+import { expect, test } from 'vitest';
+import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';
+import { TakenOverError } from '../../../src/collect/tailer/events.js';
 import { StreamSink } from '../../../src/collect/tailer/stream-sink.js';
-import { startTestNode } from '../../support/test-node.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { ServedCommands } from '../../cli/served-commands.js';
 
-async function openSink() {
-  const { node } = await startTestNode();
-  const client = new LogboomClient({ address: node.addresses.grpc });
-  onTestFinished(() => client.close());
-  await client.streams.create('s');
-  const { signal } = new AbortController();
-  const patience = { giveUpAfterMs: 0, onInterruption: () => {}, onResumption: () => {} };
-  const options = { stream: 's', producerId: 'p', fencingToken: undefined, codec: 'none', signal } as const;
-  const sink = await StreamSink.open(client, { ...options, ...patience, labels: { host: 'a' } });
-  return { client, sink, signal };
+const server = new ServedCommands();
+const { signal } = new AbortController();
+const outage = new LogboomError('DEADLINE_EXCEEDED', 'no append was answered');
+
+async function openSink(stream: string, isResumable: boolean) {
+  await server.client.streams.create(stream, { ifNotExists: true });
+  const patience = { giveUpAfterMs: Infinity, onInterruption: () => {}, onResumption: () => {} };
+  const options = { stream, producerId: 'p', isResumable, fencingToken: undefined, codec: 'none', signal } as const;
+  const sink = await StreamSink.of(server.client, { ...options, ...patience });
+  return { sink, writer: await sink.open(signal) };
 }
 
-test('parts that are sent together are known again one by one, and never go to a later stream of the name', async () => {
-  const { client, sink, signal } = await openSink();
-  const batch = new Batch();
-  for (const line of ['a', 'b', 'c']) batch.add(Buffer.from(line), 0, 1);
-  const parts = batch.parts(2, Infinity);
-  expect(await sink.sendTogether(0, parts, signal)).toBe(2);
-  expect(sink).toMatchObject({ appendedRecords: 3, appendedBytes: 3, firstSeq: 0, lastSeq: 2 });
-  expect(await sink.send(0, parts[0]?.values() ?? [], signal)).toBe('stored');
-  expect(await sink.send(2, parts[1]?.values() ?? [], signal)).toBe('stored');
-  expect((await sink.lastValues()).join()).toBe('a,b,c');
-  expect((await client.context('s', 2, { before: 0, after: 0 })).records[0]?.labels).toEqual([
-    { key: 'host', value: 'a' },
-  ]);
+function batchOf(...lines: string[]): BatchBuffer {
+  const batch = new BatchBuffer(0, 100, false);
+  for (const line of lines) {
+    batch.measure(line);
+    batch.add(line);
+  }
+  return batch;
+}
 
-  await client.streams.delete('s');
-  await client.streams.create('s');
-  expect(await sink.sendTogether(3, parts, signal)).toBe(0);
-  expect(await sink.sendTogether(0, parts, signal)).toBe(0);
-  expect((await client.producer('s', 'p')).nextRecordNumber).toBe(0);
-});
+test.each([true, false])(
+  'a new writer knows what was stored, and never goes to a later stream of the name: checkpoints %s',
+  async (isResumable) => {
+    const { client } = server;
+    const name = `again-${isResumable}`;
+    const { sink, writer } = await openSink(name, isResumable);
+    await Promise.all([writer.send(batchOf('a', 'b'), {}), writer.send(batchOf('c'), {})]);
+    sink.onStored(3, 3);
+    expect(sink).toMatchObject({ appendedRecords: 3, appendedBytes: 3, firstSeq: 0, lastSeq: 2 });
+    const next = await sink.reopen(outage, signal);
+    expect([next.nextNumber, (await sink.lastValues()).join()]).toEqual([3, 'a,b,c']);
+
+    await client.streams.delete(name);
+    await client.streams.create(name);
+    await expect(next.send(batchOf('d'), {})).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
+    await expect(sink.reopen(outage, signal)).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
+    expect((await client.producer(name, 'p')).nextRecordNumber).toBe(0);
+  },
+);
 
 test('lines are not taken for stored when another process has used their numbers', async () => {
-  const { client, sink, signal } = await openSink();
+  const { sink, writer } = await openSink('used', false);
   for (const firstRecordNumber of [0, 1])
-    await client.append('s', [{ value: 'theirs' }], { producer: { id: 'p', epoch: 0, firstRecordNumber } });
+    await server.client.append('used', [{ value: 'theirs' }], { producer: { id: 'p', epoch: 0, firstRecordNumber } });
 
-  const sending = sink.send(0, [Buffer.from('one'), Buffer.from('two')], signal);
+  const sending = writer.send(batchOf('one', 'two'), {}).catch((error: unknown) => sink.reopen(error, signal));
   await expect(sending).rejects.toMatchObject({ reason: 'PRODUCER_OVERLAP' });
   expect(sink.appendedRecords).toBe(0);
+});
+
+test('a run that was fenced during an outage does not take the producer back', async () => {
+  const [first, second] = [await openSink('rivals', true), await openSink('rivals', true)];
+  await expect(first.sink.reopen(outage, signal)).rejects.toThrow(TakenOverError);
+  expect([await first.sink.isCurrent(), await second.sink.isCurrent()]).toEqual([false, true]);
 });

@@ -181,6 +181,7 @@ test('a producer that expires under a running follower goes on', async () => {
 
 test('a damaged checkpoint is not trusted: the stored lines say where to go on', async () => {
   const { log, state, stream, once } = await scene('one\ntwo\n');
+  stream.checkpointLimits = undefined;
   await once();
   const checkpoint = path.join(state, fs.readdirSync(state).join());
   fs.writeFileSync(checkpoint, fs.readFileSync(checkpoint, 'utf8').replace('"offset":8', '"offset":4'));
@@ -320,12 +321,16 @@ test('a follower that has read a file reports no loss when that is compressed wi
 });
 
 test('several appends are under way at once, and a run that is killed between them is completed', async () => {
-  const { log, stream, follow, once, stored } = await scene('0\n1\n2\n3\n4\n5\n6\n');
+  const { log, state, stream, follow, once, stored } = await scene('0\n1\n2\n3\n4\n5\n6\n');
   stream.batchLinesMax = 2;
   stream.losesAnswers = true;
-  stream.passing = () => 2;
+  stream.linesMax = 4;
   const run = follow();
   await stored('0', '1', '2', '3');
+  // Lines that wait for the server reach the local checkpoint after a second.
+  await expect
+    .poll(() => fs.readFileSync(path.join(state, fs.readdirSync(state).sort()[0] ?? ''), 'utf8'))
+    .toMatch(/6$/);
   await run.kill();
   fs.rmSync(log);
   stream.losesAnswers = false;
@@ -336,6 +341,7 @@ test('several appends are under way at once, and a run that is killed between th
 test('a run that was stopped in the middle of an archive is continued there', async () => {
   const { log, stream, follow, once } = await scene(gzipSync(numbersText));
   stream.batchLinesMax = 50;
+  stream.linesMax = 800;
   stream.losesAnswers = true;
   const run = follow({ follow: false });
   await expect.poll(() => stream.lines.length, { interval: 2 }).toBeGreaterThan(0);

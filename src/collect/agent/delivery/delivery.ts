@@ -15,7 +15,7 @@ import { Lane } from './lane.js';
 import type { LaneParts } from './lane.js';
 import { Positions } from './positions.js';
 import type { Position } from './positions.js';
-import { BufferPool } from './buffer-pool.js';
+import { BufferPool } from '../../sending/buffer-pool.js';
 import { Scheduler } from './scheduler.js';
 import type { Server } from './server.js';
 import type { DeliveryStatus } from './status.js';

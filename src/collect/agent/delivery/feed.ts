@@ -11,7 +11,7 @@ import type { Lane } from './lane.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
 import { noCheckpoint } from './positions.js';
 import type { Position, Positions } from './positions.js';
-import type { BufferPool } from './buffer-pool.js';
+import type { BufferPool } from '../../sending/buffer-pool.js';
 import type { Scheduler, Schedulable } from './scheduler.js';
 import { StoredCount } from './status.js';
 import type { DeliveredSourceStatus } from './status.js';

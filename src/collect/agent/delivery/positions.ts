@@ -10,7 +10,7 @@ import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint } from '../common/source.js';
 import { groupCommit } from '../common/state-files.js';
 import type { StateFiles } from '../common/state-files.js';
-import type { StoredSource } from './checkpoint-entries.js';
+import type { StoredSource } from '../../sending/checkpoint-entries.js';
 import type { TopicLife } from './server.js';
 
 export interface Position {

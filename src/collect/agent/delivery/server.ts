@@ -1,7 +1,8 @@
 /** The server, as a lane sees it. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import type { CheckpointEdit, EncodedRecords, LogboomClient } from '../../../client/index.js';
 import type { TopicTime } from '../common/source.js';
+import type { LogboomClient } from '../../../client/index.js';
+import type { BatchWriter } from '../../sending/batcher.js';
 import type { ServerLimits } from './limits.js';
 
 /** A restore changes the epoch alone; a topic that is deleted and created again differs in both. */
@@ -11,7 +12,7 @@ export interface TopicLife {
 }
 
 /** One producer on one shard, from the moment that it has fenced its earlier runs. */
-export interface Writer {
+export interface Writer extends BatchWriter {
   readonly stream: string;
   readonly life: TopicLife;
   readonly limits: ServerLimits;
@@ -20,11 +21,8 @@ export interface Writer {
   refreshTopicTime?(): void;
   /** Undefined when the server has no checkpoint of this producer. */
   readonly saved: ReadonlyMap<string, Buffer> | undefined;
-  /** Stores both or neither, in the order of the calls. It waits for an absent server, and its first failure is final. */
-  send(records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void>;
   /** False when a `send` would fail for what has happened to the stream or the producer. */
   isCurrent(): Promise<boolean>;
-  close(): void;
 }
 
 export interface OpenOptions {

@@ -8,7 +8,7 @@ import { isMarked } from '../ledger/ledger.js';
 import type { CountedLoss } from '../ledger/ledger.js';
 import { recordFramingBytes } from './limits.js';
 import type { ServerLimits } from './limits.js';
-import type { BufferPool } from './buffer-pool.js';
+import type { BufferPool } from '../../sending/buffer-pool.js';
 
 /** Beyond so many in one turn, gaps too are summed up. */
 const lossesMax = 100;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { decodeEntries, SourceEntries } from '../../../../src/collect/agent/delivery/checkpoint-entries.js';
+import { decodeEntries, SourceEntries } from '../../../../src/collect/sending/checkpoint-entries.js';
 import { defaultLimits, recordLimitsOf } from '../../../../src/collect/agent/delivery/limits.js';
-import { BufferPool } from '../../../../src/collect/agent/delivery/buffer-pool.js';
+import { BufferPool } from '../../../../src/collect/sending/buffer-pool.js';
 import type { RecordSetWriter } from '../../../../src/lib/records/writer.js';
 import { TurnOutput } from '../../../../src/collect/agent/delivery/turn-output.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';

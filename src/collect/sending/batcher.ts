@@ -1,11 +1,18 @@
-import { assert } from '../../../lib/base/assert.js';
-import type { Timer } from '../../../lib/base/ports/clock.js';
-import type { RecordSetWriter } from '../../../lib/records/writer.js';
-import type { ClientClock } from '../../../client/common/ports.js';
+import { assert } from '../../lib/base/assert.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
+import type { RecordSetWriter } from '../../lib/records/writer.js';
+import type { ClientClock } from '../../client/common/ports.js';
+import type { CheckpointEdit, EncodedRecords } from '../../client/index.js';
 import { bytesOfEdits } from './checkpoint-entries.js';
 import type { Edits } from './checkpoint-entries.js';
 import type { BufferPool } from './buffer-pool.js';
-import type { Writer } from './server.js';
+
+export interface BatchWriter {
+  readonly limits: { readonly batchBytes: number; readonly batchRecords: number; readonly changeEntries: number };
+  /** Stores both or neither, in the order of the calls. It waits for an absent server, and its first failure is final. */
+  send(records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void>;
+  close(): void;
+}
 
 /** What is stored together or not at all. */
 export interface Piece {
@@ -19,11 +26,11 @@ export interface Piece {
 }
 
 export interface BatcherOptions {
-  readonly writer: Writer;
+  readonly writer: BatchWriter;
   readonly pool: BufferPool;
   readonly clock: ClientClock;
   /** Called when a batch is complete. It is not sent before this has resolved. */
-  readonly prepare: () => Promise<void>;
+  readonly prepare?: () => Promise<void>;
   /** After the `onStored` of a batch's pieces. */
   readonly onStored: () => void;
   readonly onFailure: (error: unknown) => void;
@@ -50,6 +57,9 @@ const lingerMs = 5;
 const smallBatchEveryMs = 100;
 const editsLingerMs = 1000;
 
+const bytesOf = ({ records, edits }: Piece): number =>
+  (records?.payloadBytes ?? 0) + (records?.recordCount ?? 0) + bytesOfEdits(edits) + pieceBytes;
+
 /** Gathers pieces into batches, and sends them in order through one writer. */
 export class Batcher {
   /** The size of the pieces that are not acknowledged. */
@@ -67,37 +77,31 @@ export class Batcher {
     this.#options = options;
   }
 
+  /** Whether a batch can hold it. */
+  canHold(piece: Piece): boolean {
+    return this.#fitsInto(undefined, piece, bytesOf(piece));
+  }
+
+  /** Sends a piece that its maker has cut to the server's limits, at once and as a batch of its own. */
+  addAlone(piece: Piece): void {
+    this.#seal();
+    this.#gather(piece, bytesOf(piece));
+    this.#seal();
+  }
+
   /** @throws when no batch can hold it; nothing has changed then */
-  add({ records, edits, after, isUrgent = false, onStored }: Piece): void {
-    assert(!this.#isClosed, () => 'a piece is added to a closed batcher');
-    const { writer, pool, clock } = this.#options;
-    const recordCount = records?.recordCount ?? 0;
-    const bytes = (records?.payloadBytes ?? 0) + recordCount + bytesOfEdits(edits) + pieceBytes;
-    const { batchBytes, batchRecords, changeEntries } = writer.limits;
-    const fitsInto = (batch: Batch | undefined): boolean =>
-      (batch?.bytes ?? 0) + bytes <= batchBytes &&
-      (batch?.records?.recordCount ?? 0) + recordCount <= batchRecords &&
-      (batch?.edits.size ?? 0) + edits.size <= changeEntries;
-    if (!fitsInto(undefined))
+  add(piece: Piece): void {
+    const { records, isUrgent = false } = piece;
+    const { clock } = this.#options;
+    const bytes = bytesOf(piece);
+    if (!this.#fitsInto(undefined, piece, bytes))
       throw new Error(
-        `${recordCount} records and their checkpoint, ${bytes} bytes together, do not fit into one batch: ` +
+        `${records?.recordCount ?? 0} records and their checkpoint, ${bytes} bytes together, do not fit into one batch: ` +
           "raise the server's limits.batchBytes or limits.batchRecords",
       );
-    if (!fitsInto(this.#open) || (this.#open?.records !== undefined && bytes > copiedBytesMax)) this.#seal();
-
-    const batch = (this.#open ??= new Batch());
-    if (batch.records === undefined) batch.records = records;
-    else if (records !== undefined) {
-      batch.records.writeAll(records);
-      pool.give(records);
-    }
-    for (const [key, value] of edits) batch.edits.set(key, value);
-    if (after !== undefined) batch.after.push(after);
-    if (onStored !== undefined) batch.callbacks.push(onStored);
-    batch.bytes += bytes;
-    this.pendingBytes += bytes;
-
-    if (batch.bytes >= fullBytes) return this.#seal();
+    if (!this.#fitsInto(this.#open, piece, bytes) || (this.#open?.records !== undefined && bytes > copiedBytesMax))
+      this.#seal();
+    if (this.#gather(piece, bytes).bytes >= fullBytes) return this.#seal();
     const nowMs = clock.monotonicMs();
     if (isUrgent) this.#sealBy(nowMs + lingerMs);
     else if (records === undefined) this.#sealBy(nowMs + editsLingerMs);
@@ -114,6 +118,31 @@ export class Batcher {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#options.writer.close();
+  }
+
+  #fitsInto(batch: Batch | undefined, { records, edits }: Piece, bytes: number): boolean {
+    const { batchBytes, batchRecords, changeEntries } = this.#options.writer.limits;
+    return (
+      (batch?.bytes ?? 0) + bytes <= batchBytes &&
+      (batch?.records?.recordCount ?? 0) + (records?.recordCount ?? 0) <= batchRecords &&
+      (batch?.edits.size ?? 0) + edits.size <= changeEntries
+    );
+  }
+
+  #gather({ records, edits, after, onStored }: Piece, bytes: number): Batch {
+    assert(!this.#isClosed, () => 'a piece is added to a closed batcher');
+    const batch = (this.#open ??= new Batch());
+    if (batch.records === undefined) batch.records = records;
+    else if (records !== undefined) {
+      batch.records.writeAll(records);
+      this.#options.pool.give(records);
+    }
+    for (const [key, value] of edits) batch.edits.set(key, value);
+    if (after !== undefined) batch.after.push(after);
+    if (onStored !== undefined) batch.callbacks.push(onStored);
+    batch.bytes += bytes;
+    this.pendingBytes += bytes;
+    return batch;
   }
 
   #sealBy(dueMs: number): void {
@@ -137,7 +166,7 @@ export class Batcher {
     this.#dueMs = Infinity;
     this.#sealedAtMs = this.#options.clock.monotonicMs();
     this.#sealedCount += 1;
-    this.#sending = Promise.all([this.#sending, this.#options.prepare(), ...batch.after]).then(
+    this.#sending = Promise.all([this.#sending, this.#options.prepare?.(), ...batch.after]).then(
       () => void this.#send(batch),
     );
   }

@@ -1,5 +1,5 @@
 /**
- * The checkpoints of a lane's sources, as entries of its producer's checkpoint. HASH stands for the id of a source, which may be long.
+ * The checkpoints of a producer's sources, as entries of its own checkpoint. HASH stands for the id of a source, which may be long.
  *
  * ```
  * HASH              JSON: {"id":"file:/var/log/app.log","generation":1767225600000}, and "ended":true after its last turn
@@ -7,10 +7,11 @@
  * ```
  */
 import { createHash } from 'node:crypto';
-import type { SourceCheckpoint } from '../common/source.js';
+
+type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
 export interface StoredSource {
-  /** See `Position`. */
+  /** See the agent's `Position`. */
   readonly generation: number;
   readonly hasEnded: boolean;
   readonly checkpoint: SourceCheckpoint;
@@ -71,7 +72,7 @@ export function bytesOfEdits(edits: Edits): number {
   return bytes;
 }
 
-/** By id. Entries that no agent wrote are left alone. */
+/** By id. Entries of another layout are left alone. */
 export function decodeEntries(
   all: ReadonlyMap<string, Buffer>,
 ): Map<string, StoredSource & { readonly entries: SourceEntries }> {

@@ -1,0 +1,66 @@
+/** `append --time`: which setting applies, and what the user is told about the times of lines. */
+import { EventTimeFinder, timeModes } from '../../lib/parsers/event-time/finder.js';
+import { findTimeZone } from '../../lib/parsers/time-zone.js';
+import type { TimeZone } from '../../lib/parsers/time-zone.js';
+import type { StreamInfo } from '../../client/index.js';
+import { LineTimes, markKey } from '../../collect/tailer/line-times.js';
+import type { Line } from '../../collect/tailer/line-times.js';
+import { UsageError } from '../common/failure.js';
+import { listedMax } from './totals.js';
+import type { AppendTotals } from './totals.js';
+
+export interface TimeOptions {
+  readonly time?: string;
+  readonly timeZone?: TimeZone;
+}
+
+/** Told of each line that is sent, after its time was looked for. */
+export type LineObserver = (line: Line, file: string, lineNumber: number, hasTime: boolean) => void;
+
+/** Only a file's first lines can cause the hint, so a job that continues a file does not repeat it. */
+const sampledLinesMax = 100;
+
+export function parseTimeZone(name: string): TimeZone {
+  const zone = findTimeZone(name);
+  if (zone !== undefined) return zone;
+  throw new UsageError(
+    `'${name}' is not a known time zone`,
+    'Give --time-zone a name such as Europe/Berlin, an offset such as +05:30, or local.',
+  );
+}
+
+/** Each flag wins over the topic's setting. Undefined when records get no times. */
+export function lineTimesOf({ time, timeZone }: TimeOptions, topic: StreamInfo): LineTimes | undefined {
+  const wanted = time ?? topic.time ?? (timeZone && 'auto');
+  const mode = timeModes.find((known) => known === wanted);
+  if (mode === undefined) return undefined;
+  return new LineTimes({ mode, zone: timeZone ?? (topic.timeZone ? parseTimeZone(topic.timeZone) : undefined) });
+}
+
+export function timeCounter(times: LineTimes, totals: AppendTotals, onNotice: (message: string) => void): LineObserver {
+  return (_, file, line, hasTime) => {
+    if (hasTime) return;
+    const { problem } = times;
+    if (problem === undefined) return void (totals.linesWithoutTime += 1);
+    totals.markedLines += 1;
+    if (totals.marks.length < listedMax) totals.marks.push({ file, line, problem });
+    if (totals.markedLines === 1)
+      onNotice(
+        `line ${line} of ${file}: ${problem}. Such lines get the time of the append, and the attribute ${markKey}`,
+      );
+  };
+}
+
+/** Says once that lines have times which are not used. */
+export function timeHinter(onHint: (message: string) => void): LineObserver {
+  let finder: EventTimeFinder | undefined = new EventTimeFinder({ nowMs: Date.now() });
+  return ({ buffer, start, end }, file, lineNumber) => {
+    if (lineNumber > sampledLinesMax || finder === undefined) return;
+    if (!finder.findInLine(buffer, start, end) && finder.problem === undefined) return;
+    finder = undefined;
+    onHint(
+      `the lines of ${file} have times of their own, but are searched by the time of the append; ` +
+        'give --time auto to use theirs, or --time none to hide this hint',
+    );
+  };
+}

@@ -1,0 +1,30 @@
+import { RecordSetWriter } from '../../lib/records/writer.js';
+
+type WriterOptions = ConstructorParameters<typeof RecordSetWriter>[1];
+
+/** A whole turn fits. Pages that are never written take no memory. */
+const turnBytes = 576 * 1024;
+const keptBuffersMax = 12;
+
+export class BufferPool {
+  readonly #free: RecordSetWriter[] = [];
+  readonly #capacityBytes: number;
+  readonly #options: WriterOptions;
+
+  constructor(capacityBytes = turnBytes, options: WriterOptions = { writesDefaults: true }) {
+    this.#capacityBytes = capacityBytes;
+    this.#options = options;
+  }
+
+  take(): RecordSetWriter {
+    return this.#free.pop() ?? new RecordSetWriter(this.#capacityBytes, this.#options);
+  }
+
+  /** Nobody may read it any more. */
+  give(buffer: RecordSetWriter | undefined): void {
+    if (buffer === undefined || buffer.out.bytes.length > this.#capacityBytes || this.#free.length === keptBuffersMax)
+      return;
+    buffer.reset();
+    this.#free.push(buffer);
+  }
+}

@@ -1,0 +1,55 @@
+import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
+import type { EventTimeMemory, EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
+
+export interface Line {
+  readonly buffer: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export const markKey = 'parse_error';
+/** A record needs at most so much more for its time or its mark. */
+const timeBytesMax = 256;
+const markBytesMax = timeBytesMax - 32;
+
+export const lineBytesMaxWith = (times: LineTimes | undefined, lineBytesMax: number): number =>
+  times === undefined ? lineBytesMax : Math.max(1, lineBytesMax - timeBytesMax);
+
+/** Finds the times of the lines of several logs, each of which has its own order of dates and its own continuation lines. */
+export class LineTimes {
+  /** The mark for the line in which `find` has just found no time. It is undefined for a line that simply has none. */
+  problem: string | undefined;
+  readonly #options: Omit<EventTimeOptions, 'nowMs'>;
+  readonly #finders = new Map<string, EventTimeFinder>();
+  #finder: EventTimeFinder | undefined;
+
+  constructor(options: Omit<EventTimeOptions, 'nowMs'>) {
+    this.#options = options;
+  }
+
+  /** The next lines are from this log. It is called again for each chunk, which keeps the clock current. */
+  select(log: string, writtenMs: number | undefined): EventTimeFinder {
+    const nowMs = Date.now();
+    const finder = this.#finders.get(log) ?? new EventTimeFinder({ ...this.#options, nowMs });
+    this.#finders.set(log, finder);
+    finder.nowMs = nowMs;
+    finder.writtenMs = writtenMs;
+    return (this.#finder = finder);
+  }
+
+  /** The result is valid until the next call. */
+  find({ buffer, start, end }: Line): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
+    const isFound = this.#finder?.findInLine(buffer, start, end);
+    const problem = isFound ? undefined : this.#finder?.problem;
+    this.problem = problem && Buffer.from(problem).toString('utf8', 0, markBytesMax);
+    return isFound ? this.#finder : undefined;
+  }
+
+  snapshot(): Record<string, EventTimeMemory> {
+    return Object.fromEntries(Array.from(this.#finders, ([log, { memory }]) => [log, memory]));
+  }
+
+  restore(saved: Readonly<Record<string, EventTimeMemory>>, logs: Iterable<string>): void {
+    for (const log of logs) if (saved[log]) this.select(log, undefined).memory = saved[log];
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Where a run stands in its files, as the entries of a producer's checkpoint. Each is JSON:
+ *
+ *     files   the position without its generations, and their ids in order
+ *     g<id>   one generation, so that a batch changes only the entries of the files that it was read from
+ *     next    the record number that follows the position
+ */
+import type { EventTimeMemory } from '../../lib/parsers/event-time/finder.js';
+import { decodeEntries, SourceEntries } from '../sending/checkpoint-entries.js';
+import type { Edits } from '../sending/checkpoint-entries.js';
+import type { GenerationRecord } from './generation.js';
+import type { Sink } from './sink.js';
+import type { TrackedFiles } from './tracker.js';
+
+export interface FilesPosition extends TrackedFiles {
+  /** By source, what the lines before have said about times. */
+  readonly times?: Readonly<Record<string, EventTimeMemory>> | undefined;
+}
+
+export type PositionEntries = ReadonlyMap<string, Buffer>;
+
+/** Another layout gets another id. */
+const sourceId = 'append:1';
+/** More than the server counts for the key of an entry. */
+const keyBytes = 64;
+
+const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
+
+/** Encodes one position after another, and of each only the generations that have changed. */
+export class PositionEncoder {
+  #entries: PositionEntries = new Map();
+  #records = new Map<number, GenerationRecord>();
+
+  /** Returns the same object as before when nothing has changed. */
+  encode({ generations, ...rest }: FilesPosition): PositionEntries {
+    const before = this.#entries;
+    const entries = new Map([['files', json({ ...rest, ids: generations.map(({ id }) => id) })]]);
+    for (const record of generations) {
+      const key = `g${record.id}`;
+      const kept = hasSameFields(record, this.#records.get(record.id)) ? before.get(key) : undefined;
+      entries.set(key, kept ?? json(record));
+    }
+    this.#records = new Map(generations.map((record) => [record.id, record]));
+    if ([...entries].some(([key, value]) => !before.get(key)?.equals(value))) this.#entries = entries;
+    return this.#entries;
+  }
+}
+
+function hasSameFields(record: GenerationRecord, other: GenerationRecord | undefined): boolean {
+  const keys = Object.keys(record) as (keyof GenerationRecord)[];
+  return keys.length === Object.keys(other ?? {}).length && keys.every((key) => record[key] === other?.[key]);
+}
+
+/** The position that the server has. */
+export class ServerPosition {
+  readonly #saved: PositionEntries | undefined;
+  readonly #entries: SourceEntries;
+  readonly #limits: Sink['checkpointLimits'];
+
+  constructor(checkpoint: ReadonlyMap<string, Buffer>, limits: Sink['checkpointLimits']) {
+    const source = decodeEntries(checkpoint).get(sourceId);
+    this.#saved = source?.checkpoint;
+    this.#entries = source?.entries ?? new SourceEntries(sourceId);
+    this.#limits = limits;
+  }
+
+  /** Undefined when there was none, or when the producer has appended without it since, as a pipe or an older version does. */
+  savedAt(nextNumber: number): FilesPosition | undefined {
+    const read = (key: string): unknown => JSON.parse(String(this.#saved?.get(key)));
+    if (this.#saved === undefined || read('next') !== nextNumber) return undefined;
+    const { ids, ...rest } = read('files') as Omit<FilesPosition, 'generations'> & { ids: number[] };
+    return { ...rest, generations: ids.map((id) => read(`g${id}`) as GenerationRecord) };
+  }
+
+  /** The edits that move it, which the caller must send. Undefined when the server cannot take them. */
+  move(entries: PositionEntries, nextNumber: number, fits: (edits: Edits) => boolean): Edits | undefined {
+    const limits = this.#limits;
+    if (limits === undefined) return undefined;
+    const checkpoint = new Map(entries).set('next', json(nextNumber));
+    let bytes = 0;
+    for (const value of checkpoint.values()) bytes += keyBytes + value.length;
+    // The other half is left for the header, and for entries that are stored in several parts.
+    if (2 * checkpoint.size > limits.entries || 2 * bytes > limits.bytes) return undefined;
+    const { edits, apply } = this.#entries.change({ generation: 0, hasEnded: false, checkpoint });
+    if (!fits(edits)) return undefined;
+    apply();
+    return edits;
+  }
+}
