@@ -248,7 +248,7 @@ describe('append and read', () => {
   test('log files go in and come out unchanged', async () => {
     const { directory: found, files } = provideLogFiles(await temporaryDirectory());
     for (const { name, content } of files) {
-      const { code, errors } = await run(['append', `loghub/${name}`, path.join(found, name)]);
+      const { code, errors } = await run(['append', `loghub/${name}`, path.join(found, name), '--time=none']);
       expect([code, errors]).toEqual([0, '']);
       const read = await raw(`loghub/${name}`);
       expect(read.equals(content.at(-1) === 10 ? content : Buffer.concat([content, Buffer.from('\n')])), name).toBe(
@@ -326,7 +326,8 @@ describe('following', () => {
       controller.abort(new Error('SIGTERM'));
       return result;
     };
-    expect((await following([log], lines(20))).code).toBe(0);
+    // A pipe leaves only a count of lines.
+    expect((await run(['append', 'rotated', '--producer', 'p'], { stdin: lines(20) })).code).toBe(0);
     await appendFile(log, 'last\n');
     await rename(log, `${log}.1`);
     await writeFile(log, lines(5, 'new'));
@@ -366,8 +367,9 @@ describe('append with checkpoints', () => {
     await rename(log, `${log}.1`);
     await writeFile(log, lines(13, 'friday'));
     const refusal = /retention has deleted the 10 lines .*PRODUCER_MISMATCH/;
-    expect((await run([...append, '--state-dir', await temporaryDirectory()])).errors).toMatch(refusal);
     expect((await run(['append', 'trimmed', '--producer', 'p'], { stdin: lines(13) })).errors).toMatch(refusal);
+    // The server has the position, and it wins over the outdated local copy afterwards.
+    expect(await run([...append, '--state-dir', await temporaryDirectory()])).toMatchObject({ code: 0, errors: '' });
     expect(await run(append)).toMatchObject({ code: 0, errors: '' });
     expect(await stored('trimmed')).toBe(`last\n${lines(13, 'friday')}`);
   });

@@ -8,7 +8,8 @@ import { historyOf, isAbsence } from '../../collect/tailer/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';
-import { longLinePolicies, parseEncoding } from '../input/content.js';
+import type { AppendLinesOptions } from '../input/append-lines.js';
+import { documentAdvice, longLinePolicies, parseEncoding } from '../input/content.js';
 import type { LongLinePolicy } from '../input/content.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -20,7 +21,7 @@ import { Progress } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
 import type { InputSource } from '../input/sources.js';
 import { lineTimesOf, parseTimeZone, timeCounter, timeHinter } from '../input/times.js';
-import type { TimeOptions } from '../input/times.js';
+import type { LineObserver, TimeOptions } from '../input/times.js';
 import { AppendTotals } from '../input/totals.js';
 
 interface AppendCommandOptions extends CommonOptions, TimeOptions {
@@ -34,6 +35,8 @@ interface AppendCommandOptions extends CommonOptions, TimeOptions {
   readonly encoding?: string;
   readonly binary?: boolean;
   readonly longLines: LongLinePolicy;
+  readonly jsonEvents?: boolean;
+  readonly recordsField?: string;
   readonly complete?: boolean;
   readonly create: boolean;
   readonly progress: boolean;
@@ -48,7 +51,8 @@ With --producer, --key, --attribute or --follow, lines go to one shard and keep
 their order. Otherwise batches are spread over the shards round-robin.
 
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
-to UTF-8. Both are recognized by the first bytes, not by the file name.
+to UTF-8. Both are recognized by the first bytes, not by the file name. Other
+input that is no text is refused, unless you give --binary.
 
 With --time auto, each record gets the time that its line states, so that it is
 found by that time. dmy, mdy and ymd also give the order of dates such as
@@ -68,6 +72,7 @@ Examples:
   logboom append web access.log.2.gz access.log.1 access.log --producer web-1
   logboom append old export.txt --encoding latin1 --long-lines cut
   logboom append web access.log --attribute host=web-1 --attribute env=prod
+  logboom append audit trail.json.gz --records-field Records --time auto
   journalctl -f | logboom append journal -
   logboom append app /var/log/app.log --follow --producer app@$(hostname)
 `;
@@ -84,6 +89,8 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
       new Option('--time <mode>', 'take the time of each record from its line').choices([...timeModes, 'none']),
     )
     .option('--time-zone <zone>', 'zone of times that name none, such as Europe/Berlin', parseTimeZone)
+    .option('--json-events', 'make a record of each JSON object, also in arrays or on several lines')
+    .option('--records-field <name>', 'make a record of each item of this JSON list, such as Records')
     .option('--key <key>', 'append to the shard of this key')
     .option('--attribute <key=value>', 'label for every record; can be repeated', addLabel)
     .option('--state-dir <dir>', 'with --producer: where local checkpoints are kept')
@@ -123,13 +130,14 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   const notice = (message: string): void => progress.interrupt(() => context.note(message));
   const { producer: producerId, key, attribute: labels, fencingToken, codec, encoding, longLines, stateDir } = options;
   const { follow = false, binary = false, complete = false } = options;
+  const events = eventsOf(options);
   const sources = await openSources(context, files, options);
   const totalBytes = follow ? undefined : sumOf(sources);
   const paths = files.filter((name) => name !== devNull);
   const areFiles = paths.length > 0 && sources.every(({ name, isRegularFile }) => isRegularFile || name === devNull);
   if (follow && !areFiles)
     throw new UsageError('--follow is for regular files; a pipe or standard input is read to its end without it');
-  const history = follow || (areFiles && producerId !== undefined) ? await historyOf(paths) : undefined;
+  const history = follow || (areFiles && producerId !== undefined && !events) ? await historyOf(paths) : undefined;
   const { messagePalette: palette } = context;
   const { interrupted: signal, env } = io;
   const waiting = follow ? 'retrying until the server is back' : 'retrying for up to a minute';
@@ -150,7 +158,13 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
       const topic = await withRetries(describe, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       const times = lineTimesOf(options, topic);
       const hinter = options.time === undefined && !binary ? timeHinter(onHint) : undefined;
-      const settings = { ...common, times, onLine: times ? timeCounter(times, totals, notice) : hinter };
+      const onTime = times ? timeCounter(times, totals, notice) : hinter;
+      const settings = {
+        ...common,
+        times,
+        events,
+        onLine: binary || events ? onTime : withDocumentHint(onTime, onHint),
+      };
       if (options.progress && options.output === 'text') progress.start();
       if (history) await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
       else await appendLines(client, stream, sources, settings, totals);
@@ -178,6 +192,31 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
       'Keep rotated files next to the log until a run has read them. The next run continues normally.',
     );
   for (const hint of hints) context.note(hint);
+}
+
+function eventsOf({ jsonEvents, recordsField, follow, binary }: AppendCommandOptions): AppendLinesOptions['events'] {
+  if (!jsonEvents && recordsField === undefined) return undefined;
+  const flag = jsonEvents ? '--json-events' : '--records-field';
+  if (recordsField === '') throw new UsageError('--records-field is empty; give the name of a list, such as Records');
+  if (binary) throw new UsageError(`${flag} cannot be used with --binary`);
+  if (follow)
+    throw new UsageError(
+      `${flag} cannot be used with --follow`,
+      'Follow such files with `logboom agent --parser json`.',
+    );
+  return { recordsField };
+}
+
+/** Says once that a file is a JSON document. */
+function withDocumentHint(next: LineObserver | undefined, onHint: (hint: string) => void): LineObserver {
+  let advice: string | undefined;
+  return (line, file, lineNumber, hasTime) => {
+    if (lineNumber === 1 && advice === undefined) {
+      advice = documentAdvice(line);
+      if (advice !== undefined) onHint(`${file} is stored line by line, but ${advice}`);
+    }
+    next?.(line, file, lineNumber, hasTime);
+  };
 }
 
 /** Asked first: a token that may append to what is there need not be one that may create. */
@@ -293,7 +332,7 @@ async function report(
   if (lostBytes > 0) parts.push(`at least ${formatBytes(lostBytes)} lost`);
   await context.output.write(`${parts.join(', ')}\n`);
   if (leftBytes === 0) return;
-  const left = `${formatBytes(leftBytes)} without an LF at the end were left for the next run`;
+  const left = `${formatBytes(leftBytes)} ${eventsOf(options) ? 'of an event' : 'without an LF'} at the end were left for the next run`;
   if (options.follow) context.note(left);
   else if (!context.io.interrupted.aborted)
     context.note(`${left}, as the line may be unfinished; if it is complete, give --complete`);

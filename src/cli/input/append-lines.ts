@@ -1,16 +1,19 @@
-/** `append` for input that is read once, from start to end: pipes, and files without a producer. */
+/** `append` for input that is read once, from start to end: pipes, JSON documents, and files without a producer. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName } from '../../lib/base/shards.js';
 import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../../client/index.js';
+import { ContentError } from '../../lib/content/content-error.js';
 import { LineReader } from '../../lib/content/line-reader.js';
+import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import { MismatchError } from '../../collect/tailer/events.js';
-import { lineBytesMaxWith, markKey } from '../../collect/tailer/line-times.js';
+import { markKey, markOf, markRoomBytes } from '../../collect/tailer/line-times.js';
 import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
-import { admitLine, contentFailure } from './content.js';
+import { admitLine, contentFailure, countMark } from './content.js';
 import type { LongLinePolicy } from './content.js';
+import { EventReader } from './event-reader.js';
 import type { InputSource } from './sources.js';
 import type { LineObserver } from './times.js';
 import { storedBy, usedShards } from './totals.js';
@@ -29,6 +32,8 @@ export interface AppendLinesOptions {
   readonly complete: boolean;
   /** With this, records get the times of their lines. */
   readonly times?: LineTimes | undefined;
+  /** With this, a record is an event of a JSON document, not a line. */
+  readonly events?: { readonly recordsField: string | undefined } | undefined;
   readonly onLine?: LineObserver | undefined;
   readonly onNotice: (message: string) => void;
   /** Aborts to end in good order: what was read is appended. */
@@ -55,7 +60,8 @@ export async function appendLines(
   // A new epoch fences what an earlier run, killed a moment ago, may still have in flight.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
-  const lineBytesMax = lineBytesMaxWith(options.times, lineBytesMaxOf(await client.cluster.limits(), labels));
+  const roomBytes = options.times || options.events ? markRoomBytes : 0;
+  const lineBytesMax = Math.max(1, lineBytesMaxOf(await client.cluster.limits(), labels) - roomBytes);
   const appender = await client.topicAppender(topic, {
     producer,
     key,
@@ -105,7 +111,9 @@ interface Run {
 async function appendSource(source: InputSource, toEnd: boolean, run: Run): Promise<void> {
   const { appender, stored, lineBytesMax, options, totals } = run;
   const { encoding, binary, signal, times, onLine } = options;
-  const reader = new LineReader({ lineBytesMax, encoding, binary });
+  const reading = { lineBytesMax, encoding, binary };
+  const events = options.events && new EventReader(reading, options.events.recordsField);
+  const reader = events ?? new LineReader(reading);
   const take = (): void => {
     const isUsual = reader.oversizeBytes === 0 && reader.warning === undefined;
     if (!isUsual && !admitLine(reader, { file: source.name, line: reader.lineNumber }, lineBytesMax, options, totals))
@@ -118,24 +126,42 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
       return;
     }
     const { buffer, start, end } = reader;
-    const attributes = times?.problem === undefined ? undefined : { [markKey]: times.problem };
+    const problem = events?.problem ?? times?.problem;
+    const attributes = problem === undefined ? undefined : { [markKey]: markOf(problem) };
     if (timestampNanos === undefined && attributes === undefined) appender.enqueueBytes(buffer, start, end);
     else appender.enqueue({ value: buffer.subarray(start, end), timestampNanos, attributes });
-    onLine?.(reader, source.name, reader.lineNumber, timestampNanos !== undefined);
+    if (events?.problem)
+      countMark({ file: source.name, line: reader.lineNumber, problem: events.problem }, totals, options.onNotice);
+    else onLine?.(reader, source.name, reader.lineNumber, timestampNanos !== undefined);
   };
+  const takeAll = async (): Promise<void> => {
+    while (reader.next()) {
+      if (appender.full) await appender.ready();
+      take();
+    }
+  };
+  let head = Buffer.alloc(0);
   try {
     for await (const chunk of source.chunks(signal)) {
+      // The first line of a pipe does not wait for a whole head.
+      if (!binary && reader.lineNumber === 0 && head.length < notTextHeadBytes) {
+        head = Buffer.concat([head, chunk.subarray(0, notTextHeadBytes)]);
+        const kind = describeNotText(head, encoding);
+        if (kind !== undefined) throw new ContentError('FORMAT_UNSUPPORTED', kind);
+      }
       totals.readBytes += chunk.length;
       times?.select(source.name, source.modifiedMs);
       reader.push(chunk);
-      while (reader.next()) {
-        if (appender.full) await appender.ready();
-        take();
-      }
+      await takeAll();
     }
     await appender.ready();
     // One that the server has is compared, not left.
-    if (signal.aborted || (!toEnd && stored.isPassed)) totals.leftBytes += reader.incompleteBytes;
+    const leavesRest = signal.aborted || (!toEnd && stored.isPassed);
+    if (reader instanceof EventReader) {
+      reader.close(signal.aborted || !toEnd);
+      await takeAll();
+      totals.leftBytes += reader.incompleteBytes;
+    } else if (leavesRest) totals.leftBytes += reader.incompleteBytes;
     else if (reader.finish()) take();
   } catch (error) {
     throw contentFailure(error, source.name, reader.lineNumber);

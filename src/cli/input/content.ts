@@ -1,6 +1,8 @@
 /** What `append` tells the user about the content of its input. */
 import { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
+import { markKey } from '../../collect/tailer/line-times.js';
+import type { Line } from '../../collect/tailer/line-times.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
 import { listedMax } from './totals.js';
@@ -24,7 +26,7 @@ export function parseEncoding(label: string): string {
  * @throws CommandError LINE_TOO_LONG
  */
 export function admitLine(
-  { warning, oversizeBytes, buffer, start, end }: LineReader,
+  { warning, oversizeBytes, buffer, start, end }: Line & Pick<LineReader, 'warning' | 'oversizeBytes'>,
   { file, line }: { file: string; line: number },
   lineBytesMax: number,
   { longLines, onNotice }: { longLines: LongLinePolicy; onNotice: (message: string) => void },
@@ -38,18 +40,45 @@ export function admitLine(
   const isBehindHole = buffer.subarray(start, end).every((byte) => byte === 0);
   const hole = isBehindHole ? '; it begins with NUL bytes, as copytruncate or a crash can leave them' : '';
   const problem = `line ${line} of ${file} has ${oversizeBytes} bytes, the limit is ${lineBytesMax}${hole}`;
+  const document = documentAdvice({ buffer, start, end }, true);
   if (longLines === 'fail')
     throw new CommandError(
       'LINE_TOO_LONG',
       `${problem}; only the lines before it were appended`,
       isBehindHole
         ? "To keep the text after them, pipe the input through: tr -d '\\0'"
-        : 'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
+        : `Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.${document ? ` It ${document}.` : ''}`,
     );
   onNotice(`${problem}; it was ${longLines === 'cut' ? 'cut' : 'skipped'}`);
   totals[longLines === 'cut' ? 'longLinesCut' : 'longLinesSkipped'] += 1;
   if (totals.longLines.length < listedMax) totals.longLines.push({ file, line, bytes: oversizeBytes });
   return longLines === 'cut';
+}
+
+/** Only the first mark is told at once; the summary counts them all. */
+export function countMark(
+  mark: AppendTotals['marks'][number],
+  totals: AppendTotals,
+  onNotice: (message: string) => void,
+): void {
+  totals.markedLines += 1;
+  if (totals.marks.length < listedMax) totals.marks.push(mark);
+  if (totals.markedLines === 1)
+    onNotice(`line ${mark.line} of ${mark.file}: ${mark.problem}. Such lines are stored with the attribute ${markKey}`);
+}
+
+/** What to do if this first line begins a JSON document whose events are not its lines, as a predicate. */
+export function documentAdvice({ buffer, start, end }: Line, isCut = false): string | undefined {
+  const head = buffer.toString('utf8', start, Math.min(end, start + 1024)).trim();
+  const list = /^\{\s*"([\w@-]+)"\s*:\s*\[\s*(?:\{|$)/.exec(head)?.[1];
+  // An event of its own has more fields behind such a list.
+  if (
+    list !== undefined &&
+    (isCut || /(?:\]\s*\}|[[{,])\s*$/.test(buffer.toString('latin1', Math.max(start, end - 8), end)))
+  )
+    return `looks like a list of JSON events; for a record of each, give --records-field ${list}`;
+  if (!/^(?:[[{]$|\[\s*\{\s*(?:"|$))/.test(head)) return undefined;
+  return 'looks like a JSON document; for a record of each event, give --json-events, or --records-field NAME for a list within it';
 }
 
 function warningText(warning: LineWarning, source: string, line: number): string {

@@ -3,10 +3,10 @@ import { EventTimeFinder, timeModes } from '../../lib/parsers/event-time/finder.
 import { findTimeZone } from '../../lib/parsers/time-zone.js';
 import type { TimeZone } from '../../lib/parsers/time-zone.js';
 import type { StreamInfo } from '../../client/index.js';
-import { LineTimes, markKey } from '../../collect/tailer/line-times.js';
+import { LineTimes } from '../../collect/tailer/line-times.js';
 import type { Line } from '../../collect/tailer/line-times.js';
 import { UsageError } from '../common/failure.js';
-import { listedMax } from './totals.js';
+import { countMark } from './content.js';
 import type { AppendTotals } from './totals.js';
 
 export interface TimeOptions {
@@ -41,13 +41,8 @@ export function timeCounter(times: LineTimes, totals: AppendTotals, onNotice: (m
   return (_, file, line, hasTime) => {
     if (hasTime) return;
     const { problem } = times;
-    if (problem === undefined) return void (totals.linesWithoutTime += 1);
-    totals.markedLines += 1;
-    if (totals.marks.length < listedMax) totals.marks.push({ file, line, problem });
-    if (totals.markedLines === 1)
-      onNotice(
-        `line ${line} of ${file}: ${problem}. Such lines get the time of the append, and the attribute ${markKey}`,
-      );
+    if (problem === undefined) totals.linesWithoutTime += 1;
+    else countMark({ file, line, problem }, totals, onNotice);
   };
 }
 

@@ -9,11 +9,12 @@ export interface Line {
 
 export const markKey = 'parse_error';
 /** A record needs at most so much more for its time or its mark. */
-const timeBytesMax = 256;
-const markBytesMax = timeBytesMax - 32;
+export const markRoomBytes = 256;
+
+export const markOf = (problem: string): string => Buffer.from(problem).toString('utf8', 0, markRoomBytes - 32);
 
 export const lineBytesMaxWith = (times: LineTimes | undefined, lineBytesMax: number): number =>
-  times === undefined ? lineBytesMax : Math.max(1, lineBytesMax - timeBytesMax);
+  times === undefined ? lineBytesMax : Math.max(1, lineBytesMax - markRoomBytes);
 
 /** Finds the times of the lines of several logs, each of which has its own order of dates and its own continuation lines. */
 export class LineTimes {
@@ -41,7 +42,7 @@ export class LineTimes {
   find({ buffer, start, end }: Line): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
     const isFound = this.#finder?.findInLine(buffer, start, end);
     const problem = isFound ? undefined : this.#finder?.problem;
-    this.problem = problem && Buffer.from(problem).toString('utf8', 0, markBytesMax);
+    this.problem = problem && markOf(problem);
     return isFound ? this.#finder : undefined;
   }
 

@@ -125,6 +125,7 @@ class Run implements LineConsumer {
       lineBytesMax: lineBytesMaxWith(options.times, sink.lineBytesMax),
       encoding,
       binary,
+      refusesNotText: !binary,
       halfLineMs,
       isComplete: (generation) => this.#isGivenAsComplete(generation),
       onPassed: (bytes) => (totals.readBytes += bytes),

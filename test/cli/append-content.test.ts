@@ -1,0 +1,177 @@
+/** What `append` makes of its input: times, JSON documents, and files that are no text. */
+import { execFileSync } from 'node:child_process';
+import { appendFile, utimes } from 'node:fs/promises';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, test } from 'vitest';
+import { eventually } from '../support/patience.js';
+import { ServedCommands } from './served-commands.js';
+
+const server = new ServedCommands([
+  '--partitions=1',
+  '--limits-record-bytes=4096',
+  '--limits-attribute-bytes-per-record=1024',
+]);
+const { run, file, raw } = server;
+let streams = 0;
+
+async function recordsOf(stream: string) {
+  const rows = (await run(['read', stream, '--output=json'])).text.trim().split('\n').slice(0, -1);
+  return rows.map((row) => {
+    const record = JSON.parse(row) as {
+      value: string;
+      timestamp_unix_nanos?: string;
+      attributes?: Record<string, string>;
+    };
+    const nanos = record.timestamp_unix_nanos;
+    const time = nanos && new Date(Number(BigInt(nanos) / 1_000_000n)).toISOString().slice(0, 16);
+    return { value: record.value, time, mark: record.attributes?.['parse_error'], host: record.attributes?.['host'] };
+  });
+}
+
+describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
+  async function append(content: string | Buffer, flags: string[] = [], stream = `s${streams++}`) {
+    const input = way === 'pipe' ? [] : [await file(`${stream}.log`, content)];
+    if (way === 'producer') input.push('--producer=p', '--complete');
+    const result = await run(['append', stream, ...input, ...flags], { stdin: content });
+    return { ...result, stream, records: await recordsOf(stream) };
+  }
+
+  test('times are found and continued, and bad ones are marked and reported', async () => {
+    const lines = [
+      'banner',
+      '2024-03-05 10:00:00 failed',
+      '  at main',
+      '03/04/2024 10:00:00 x',
+      '{"time":"1970-01-01T00:00:00Z"}',
+      '{"time":"2024-13-45T10:00:00Z"}',
+    ];
+    const flags = ['--time=auto', '--time-zone=Europe/Berlin', '--attribute=host=a', '--output=json'];
+    const { code, text, errors, records } = await append(lines.join('\n'), flags);
+    expect(records.map(({ value, host }) => [value, host])).toEqual(lines.map((line) => [line, 'a']));
+    expect(records.map(({ time, mark }) => time ?? mark)).toEqual([
+      undefined,
+      '2024-03-05T09:00',
+      '2024-03-05T09:00',
+      expect.stringContaining('ambiguous'),
+      expect.stringContaining('before 1980'),
+      expect.stringContaining('2024-13-45'),
+    ]);
+    expect(JSON.parse(text)).toMatchObject({
+      lines_without_time: 1,
+      marked_lines: 3,
+      marks: [{ line: 4 }, { line: 5 }, { line: 6 }],
+    });
+    expect([code, errors]).toEqual([0, '']);
+    expect((await append(lines.join('\n'), ['--time=auto'])).errors).toMatch(/^line 4 of .*ambiguous.*parse_error\n$/);
+  });
+
+  test.each([
+    [[], '2024-04-03T08:00'],
+    [['--time=mdy'], '2024-03-04T08:00'],
+    [['--time-zone=UTC'], '2024-04-03T10:00'],
+    [['--time=none'], undefined],
+  ])("the topic's setting applies, and %j wins over it", async (flags, time) => {
+    const topic = `s${streams++}`;
+    await run(['topic', 'create', topic, '--time=dmy', '--time-zone=+02:00']);
+    expect(await append('03/04/2024 10:00:00 x\n', flags, topic)).toMatchObject({ errors: '', records: [{ time }] });
+  });
+
+  test('a line at the limit has room for its mark', async () => {
+    const { records } = await append(`03/04/2024 10:00:00 ${'x'.repeat(5000)}\n`, ['--time=auto', '--long-lines=cut']);
+    expect(records.map(({ value, mark }) => [value.length, mark])).toEqual([
+      [3834, expect.stringContaining('ambiguous')],
+    ]);
+  });
+
+  test.each([
+    ['2024-03-05 10:00:00 a\n2024-03-05 10:00:01 b\n', /^the lines of .* --time auto .*\n$/],
+    ['[\n{"a":1}\n]\n', /--json-events/],
+    ['{"Records":[{"a":1}]}\n', /--records-field Records\n$/],
+    ['{"tags":[{"a":1}],"msg":"x"}\n', /^$/],
+    ['[main] started\n', /^$/],
+  ])('without options %j is stored by lines, with the hint %s', async (content, hint) => {
+    const { errors, records } = await append(content);
+    expect(errors).toMatch(hint);
+    expect(records).toEqual(
+      content
+        .trim()
+        .split('\n')
+        .map((value) => ({ value })),
+    );
+  });
+
+  test('a document on one line that is larger than a record gives its events', async () => {
+    const events = Array.from({ length: 200 }, (_, id) => `{"eventTime":"2024-03-05T10:00:00Z","é":${id}}`);
+    const content = gzipSync(Buffer.from(`\ufeff{"Records":[${events.join()}]}`, 'utf16le'));
+    expect((await append(content)).errors).toMatch(/LINE_TOO_LONG[^]*--records-field Records/);
+    const { records } = await append(content, ['--records-field=Records', '--time=auto']);
+    expect(records).toEqual(events.map((value) => ({ value, time: '2024-03-05T10:00' })));
+  });
+
+  test('what is no event is kept and marked', async () => {
+    const { text, records } = await append('[{"a":1},{"a":x}]\npanic\n{\n "a": 3\n}\n{"a":', ['--json-events']);
+    expect(records.map(({ value, mark }) => `${mark ? '!' : ''}${value}`)).toEqual([
+      '{"a":1}',
+      '!{"a":x}',
+      '!panic',
+      '{\n "a": 3\n}',
+      '!{"a":',
+    ]);
+    expect(text).toContain('3 lines marked');
+  });
+
+  test('a tar archive is refused by name, also within gzip, unless --binary is given', async () => {
+    const tar = execFileSync('tar', ['-b1', '-cf', '-', '-C', path.dirname(await file('inner', 'a\n')), 'inner']);
+    for (const content of [tar, gzipSync(tar)])
+      expect(await append(content)).toMatchObject({
+        code: 1,
+        records: [],
+        errors: expect.stringMatching(/is a tar archive.*FORMAT_UNSUPPORTED/) as string,
+      });
+    expect((await raw((await append(tar, ['--binary'])).stream)).subarray(0, -1)).toEqual(tar);
+  });
+});
+
+test("a missing year is the file's, and the next run continues the last time", async () => {
+  const log = await file('year.log', 'Mar  5 10:00:00 host app: failed\n');
+  await utimes(log, new Date('2019-06-01'), new Date('2019-06-01'));
+  await run(['append', 'year', log, '--time=auto']);
+  await run(['append', 'year', log, '--time=auto', '--producer=p']);
+  await appendFile(log, '  at main\n');
+  await run(['append', 'year', log, '--time=auto', '--producer=p']);
+  expect((await recordsOf('year')).map(({ time }) => time)).toEqual(Array(3).fill('2019-03-05T10:00'));
+});
+
+test('a producer leaves an unfinished event for the next run', async () => {
+  const log = await file('growing.json', '[{"a":1},{\n"a":');
+  const append = ['append', 'growing', log, '--json-events', '--producer=p'];
+  expect((await run(append)).errors).toContain('left for the next run');
+  await appendFile(log, '2}]');
+  expect(await run(append)).toMatchObject({ code: 0, errors: '' });
+  expect(await recordsOf('growing')).toEqual([{ value: '{"a":1}' }, { value: '{\n"a":2}' }]);
+});
+
+test('lines that the server has refused keep their times and labels for the next run', async () => {
+  const log = await file('refused.log', 'first\n');
+  const append = ['append', 'refused', log, '--time=auto', '--producer=p', '--attribute=host=a'];
+  const following = run([...append, '--follow']);
+  await eventually(async () => expect(String(await raw('refused'))).toBe('first\n'));
+  await server.client.checkpoints.takeOver('refused', 'p');
+  await appendFile(log, '\n2024-03-05 10:00:00 x\n');
+  expect((await following).errors).toContain('PRODUCER_FENCED');
+  await run([...append, '--time=none']);
+  expect((await recordsOf('refused')).slice(1)).toEqual([
+    { value: '', host: 'a' },
+    { value: '2024-03-05 10:00:00 x', time: '2024-03-05T10:00', host: 'a' },
+  ]);
+});
+
+test.each([
+  [['--time-zone=Mars/Base'], 'not a known time zone'],
+  [['--records-field='], 'is empty'],
+  [['--json-events', '--follow'], 'logboom agent'],
+])('%j is refused', async (flags, message) => {
+  const { code, errors } = await run(['append', 'unused', ...flags]);
+  expect([code, errors]).toEqual([2, expect.stringContaining(message)]);
+});
