@@ -1,11 +1,11 @@
 /** What `append` makes of its input: times, JSON documents, and files that are no text. */
 import { execFileSync } from 'node:child_process';
-import { appendFile, utimes } from 'node:fs/promises';
+import { appendFile, rename, utimes } from 'node:fs/promises';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { eventually } from '../support/patience.js';
-import { ServedCommands } from './served-commands.js';
+import { lines, ServedCommands } from './served-commands.js';
 
 const server = new ServedCommands([
   '--partitions=1',
@@ -174,4 +174,19 @@ test.each([
 ])('%j is refused', async (flags, message) => {
   const { code, errors } = await run(['append', 'unused', ...flags]);
   expect([code, errors]).toEqual([2, expect.stringContaining(message)]);
+});
+
+test('lines that may be stored twice are marked', async () => {
+  const text = lines(1500);
+  const log = await file('edited.log', text);
+  const stop = new AbortController();
+  const following = run(['append', 'edited', log, '--follow'], { signal: stop.signal });
+  await eventually(async () => expect(String(await raw('edited'))).toBe(text));
+  const edited = text.replace('line 1400\n', '');
+  await rename(await file('next', edited), log);
+  await eventually(async () => expect(String(await raw('edited'))).toBe(text + edited));
+  stop.abort(new Error('SIGTERM'));
+  await following;
+  const shown = await run(['read', 'edited', '--from=1499', '--limit=2', '--attributes']);
+  expect(shown.text).toMatch(/Z line 1499\n.* \{possible_repeat=true\} line 0\n$/);
 });

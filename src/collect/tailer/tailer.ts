@@ -8,8 +8,9 @@ import type { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineReaderOptions } from '../../lib/content/line-reader.js';
 import { Delivery } from './delivery.js';
 import type { TailerEvent } from './events.js';
+import { mayBeRepeat, repeatMark } from './generation.js';
 import type { Generation, GenerationRecord } from './generation.js';
-import { lineBytesMaxWith, markKey } from './line-times.js';
+import { lineBytesMaxWith, markKey, markRoomBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
@@ -148,6 +149,11 @@ class Run implements LineConsumer {
     const time = this.#timeOf(line, record);
     if (time !== undefined) writeTimestampWords(delivery.fields, time.low, time.high);
     else if (times?.problem !== undefined) writeAttributes(delivery.fields, [[markKey, times.problem]]);
+    if (
+      mayBeRepeat(record, line.offset) &&
+      line.end - line.start + 2 * markRoomBytes <= this.#options.sink.lineBytesMax
+    )
+      writeAttributes(delivery.fields, [[repeatMark.key, repeatMark.value]]);
     delivery.add(line.buffer, line.start, line.end);
     onLine?.(line, record.path, record.lines + 1, time !== undefined);
   }
