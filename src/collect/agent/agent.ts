@@ -125,6 +125,9 @@ class Agent {
     });
     // The other labels reach records through the pipelines, where a reload can change them.
     const collectors = new Collectors({ registry: delivery, logger, labels: { host: name } }, settings);
+    const { signal } = this.#options;
+    if (signal.aborted) collectors.interrupt();
+    signal.addEventListener('abort', () => collectors.interrupt());
     const pipelines = new RunningPipelines(collectors, logger);
     this.#closers.push(
       () => collectors.close(),

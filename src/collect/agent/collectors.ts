@@ -76,6 +76,11 @@ export class Collectors {
     return [...this.#files.problems(), ...(this.#containers?.problems() ?? [])];
   }
 
+  /** The agent is told to stop, which must not wait until `apply` has opened every file. */
+  interrupt(): void {
+    this.#files.interrupt();
+  }
+
   /** Before delivery closes: listeners wait for what they have received to be stored. */
   async closeListeners(): Promise<void> {
     const listeners = this.#listeners;

@@ -2,6 +2,7 @@ import { constants, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { BigIntStats } from 'node:fs';
 import { open, readdir, readlink, realpath, stat, statfs } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
+import { decodePath, encodePath } from './file-names.js';
 
 /** The calls by which files are found and read. They behave and fail like those of `node:fs/promises`. */
 export interface FileSystem {
@@ -33,22 +34,29 @@ export async function isLocalDevice(device: bigint, path: string): Promise<boole
   }
   const known = isLocalByDevice.get(device);
   if (known !== undefined) return known;
-  const type = (await statfs(path).catch(() => undefined))?.type;
+  const type = (await statfs(encodePath(path)).catch(() => undefined))?.type;
   if (type !== undefined) isLocalByDevice.set(device, localTypes.has(type));
   return localTypes.has(type ?? 0);
 }
 
 export const hostFiles: FileSystem = {
-  realpath: async (path) => (localPaths.has(path) ? realpathSync.native(path) : realpath(path)),
-  readlink: async (path) => (localPaths.has(path) ? readlinkSync(path) : readlink(path)),
+  async realpath(path) {
+    const at = encodePath(path);
+    return decodePath(localPaths.has(path) ? realpathSync.native(at, 'latin1') : await realpath(at, 'latin1'));
+  },
+  async readlink(path) {
+    const at = encodePath(path);
+    return decodePath(localPaths.has(path) ? readlinkSync(at, 'latin1') : await readlink(at, 'latin1'));
+  },
   async stat(path) {
-    const stats = localPaths.has(path) ? statSync(path, { bigint: true }) : await stat(path, { bigint: true });
+    const at = encodePath(path);
+    const stats = localPaths.has(path) ? statSync(at, { bigint: true }) : await stat(at, { bigint: true });
     if (await isLocalDevice(stats.dev, path)) localPaths.add(path);
     else localPaths.delete(path);
     return stats;
   },
-  readdir: (path) => readdir(path),
+  readdir: async (path) => (await readdir(encodePath(path), 'latin1')).map(decodePath),
   // A FIFO that has just taken the place of the file would block a thread until it has a writer.
-  open: (path) => open(path, constants.O_RDONLY | constants.O_NONBLOCK),
+  open: (path) => open(encodePath(path), constants.O_RDONLY | constants.O_NONBLOCK),
   watchPath: (directory) => Promise.resolve(directory),
 };

@@ -80,16 +80,14 @@ export function withoutArchiveSuffix(name: string): string {
 
 /** Each path, absolute, with its source: of `app.log.1` given together with `app.log` that is `app.log`, otherwise the path itself. */
 export function sourcesOf(paths: readonly string[]): Map<string, string> {
-  const absolute = paths.map((given) => path.resolve(given));
-  return new Map(absolute.map((given) => [given, sourceOf(given, absolute)]));
+  const absolute = new Set(paths.map((given) => path.resolve(given)));
+  return new Map([...absolute].map((given) => [given, sourceOf(given, absolute)]));
 }
 
-function sourceOf(given: string, paths: readonly string[]): string {
-  const isRotationOf = (other: string): boolean =>
-    other.length < given.length &&
-    path.dirname(other) === path.dirname(given) &&
-    isRotatedName(path.basename(given), path.basename(other));
-  const live = paths.find(isRotationOf);
+function sourceOf(given: string, paths: ReadonlySet<string>): string {
+  const live = liveNamesOf(path.basename(given))
+    .map((name) => path.join(path.dirname(given), name))
+    .find((other) => paths.has(other));
   return live === undefined ? given : sourceOf(live, paths);
 }
 
@@ -115,22 +113,38 @@ export type RotatedNames = (directory: string, liveName: string) => Promise<read
 
 /** Reads each directory once. */
 function rotatedNamesIn(files: FileSystem): RotatedNames {
-  const directories = new Map<string, Promise<string[]>>();
+  const directories = new Map<string, Promise<Map<string, string[]> | undefined>>();
   return async (directory, liveName) => {
-    const names = directories.get(directory) ?? files.readdir(directory);
+    const rotated =
+      directories.get(directory) ?? files.readdir(directory).then((names) => byLiveName(names, liveNamesOf));
     directories.set(
       directory,
-      names.catch(() => []),
+      rotated.catch(() => undefined),
     );
-    return (await names).filter((name) => isRotatedName(name, liveName));
+    return (await rotated)?.get(liveName) ?? [];
   };
 }
 
-/** @param sources the source of each given path, in order */
+/** The rotated names among `names`, under each live name that they may come from. */
+export function byLiveName(
+  names: readonly string[],
+  liveNames: (name: string) => readonly string[],
+): Map<string, string[]> {
+  const rotated = new Map<string, string[]>();
+  for (const name of names)
+    for (const live of liveNames(name)) if (rotated.get(live)?.push(name) === undefined) rotated.set(live, [name]);
+  return rotated;
+}
+
+/**
+ * @param sources the source of each given path, in order
+ * @param mayBeArchiveOf is asked about `app.log.1.gz` beside `app.log.1`. By default the names decide.
+ */
 export async function listFiles(
   sources: ReadonlyMap<string, string>,
   files = hostFiles,
   rotatedNames = rotatedNamesIn(files),
+  mayBeArchiveOf?: (archive: Entry, original: Entry) => Promise<boolean>,
 ): Promise<Listing> {
   const obstacles: Obstacle[] = [];
   const attempt = <Result>(source: string, at: string, action: Promise<Result>): Promise<Result | undefined> =>
@@ -150,8 +164,9 @@ export async function listFiles(
   const given = await Promise.all([...sources].map(([at, source], index) => entryAt(source, at, index)));
   const rotated: (Entry | undefined)[] = [];
   const names: string[] = [];
+  const realPaths = new Set(given.map((entry) => entry?.path));
   for (const source of new Set(sources.values()))
-    for (const live of await linkedPaths(source, files)) {
+    for (const live of realPaths.has(source) ? [source] : await linkedPaths(source, files)) {
       const directory = path.dirname(live);
       const found = new Set(await attempt(source, directory, rotatedNames(directory, path.basename(live))));
       for (const name of found) {
@@ -159,6 +174,12 @@ export async function listFiles(
         // An archive is incomplete until its original is removed.
         const original = withoutArchiveSuffix(name);
         if (original === name || !found.has(original)) rotated.push(await entryAt(source, path.join(directory, name)));
+        else if (mayBeArchiveOf) {
+          const [archive, plain] = await Promise.all(
+            [name, original].map((each) => entryAt(source, path.join(directory, each))),
+          );
+          if (archive && plain && !(await mayBeArchiveOf(archive, plain))) rotated.push(archive);
+        }
       }
     }
 
@@ -176,9 +197,8 @@ export async function historyOf(paths: readonly string[]): Promise<History> {
   const nowNs = BigInt(Date.now() - 1000) * 1_000_000n;
   const { entries } = await listFiles(sourcesOf(paths));
   const stamps = new Set(entries.filter(({ isLive }) => !isLive).map(({ stamp }) => stamp));
-  const liveNs = (source: string): bigint =>
-    entries.find((entry) => entry.isLive && entry.source === source)?.modifiedNs ?? nowNs;
-  return ({ stamp, source, modifiedNs }) => stamps.has(stamp) || modifiedNs < liveNs(source);
+  const liveNs = new Map(entries.filter(({ isLive }) => isLive).map(({ source, modifiedNs }) => [source, modifiedNs]));
+  return ({ stamp, source, modifiedNs }) => stamps.has(stamp) || modifiedNs < (liveNs.get(source) ?? nowNs);
 }
 
 /** A file that was renamed within its directory to a name that says nothing. */

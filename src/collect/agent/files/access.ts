@@ -1,4 +1,5 @@
 import { readlinkSync } from 'node:fs';
+import { decodePath } from '../../tailer/file-names.js';
 import { hostFiles, isLocalDevice } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import { LogFile } from '../../tailer/log-file.js';
@@ -9,7 +10,7 @@ export const notAllowed = 'the configuration of this agent does not allow the pi
 /** The path of an open file, where the system tells. */
 function pathOf(link: string): string | undefined {
   try {
-    return readlinkSync(link).replace(/ \(deleted\)$/, '');
+    return decodePath(readlinkSync(link, 'latin1')).replace(/ \(deleted\)$/, '');
   } catch {
     return undefined;
   }
@@ -39,4 +40,27 @@ export async function openAllowed(
     throw error;
   }
   return LogFile.of(handle, { ...options, isLocal });
+}
+
+/** False when an archive begins otherwise than the file whose name it has. */
+export async function mayBeArchiveOf(
+  files: FileSystem,
+  archive: string,
+  original: string,
+  mayRead: (realPath: string) => boolean,
+): Promise<boolean> {
+  const headOf = async (at: string): Promise<Buffer> => {
+    const file = await openAllowed(files, at, mayRead, { mayDecompress: true });
+    // An archive that has just been begun is too short to show its format.
+    return (file.isCompressed || at === original ? file.head() : Promise.resolve(Buffer.alloc(0))).finally(() =>
+      file.close(),
+    );
+  };
+  try {
+    const head = await headOf(archive);
+    return head.equals((await headOf(original)).subarray(0, head.length));
+  } catch {
+    // A compressor lets nobody else read its output until that is complete.
+    return true;
+  }
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 
 /** Keeps the files of one log open. */
@@ -26,9 +27,12 @@ export function defaultOpenFilesMax(): number {
  */
 export class Descriptors {
   readonly #workers: Semaphore;
+  readonly #background: Semaphore;
   readonly #keptMax: number;
   /** The holders that are not at work, with their open files; least recently used first. */
   readonly #resting = new Map<Holder, number>();
+  /** Those of them that were caught up when their work ended. */
+  readonly #caughtUp = new Set<Holder>();
   readonly #work = new WeakMap<Holder, Semaphore>();
   #kept = 0;
 
@@ -36,6 +40,7 @@ export class Descriptors {
     const workersMax = Math.max(1, Math.min(16, openFilesMax >> 2));
     this.#keptMax = openFilesMax - workersMax;
     this.#workers = new Semaphore(workersMax);
+    this.#background = new Semaphore(workersMax);
   }
 
   /** Runs `work` after the holder's earlier work, and not while its files are being released. */
@@ -52,6 +57,15 @@ export class Descriptors {
     });
   }
 
+  /** As `use`, for work that can wait. It has a queue of its own, so that reading does not wait behind thousands of looks. */
+  useInBackground(holder: Holder, work: () => Promise<unknown>): Promise<unknown> {
+    return this.#background.run(async () => {
+      // Calls to a local disk do not yield, and a long queue of them would hold up signals and timers.
+      if (this.#background.isAwaited) await nextTurn();
+      await this.use(holder, work);
+    });
+  }
+
   #inOrder<Result>(holder: Holder, work: () => Promise<Result>): Promise<Result> {
     const mutex = this.#work.get(holder) ?? new Semaphore(1);
     this.#work.set(holder, mutex);
@@ -61,6 +75,7 @@ export class Descriptors {
   #remove(holder: Holder): void {
     this.#kept -= this.#resting.get(holder) ?? 0;
     this.#resting.delete(holder);
+    this.#caughtUp.delete(holder);
   }
 
   /** For the files of a holder whose work has just ended. If there is none, it closes its own. */
@@ -73,13 +88,17 @@ export class Descriptors {
     }
     if (holder.openFiles === 0) return;
     this.#resting.set(holder, holder.openFiles);
+    if (holder.isCaughtUp) this.#caughtUp.add(holder);
     this.#kept += holder.openFiles;
   }
 
   /** One that waits for its turn cannot be asked: it would wait for the worker that asks. */
   #leastNeeded(): Holder | undefined {
-    for (const holder of this.#resting.keys())
+    for (const holder of this.#caughtUp) {
       if (holder.isCaughtUp && this.#work.get(holder)?.used === 0) return holder;
+      // It has work ahead, after which it comes back.
+      this.#caughtUp.delete(holder);
+    }
     return undefined;
   }
 }

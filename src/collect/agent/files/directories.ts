@@ -1,6 +1,6 @@
 import path from 'node:path';
 import type { FileSystem } from '../../tailer/file-system.js';
-import { factsOf, liveNamesOf } from '../../tailer/paths.js';
+import { byLiveName, factsOf, liveNamesOf } from '../../tailer/paths.js';
 
 /** What a name stands for, behind any symbolic links. */
 export interface Target {
@@ -30,22 +30,20 @@ export class DirectoryListing {
 
   rotatedNames(liveName: string): readonly string[] {
     if (!this.#rotated) {
-      this.#rotated = new Map();
       this.#liveNames = new Map(this.names.map((name) => [name, this.#liveNames.get(name) ?? liveNamesOf(name)]));
-      for (const [name, liveNames] of this.#liveNames)
-        for (const live of liveNames)
-          if (this.#rotated.get(live)?.push(name) === undefined) this.#rotated.set(live, [name]);
+      this.#rotated = byLiveName(this.names, (name) => this.#liveNames.get(name) ?? []);
     }
     return this.#rotated.get(liveName) ?? [];
   }
 
-  /** Undefined for a name that leads nowhere now. */
-  async target(name: string): Promise<Target | undefined> {
-    if (!this.#targets.has(name)) {
-      const stats = await this.#files.stat(path.join(this.#path, name)).catch(() => undefined);
-      if (stats) this.#targets.set(name, { inode: factsOf(stats).inode, isDirectory: stats.isDirectory() });
-    }
-    return this.#targets.get(name);
+  /** @throws as `stat` does */
+  async target(name: string): Promise<Target> {
+    const known = this.#targets.get(name);
+    if (known) return known;
+    const stats = await this.#files.stat(path.join(this.#path, name));
+    const target = { inode: factsOf(stats).inode, isDirectory: stats.isDirectory() };
+    this.#targets.set(name, target);
+    return target;
   }
 
   async pathOfInode(inode: string): Promise<string | undefined> {
@@ -56,7 +54,7 @@ export class DirectoryListing {
   async #indexInodes(): Promise<Map<string, string>> {
     const paths = new Map<string, string>();
     for (const name of this.names) {
-      const target = await this.target(name);
+      const target = await this.target(name).catch(() => undefined);
       if (target?.isDirectory === false) paths.set(target.inode, path.join(this.#path, name));
     }
     return paths;
@@ -65,6 +63,8 @@ export class DirectoryListing {
 
 interface Cached {
   listing?: DirectoryListing;
+  /** When the names were read, by our clock, and the last change of the directory before that, by the file system's. */
+  read?: { readonly atMs: number; readonly changedNs: bigint };
   stamp?: string;
   stampSeenAtMs: number;
   /** The names were read a tick of the file system's clock after the stamp was first seen, so a change would show in it. */
@@ -74,6 +74,8 @@ interface Cached {
 }
 
 const cachedMax = 20_000;
+/** A listing of so many names is expensive, and counts as recent for this long for each name. */
+const large = { names: 200, recentMsPerName: 1 };
 
 /** Lists directories for many callers. Without it, each of a thousand files in a directory would read the thousand names. */
 export class Directories {
@@ -99,6 +101,17 @@ export class Directories {
     return next;
   }
 
+  /**
+   * The last listing of a large directory, if it is recent and was begun after `sinceMs`. It shows all changes before `changedNs`.
+   * Where files come and go all the time, each log would otherwise have all names read again.
+   */
+  recent(directory: string, sinceMs: number): { listing: DirectoryListing; changedNs: bigint } | undefined {
+    const { listing, read } = this.#cached.get(directory) ?? {};
+    if (!listing || !read || listing.names.length < large.names) return undefined;
+    const oldestMs = Math.max(sinceMs, performance.now() - listing.names.length * large.recentMsPerName);
+    return read.atMs > oldestMs ? { listing, changedNs: read.changedNs } : undefined;
+  }
+
   forget(directory: string): void {
     this.#cached.delete(directory);
   }
@@ -110,7 +123,9 @@ export class Directories {
     if (cached.listing && cached.isSettled) return cached.listing;
     const tickMs = changedNs % 1_000_000_000n === 0n ? 2000 : 25;
     const isSettled = performance.now() - cached.stampSeenAtMs > tickMs;
+    const read = { atMs: performance.now(), changedNs };
     const names = await this.#files.readdir(directory);
+    cached.read = read;
     cached.listing = new DirectoryListing(this.#files, directory, inode, names, cached.listing);
     cached.isSettled = isSettled;
     return cached.listing;

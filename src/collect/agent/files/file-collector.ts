@@ -45,6 +45,11 @@ export class FileCollector implements Collector<FilesPipeline> {
     return this.#set.finish();
   }
 
+  /** Makes `apply` return without waiting for the files. */
+  interrupt(): void {
+    this.#set.interrupt();
+  }
+
   async close(): Promise<void> {
     await this.#applying.drained();
     await this.#set.close();

@@ -1,10 +1,12 @@
 import path from 'node:path';
 import type { Logger } from '../../../lib/base/ports/logger.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
+import { printablePath } from '../../tailer/file-names.js';
 import { hostFiles } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
-import { isAbsence, liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths.js';
+import { isAbsence } from '../../tailer/paths.js';
 import { isOwn } from '../../tailer/tracker.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { SourceCheckpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
@@ -15,6 +17,7 @@ import { FileSource } from './file-source.js';
 import type { FileSourceOptions } from './file-source.js';
 import { FileFinder } from './finder.js';
 import type { Globs } from './globs.js';
+import { beside, Naming } from './naming.js';
 import { Owners } from './owners.js';
 import type { FileResources } from './resources.js';
 
@@ -57,6 +60,12 @@ interface Topic {
   askedAtMs: number;
 }
 
+/** What a name that matches leads to. */
+type Probe =
+  { readonly real: string; readonly changedNs: bigint; readonly kind: 'file' | 'directory' | 'special' } | Error;
+
+const probesMax = 256;
+
 /** The first answer about checkpoints may come from a copy that is out of date. */
 const askAgainMs = 60_000;
 
@@ -64,12 +73,26 @@ const askAgainMs = 60_000;
 export class FileSet {
   readonly #options: FileSetOptions;
   readonly #files: FileSystem;
-  readonly #owners = new Owners();
+  readonly #naming = new Naming({
+    ruleFor: (at, real) => this.#ruleFor(at, real),
+    isRunning: (live) => this.#running.has(live) || this.#finished.has(live),
+    realPathOf: (at) => this.#realPaths.get(at),
+    start: (live, real) => {
+      const rule = this.#ruleFor(live, real);
+      if (rule && !this.#isClosed && !this.#isReassigning) this.#start(live, rule, false);
+    },
+  });
+  readonly #owners = new Owners(this.#naming);
+  /** The regular files that the globs match, with their real paths. */
+  readonly #realPaths = new Map<string, string>();
+  /** The names that are left to a log as its rotated files, with its live path. */
+  readonly #rotated = new Map<string, string>();
   /** By live path. */
   readonly #running = new Map<string, Running>();
   readonly #topics = new Map<string, Topic>();
   /** Why a name that matches has no source. */
   #refused = new Map<string, string>();
+  /** The paths whose present problems are in the ledger. */
   #toldProblems = new Set<string>();
   #rules: readonly FileRule[] = [];
   #finder: FileFinder | undefined;
@@ -77,7 +100,12 @@ export class FileSet {
   /** The rules whose first search is in progress. */
   #newRules: readonly FileRule[] = [];
   readonly #work = new Semaphore(1);
+  #endWait: ((value: unknown) => void) | undefined;
+  #isInterrupted = false;
+  #isReassigning = false;
   #isFinished = false;
+  /** The live paths at `finish`. */
+  #finished = new Set<string>();
   #isClosed = false;
 
   constructor(options: FileSetOptions) {
@@ -96,7 +124,7 @@ export class FileSet {
 
   /** Those that belong to no source. */
   problems(): string[] {
-    return [...(this.#finder?.problems() ?? []), ...this.#refused.values()];
+    return [...(this.#finder?.problems().values() ?? []), ...this.#refused.values()].map(printablePath);
   }
 
   /** The first rule that matches a file gets it. Resolves when the files that are there are open. One call at a time. */
@@ -114,12 +142,26 @@ export class FileSet {
       const topics = new Set(rules.map(({ pipeline }) => pipeline.topic));
       for (const topic of this.#topics.keys()) if (!topics.has(topic)) this.#topics.delete(topic);
       for (const topic of topics) this.#topic(topic);
+      this.#rotated.clear();
+      this.#isReassigning = true;
       await Promise.all([...this.#running].map(([live, running]) => this.#reassign(live, running)));
+      this.#isReassigning = false;
     });
     await this.#finder.search();
     this.#newRules = [];
     await former?.close();
-    await Promise.all(this.sources.map(({ opened }) => opened));
+    await new Promise((resolve, reject) => {
+      this.#endWait = resolve;
+      if (this.#isInterrupted) resolve(undefined);
+      Promise.all(this.sources.map(({ opened }) => opened)).then(resolve, reject);
+    });
+    this.#tellOfProblems();
+  }
+
+  /** The set is about to be closed, so `apply` no longer waits for files to be open. */
+  interrupt(): void {
+    this.#isInterrupted = true;
+    this.#endWait?.(undefined);
   }
 
   /** Looks for new files now. */
@@ -131,7 +173,8 @@ export class FileSet {
   async finish(): Promise<void> {
     await this.#finder?.search();
     await this.#finder?.close();
-    this.#isFinished = true;
+    this.#isFinished = this.#owners.keepsEnded = true;
+    this.#finished = new Set(this.#running.keys());
     for (const source of this.sources) source.finish();
   }
 
@@ -155,7 +198,13 @@ export class FileSet {
 
   async #consider(paths: readonly string[], isAll: boolean): Promise<void> {
     const found = new Set(paths);
-    if (isAll) this.#tellOfDirectories();
+    const isSettled = (at: string): boolean =>
+      this.#realPaths.has(at) && (this.#running.has(at) || (isAll && this.#running.has(this.#rotated.get(at) ?? '')));
+    // A live name is shorter than its rotated names, so its source runs when they are considered.
+    const names = [...found].filter((at) => !isSettled(at)).sort((a, b) => a.length - b.length);
+    const probes = await this.#probe(names);
+    for (const known of isAll ? [this.#realPaths, this.#rotated] : [])
+      for (const at of known.keys()) if (!found.has(at)) known.delete(at);
     const told = this.#refused;
     if (isAll) this.#refused = new Map();
     const refuse = (at: string, cause: string): void => {
@@ -163,70 +212,93 @@ export class FileSet {
       this.#refused.set(at, `cannot read ${at}: ${cause}`);
     };
     let livePaths: Set<string | undefined> | undefined;
-    const considered = new Set<string>();
-    for (const at of paths) {
-      const live = this.#liveOf(at, found);
-      if (this.#running.has(live) || considered.has(live)) continue;
-      const file = found.has(live) ? live : at;
-      let real;
-      try {
-        real = await this.#files.realpath(file);
-        if ((await this.#files.stat(real)).isDirectory()) continue;
-      } catch (error) {
-        if (!isAbsence(error)) refuse(file, (error as Error).message);
+    for (const at of names) {
+      const probe = probes.get(at);
+      if (!probe || this.#running.has(at)) continue;
+      if (probe instanceof Error) {
         // An event also names a file that has just been rotated away.
-        found.delete(file);
+        if (!isAbsence(probe)) refuse(at, probe.message);
+        else if (isAll && at.includes('\ufffd')) refuse(at, 'its name is not UTF-8; rename it');
         continue;
       }
-      considered.add(live);
-      if (real !== file) {
+      const { real, changedNs, kind } = probe;
+      if (kind === 'directory') continue;
+      const live = (kind === 'file' && this.#naming.rotatedFrom(at)) || at;
+      if (live !== at) this.#rotated.set(at, live);
+      if (this.#running.has(live)) continue;
+      // Most such files are rotations. The parent starts a source for one that is not.
+      const [parent] = kind === 'file' ? this.#naming.parentsOf(at, real, changedNs) : [];
+      if (parent !== undefined && !this.#ruleFor(at, real)?.globs.names(at)) {
+        this.#rotated.set(at, parent);
+        this.#owners.notify(parent);
+        continue;
+      }
+      if (real !== at) {
         // A link is passed over if its target is read under its own name, or through another link.
         livePaths ??= new Set(this.sources.map(({ livePath }) => livePath));
-        if (livePaths.has(real) || (this.#ruleFor(real, real) && this.#liveOf(real, found) !== live)) continue;
+        const isOwnRotation = !this.#running.has(real) && this.#naming.rotatedFrom(real, live) === live;
+        if (livePaths.has(real) || (this.#ruleFor(real, real) && !isOwnRotation)) continue;
         livePaths.add(real);
       }
       const rule = this.#ruleFor(live, real);
       if (rule) this.#start(live, rule, this.#newRules.includes(rule));
-      else if (this.#ruleFor(live, undefined)) refuse(file, notAllowed);
+      else if (this.#ruleFor(live, undefined)) refuse(at, notAllowed);
     }
+    if (isAll) this.#tellOfProblems();
     for (const [name, topic] of isAll ? this.#topics : [])
       if (!topic.isAsking && performance.now() - topic.askedAtMs > askAgainMs) void this.#ask(name, topic);
   }
 
-  #tellOfDirectories(): void {
-    const problems = new Set(this.#finder?.problems());
-    for (const cause of problems)
-      if (!this.#toldProblems.has(cause)) this.#options.logger.warn('A directory is not searched', { cause });
-    this.#toldProblems = problems;
+  async #probe(paths: readonly string[]): Promise<Map<string, Probe>> {
+    const probes = new Map<string, Probe>();
+    await inParallel(paths, { width: probesMax }, async (at) => {
+      try {
+        const real = await this.#files.realpath(at);
+        const stats = await this.#files.stat(real);
+        if (stats.isFile()) this.#realPaths.set(at, real);
+        probes.set(at, {
+          real,
+          changedNs: stats.ctimeNs,
+          kind: stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'special',
+        });
+      } catch (error) {
+        probes.set(at, error as Error);
+      }
+    });
+    return probes;
   }
 
-  /** The name of the log that a file belongs to: of `app.log.1` that is `app.log`. */
-  #liveOf(at: string, found: ReadonlySet<string>): string {
-    return this.#running.has(at) ? at : (this.#rotatedFrom(at, found) ?? at);
-  }
-
-  #rotatedFrom(at: string, found: ReadonlySet<string>): string | undefined {
-    const candidates = liveNamesOf(path.basename(at)).map((name) => path.join(path.dirname(at), name));
-    const known = candidates.find((live) => this.#running.has(live) || found.has(live));
-    if (known !== undefined) return this.#liveOf(known, found);
-    // These endings show a rotation also while there is no live file.
-    const plain = withoutArchiveSuffix(at).replace(/(?<=\.[a-z]+)\.\d{1,3}$/i, '');
-    return plain !== at && this.#ruleFor(plain, undefined) ? plain : undefined;
+  /** What matches and is not read gets one entry in the ledger. Its size is 0, because nothing is lost while the file is there. */
+  #tellOfProblems(): void {
+    const { registry, logger } = this.#options;
+    const directories = this.#finder?.problems() ?? new Map<string, string>();
+    const problems = new Map([...directories, ...this.#refused]);
+    for (const [live, { source }] of this.#running) {
+      const { problem } = source.status();
+      if (problem !== undefined) problems.set(live, problem);
+    }
+    for (const [at, problem] of problems) {
+      if (this.#toldProblems.has(at)) continue;
+      const [file, detail] = [printablePath(at), printablePath(problem)];
+      if (directories.has(at)) logger.warn('A directory is not searched', { cause: detail });
+      registry.loss({ labels: { file }, cause: 'unreadable', bytes: 0, file, detail });
+    }
+    this.#toldProblems = new Set(problems.keys());
   }
 
   #sourceOptions(live: string, rule: FileRule, isInitial: boolean): FileSourceOptions {
     const { idPrefix, resources, logger, files } = this.#options;
-    const { pipeline, globs, encoding, mayRead } = rule;
+    const { pipeline, encoding, mayRead } = rule;
     // A new log may be rotated before it is found.
     const sinceMs = Math.max(this.#appliedAtMs, Date.now() - resources.timings.lingerMs);
     const isOld = (writtenMs: number): boolean => writtenMs < sinceMs && writtenMs <= (rule.firstRunMs?.() ?? Infinity);
-    // The path of an entry is real, while a glob may go through links.
-    const isMatched = (real: string): boolean => globs.matches(path.join(path.dirname(live), path.basename(real)));
+    const isMatched = (real: string): boolean => this.#ruleFor(beside(live, real), undefined) !== undefined;
+    const startsAtEnd = isInitial ? rule.startsAtEnd : undefined;
     return {
       id: idPrefix + live,
       path: live,
       pipeline,
-      labels: { ...rule.labels, file: live },
+      labels: { ...rule.labels, file: printablePath(live) },
       format: 'plain',
       encoding,
       resources,
@@ -236,8 +308,11 @@ export class FileSet {
       owners: this.#owners,
       isHistory: (entry) => !isMatched(entry.path) && isOld(Number(entry.modifiedNs / 1_000_000n)),
       mayComeBack: true,
-      startsAtEnd: isInitial ? rule.startsAtEnd : undefined,
-      ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(() => {}),
+      startsAtEnd,
+      // The first look finds the end.
+      ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(
+        () => startsAtEnd && this.#running.get(live)?.source.opened,
+      ),
       onClosed: (hasEnded) => {
         // A reload during the last turn has put a successor in its place.
         if (!hasEnded || this.#running.get(live)?.rule !== rule) return;
@@ -251,7 +326,10 @@ export class FileSet {
 
   #start(live: string, rule: FileRule, isInitial: boolean, successor?: FileSource): void {
     const source = successor ?? new FileSource(this.#sourceOptions(live, rule, isInitial));
-    if (this.#isFinished) source.finish();
+    if (this.#isFinished) {
+      this.#finished.add(live);
+      source.finish();
+    }
     this.#running.set(live, {
       rule,
       source,
@@ -294,6 +372,9 @@ export class FileSet {
   /** Takes up the logs that only a checkpoint knows of. */
   async #recover(topic: string, saved: ReadonlyMap<string, SourceCheckpoint>): Promise<void> {
     const { idPrefix } = this.#options;
+    const owners = new Set<string>();
+    const lives = [...saved.keys()].flatMap((id) => (id.startsWith(idPrefix) ? id.slice(idPrefix.length) : []));
+    await this.#probe(lives.filter((live) => !this.#running.has(live)));
     for (const [id, checkpoint] of saved) {
       if (!id.startsWith(idPrefix)) continue;
       const live = id.slice(idPrefix.length);
@@ -305,17 +386,27 @@ export class FileSet {
         continue;
       }
       this.#owners.saved(live, records, false);
+      for (const { owner } of records) if (owner) owners.add(owner.source);
       if (this.#running.has(live)) continue;
-      const rule = this.#ruleFor(live, await this.#files.realpath(live).catch(() => undefined));
+      const rule = this.#ruleFor(live, this.#realPaths.get(live));
       if (rule) this.#start(live, rule, false);
       else await this.#forgetIfGone(id, live, records, processorStateOf(checkpoint));
     }
+    // An owner may belong to another topic. If it did not run yet, its files would be taken over.
+    await this.#consider(
+      [...owners].filter((live) => this.#ruleFor(live, undefined)),
+      false,
+    );
     // While its log was not known, a rotated file may have been taken for a log of its own.
     for (const [live, running] of this.#running) {
       const isUnread = running.rule.pipeline.topic === topic && running.source.checkpoint().size === 0;
-      if (isUnread && !saved.has(running.source.id) && this.#rotatedFrom(live, new Set()) !== undefined)
-        await this.#stop(live, running);
+      if (isUnread && !saved.has(running.source.id) && this.#isRotatedFile(live)) await this.#stop(live, running);
     }
+  }
+
+  #isRotatedFile(at: string): boolean {
+    const [live, real] = [this.#naming.rotatedFrom(at), this.#realPaths.get(at)];
+    return live !== undefined && real !== undefined && !this.#naming.isOthers(live, real);
   }
 
   /** While a file is left, the checkpoint stays: its pipeline may come back. */

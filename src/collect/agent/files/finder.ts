@@ -49,9 +49,9 @@ export class FileFinder {
     this.#files = options.files ?? hostFiles;
   }
 
-  /** Directories that cannot be searched. */
-  problems(): string[] {
-    return [...this.#problems.values()];
+  /** Why a directory cannot be searched, by its path. */
+  problems(): ReadonlyMap<string, string> {
+    return this.#problems;
   }
 
   /** Searches everything now, and from then on periodically. */
@@ -130,8 +130,19 @@ export class FileFinder {
     const { matches, ways } = visited.judged;
     for (const at of matches) found.push(at);
     for (const at of ways)
-      if ((isDeep || !this.#visited.has(at)) && (await listing.target(path.basename(at)))?.isDirectory)
+      if ((isDeep || !this.#visited.has(at)) && (await this.#isDirectory(listing, at)))
         await this.#visit(at, visited.inodes, found, isDeep);
+  }
+
+  async #isDirectory(listing: DirectoryListing, at: string): Promise<boolean> {
+    try {
+      return (await listing.target(path.basename(at))).isDirectory;
+    } catch (error) {
+      // A name that matches is reported as a file.
+      if (!isAbsence(error) && !this.#matches(at))
+        this.#problems.set(at, `cannot search ${at}: ${(error as Error).message}`);
+      return false;
+    }
   }
 
   async #watch(directory: string): Promise<Watch | undefined> {

@@ -4,12 +4,13 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { TailerEvent } from '../../tailer/events.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
-import { listFiles } from '../../tailer/paths.js';
+import { listFiles, withoutArchiveSuffix } from '../../tailer/paths.js';
 import type { Entry, Listing } from '../../tailer/paths.js';
 import { isOwn, Tracker } from '../../tailer/tracker.js';
 import type { TrackedFiles } from '../../tailer/tracker.js';
-import { openAllowed } from './access.js';
+import { mayBeArchiveOf, openAllowed } from './access.js';
 import type { Holder } from './descriptors.js';
+import { LookAlikes, ParentUndecided } from './look-alikes.js';
 import { Losses } from './losses.js';
 import { OwnerUndecided } from './owners.js';
 import type { Owners } from './owners.js';
@@ -38,6 +39,7 @@ export interface FollowerUser {
 
 /** After a change that no event announced, as on a network file system, a log is polled often for this long. */
 const distrustMs = 60_000;
+const askParentEveryMs = 100;
 const scanAttemptsMax = 4;
 /** After so many in a row it is a problem, and left to the polls. */
 const failedLooksMax = 50;
@@ -52,6 +54,7 @@ export class Follower implements Holder, Polled {
   /** The generations of the first look, behind their last lines. */
   endRecords: GenerationRecord[] | undefined;
   readonly #options: FollowerOptions;
+  readonly #lookAlikes: LookAlikes | undefined;
   /** The key is the path of a live name: that of the log, and those that its links lead to. */
   readonly #watches = new Map<string, Watch | undefined>();
   #listing: Listing = { entries: [], obstacles: [], names: [] };
@@ -65,6 +68,10 @@ export class Follower implements Holder, Polled {
   #failedLooks = 0;
   #timer: NodeJS.Timeout | undefined;
   #lookedAtMs = -Infinity;
+  #namesChangedAtMs = -Infinity;
+  #queuedLook: Promise<unknown> | undefined;
+  /** Whether an archive beside its original may be made of it, by the stamps of both. */
+  #archivePairs: Map<string, boolean> | undefined;
   #scannedAtMs = -Infinity;
   #distrustUntilMs = 0;
   #isClosed = false;
@@ -74,6 +81,7 @@ export class Follower implements Holder, Polled {
     this.user = user;
     const { path: source, files, encoding, resources, owners } = options;
     const directories = resources.directoriesOf(files);
+    this.#lookAlikes = owners && new LookAlikes(source, owners, resources.timings);
     this.tracker = new Tracker({
       paths: [source],
       history: (entry) => this.#isRestored && this.#isHistory(entry),
@@ -83,7 +91,8 @@ export class Follower implements Holder, Polled {
       acceptsMismatch: true,
       onEvent: (event, record) => this.#onEvent(event, record),
       isStored: (record) => this.user.isStored(record),
-      knownElsewhere: async (file) => (this.#isRestored ? owners?.judge(source, file) : undefined),
+      knownElsewhere: async (file) =>
+        this.#isRestored ? this.#lookAlikes?.judge(file, this.#listing.entries) : undefined,
       access: {
         list: async () => (this.#listing = await this.#list()),
         open: (at, mayDecompress) =>
@@ -121,8 +130,8 @@ export class Follower implements Holder, Polled {
   }
 
   get problem(): string | undefined {
-    const obstacle = this.tracker.obstacles[0];
-    return this.#failure?.message ?? (obstacle && `cannot read ${obstacle.path}: ${obstacle.error.message}`);
+    const obstacles = this.tracker.obstacles.map(({ path: at, error }) => `cannot read ${at}: ${error.message}`);
+    return this.#failure?.message ?? (obstacles.join('; ') || undefined);
   }
 
   /** The generations that go when their files are closed. */
@@ -184,6 +193,10 @@ export class Follower implements Holder, Polled {
       if (++this.#failedLooks > failedLooksMax) throw new Error('its files change during every scan, so none is read');
       this.notice();
     } catch (error) {
+      if (error instanceof ParentUndecided) {
+        this.#noticed('any', askParentEveryMs);
+        return false;
+      }
       if (!this.#failure) this.#options.logger.warn('A file cannot be read', { cause: (error as Error).message });
       this.#failure = error as Error;
       this.#change = 'any';
@@ -229,10 +242,10 @@ export class Follower implements Holder, Polled {
     return this.#change === 'any';
   }
 
-  #noticed(change: 'growth' | 'any'): void {
+  #noticed(change: 'growth' | 'any', gapMs = this.#options.resources.timings.gatherMs): void {
     if (this.#change !== 'any') this.#change = change;
     if (this.#timer || this.#isClosed) return;
-    const delayMs = this.#lookedAtMs + this.#options.resources.timings.gatherMs - performance.now();
+    const delayMs = this.#lookedAtMs + gapMs - performance.now();
     const act = (): void => {
       this.#timer = undefined;
       if (this.#needsScan()) void this.#lookInBackground();
@@ -243,7 +256,10 @@ export class Follower implements Holder, Polled {
 
   async #lookInBackground(): Promise<void> {
     // Growth is left to the next turn, which needs the new bytes anyway.
-    await this.use(async () => !this.#isClosed && this.#needsScan() && this.look());
+    await (this.#queuedLook ??= this.#options.resources.descriptors.useInBackground(this, async () => {
+      this.#queuedLook = undefined;
+      if (!this.#isClosed && this.#needsScan()) await this.look();
+    }));
     if (!this.#isClosed) this.user.wake();
   }
 
@@ -251,8 +267,11 @@ export class Follower implements Holder, Polled {
     const { owners, path: source, notesEnd, encoding } = this.#options;
     const { tracker } = this;
     owners?.follow(tracker.generations);
+    const lookAlikes = this.#isRestored ? this.#lookAlikes : undefined;
+    lookAlikes?.beforeScan(tracker.generations);
     try {
       if (!(await tracker.scan())) return false;
+      lookAlikes?.afterScan(tracker.generations, (record) => this.user.isStored(record));
       if (this.#isRestored) owners?.publish(source, tracker.generations);
     } catch (error) {
       if (error instanceof OwnerUndecided) return false;
@@ -278,17 +297,41 @@ export class Follower implements Holder, Polled {
       /\.[a-z]\w*$/.test(file) &&
       old.modifiedNs / 1_000_000_000n === modifiedNs / 1_000_000_000n;
     const { isHistory } = this.#options;
-    return this.#firstRotated?.some((old) => (old.stamp === stamp || isArchiveOf(old)) && isHistory?.(old)) ?? false;
+    const first = this.#firstRotated ?? this.#listing.entries.filter(({ isLive }) => !isLive);
+    return first.some((old) => (old.stamp === stamp || isArchiveOf(old)) && isHistory?.(old));
   }
 
-  async #list(): Promise<Listing> {
+  async #list(mayUseRecent = true): Promise<Listing> {
     const { path: source, files, resources, owners } = this.#options;
+    const directories = resources.directoriesOf(files);
     const livePaths = new Set<string>();
-    const listing = await listFiles(new Map([[source, source]]), files, async (directory, liveName) => {
+    const listedNs: bigint[] = [];
+    const rotatedNames = async (directory: string, liveName: string): Promise<readonly string[]> => {
       livePaths.add(path.join(directory, liveName));
       await this.#watch(directory, liveName);
-      return (await resources.directoriesOf(files).list(directory)).rotatedNames(liveName);
+      const recent = mayUseRecent ? directories.recent(directory, this.#namesChangedAtMs) : undefined;
+      if (recent) listedNs.push(recent.changedNs);
+      const all = recent?.listing ?? (await directories.list(directory));
+      const names = all.rotatedNames(liveName);
+      for (const name of names)
+        if (all.rotatedNames(name).some((other) => withoutArchiveSuffix(other) !== name && other.startsWith(name)))
+          owners?.naming.separate(source, path.join(directory, name));
+      return names;
+    };
+    const pairs = new Map<string, boolean>();
+    const listing = await listFiles(new Map([[source, source]]), files, rotatedNames, async (archive, original) => {
+      const key = `${archive.stamp} ${original.stamp}`;
+      const answer =
+        this.#archivePairs?.get(key) ??
+        (await mayBeArchiveOf(files, archive.path, original.path, (real) => this.user.mayRead(real)));
+      pairs.set(key, answer);
+      return answer;
     });
+    this.#archivePairs = pairs.size > 0 ? pairs : undefined;
+    // A rotation changes or removes one of the files, so older names will do while all are there and have not changed since.
+    const isOutdated = (atNs: bigint): boolean =>
+      listing.entries.length <= listing.names.length || listing.entries.some(({ changedNs }) => changedNs >= atNs);
+    if (listedNs.some(isOutdated)) return this.#list(false);
     for (const [livePath, watch] of this.#watches)
       if (!livePaths.has(livePath) && this.#watches.delete(livePath)) watch?.close();
     const entries = [...listing.entries];
@@ -305,8 +348,10 @@ export class Follower implements Holder, Polled {
     if (this.#watches.get(livePath)) return;
     const at = await this.#options.files.watchPath?.(directory).catch(() => undefined);
     if (this.#isClosed || this.#watches.get(livePath)) return;
-    const onEvent = (name: string | undefined, isWrite: boolean): void =>
+    const onEvent = (name: string | undefined, isWrite: boolean): void => {
+      if (!isWrite) this.#namesChangedAtMs = performance.now();
       this.#noticed(isWrite && name === liveName && !this.problem ? 'growth' : 'any');
+    };
     this.#watches.set(livePath, at === undefined ? at : this.#options.resources.watcher.watch(at, liveName, onEvent));
   }
 

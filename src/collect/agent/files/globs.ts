@@ -7,13 +7,18 @@ interface Glob {
   /** The directory before the first wildcard. */
   readonly base: string;
   readonly matches: Matcher;
+  /** Its last level has no wildcard but braces. */
+  readonly spellsName: boolean;
   /** For each level below `base`. Undefined stands for any number of levels. */
   readonly levels: readonly (Matcher | undefined)[];
 }
 
+/** The flag lets wildcards match line feeds. */
+const options = { nonegate: true, flags: 's' };
+
 /** Whether a text matches one of some globs, in which wildcards also match names that begin with a dot. */
 export function globMatcher(patterns: readonly string[]): Matcher {
-  return picomatch(patterns.map(withPlainParentheses), { dot: true, nonegate: true });
+  return picomatch(patterns.map(withPlainParentheses), { ...options, dot: true });
 }
 
 /** Absolute globs and their exclusions. As in a shell, a wildcard does not match the dot of a hidden name. */
@@ -37,6 +42,11 @@ export class Globs {
     return true;
   }
 
+  /** Whether a glob spells the name of this file out. */
+  names(file: string): boolean {
+    return this.#globs.some(({ matches, spellsName }) => spellsName && matches(file));
+  }
+
   /** Whether a directory at this path could have a matching file, at any depth. */
   leadsTo(directory: string): boolean {
     return this.#globs.some((glob) => leadsTo(glob, directory)) && !this.#isExcluded(directory);
@@ -48,13 +58,13 @@ export function isWithin(inner: string, outer: string): boolean {
   return inner === outer || inner.startsWith(outer.endsWith('/') ? outer : `${outer}/`);
 }
 
-/** The library takes parentheses and bars for those of a regular expression. In a file name they are more likely text. */
+/** The library takes parentheses and bars for those of a regular expression, and drops quotes. In a file name they are more likely text. */
 function withPlainParentheses(pattern: string): string {
-  return pattern.replace(/\\.|[()|]/g, (found) => (found.length > 1 ? found : `\\${found}`));
+  return pattern.replace(/\\.|[()|"]/g, (found) => (found.length > 1 ? found : `\\${found}`));
 }
 
 function compile(pattern: string): Glob {
-  const matcherOf = (glob: string): Matcher => picomatch(glob, { nonegate: true });
+  const matcherOf = (glob: string): Matcher => picomatch(glob, options);
   // A slash between braces does not end a level.
   const parts = pattern.match(/(?:\\.|\{[^}]*\}|[^/])+/g) ?? [];
   const firstWild = parts.findIndex((part) => /[*?[{]/.test(part.replace(/\\./g, '')));
@@ -62,6 +72,7 @@ function compile(pattern: string): Glob {
   return {
     base: `/${literal.join('/').replace(/\\(.)/g, '$1')}`,
     matches: matcherOf(pattern),
+    spellsName: !/[*?[]/.test(parts.at(-1)?.replace(/\\./g, '') ?? ''),
     levels: parts.slice(literal.length).map((part) => (/\*\*|\//.test(part) ? undefined : matcherOf(part))),
   };
 }

@@ -8,6 +8,10 @@ import type { Generation, GenerationRecord, NewRecord } from '../../tailer/gener
 import type { LogFile } from '../../tailer/log-file.js';
 import type { Entry } from '../../tailer/paths.js';
 import { isOwn } from '../../tailer/tracker.js';
+import type { Naming } from './naming.js';
+
+/** The id in the `owner` of a file that is left to another log, until that log has a record of it. */
+export const unclaimedId = -1;
 
 interface Log {
   records: readonly GenerationRecord[];
@@ -15,6 +19,8 @@ interface Log {
   inodes: readonly string[];
   /** The inodes that its current scan has found to be new. It has no records of them yet. */
   readonly claimed: Set<string>;
+  /** The owners for which it has found entries. */
+  lendsTo: readonly string[];
   /** Undefined when no source runs for it. */
   onLent: (() => void) | undefined;
   /** It has been restored and has not looked at its files since, so its records may be incomplete. */
@@ -22,6 +28,9 @@ interface Log {
 }
 
 export class Owners {
+  readonly naming: Naming;
+  /** When all logs end, the later ones must still learn what the earlier ones have read. */
+  keepsEnded = false;
   /** The key is the path of the source. */
   readonly #logs = new Map<string, Log>();
   readonly #ownerOfInode = new Map<string, string>();
@@ -30,6 +39,10 @@ export class Owners {
   /** Where the owner stands, also after it has dropped the generation. */
   readonly #originals = new WeakMap<GenerationRecord, GenerationRecord>();
   readonly #judging = new Semaphore(1);
+
+  constructor(naming: Naming) {
+    this.naming = naming;
+  }
 
   /** @param onLent another log has seen a file of this one change */
   join(source: string, onLent: () => void): void {
@@ -40,7 +53,7 @@ export class Owners {
   leave(source: string, isForgotten: boolean): void {
     this.#log(source).onLent = undefined;
     this.#lend(source, []);
-    if (!isForgotten) return;
+    if (!isForgotten || this.keepsEnded) return;
     this.#index(source, []);
     this.#logs.delete(source);
   }
@@ -72,7 +85,40 @@ export class Owners {
 
   isOwnedByOther(source: string, { inode, born }: GenerationRecord): boolean {
     const owner = this.#ownerOfInode.get(inode) ?? source;
-    return owner !== source && this.#log(owner).records.some((other) => other.inode === inode && other.born === born);
+    const isRead = (other: GenerationRecord): boolean =>
+      other.inode === inode && other.born === born && !other.isHistory;
+    return owner !== source && this.#log(owner).records.some(isRead);
+  }
+
+  /** Whether `source` reads the file that another log has this record of. */
+  isReadAs(source: string, record: GenerationRecord): boolean {
+    return this.#logs.get(source)?.records.some((other) => isOwn(other) && isSameInode(other, record)) ?? false;
+  }
+
+  /** What `source` found in this file at its last scan. An archive stands for its original. */
+  async recordOf(source: string, file: LogFile): Promise<GenerationRecord | undefined> {
+    const { records, isRestored } = this.#log(source);
+    for (const record of isRestored ? [] : records)
+      if (record.inode === file.facts.inode && record.state !== 'missing' && (await file.has(record.seen)))
+        return (file.isCompressed && records.find(({ id }) => id === record.copyOf)) || record;
+    // A file that was deleted may live on in its archive.
+    for (const record of !isRestored && file.facts.isDeleted ? records : [])
+      if (record.position.offset === (await file.end()).offset && (await file.has(record.position))) return record;
+    return undefined;
+  }
+
+  /** Whether that log runs and has that generation. */
+  hasGeneration({ source, id }: { source: string; id: number }): boolean {
+    return this.isRunning(source) && this.#log(source).records.some((record) => record.id === id && isOwn(record));
+  }
+
+  isRunning(source: string): boolean {
+    return this.#logs.get(source)?.onLent !== undefined;
+  }
+
+  /** Has a log look at its files. */
+  notify(source: string): void {
+    this.#logs.get(source)?.onLent?.();
   }
 
   lentTo(source: string): Entry[] {
@@ -90,17 +136,22 @@ export class Owners {
   follow(generations: readonly Generation[]): void {
     for (const { record } of generations) {
       if (!record.owner) continue;
-      const log = this.#logs.get(record.owner.source);
+      const isUnclaimed = record.owner.id === unclaimedId;
+      const source = (isUnclaimed && this.#ownerOfInode.get(record.inode)) || record.owner.source;
+      const log = this.#logs.get(source);
       if (log?.onLent && log.isRestored) continue;
       const owned = log?.records.filter(isOwn) ?? [];
       const current =
-        owned.find((other) => isSameFile(other, record)) ?? owned.find(({ id }) => id === record.owner?.id);
-      const original = current ?? this.#originals.get(record);
+        owned.find((other) => (isUnclaimed ? isSameInode : isSameFile)(other, record)) ??
+        owned.find(({ id }) => id === record.owner?.id);
+      const handedOver = log?.records.find((other) => other.owner?.id === unclaimedId && isSameInode(other, record));
+      const original = current ?? handedOver ?? this.#originals.get(record);
       if (original) {
         this.#originals.set(record, original);
         Object.assign(record, startOf(original));
       }
-      record.owner = current && log?.onLent ? { source: record.owner.source, id: current.id } : undefined;
+      if (current && log?.onLent) record.owner = { source, id: current.id };
+      else if (!this.naming.isOthers(record.source, record.path)) record.owner = undefined;
     }
   }
 
@@ -125,6 +176,7 @@ export class Owners {
     const log = this.#logs.get(source) ?? {
       records: [],
       inodes: [],
+      lendsTo: [],
       claimed: new Set(),
       onLent: undefined,
       isRestored: true,
@@ -147,7 +199,10 @@ export class Owners {
   #lend(source: string, generations: readonly Generation[]): void {
     const stampsOf = (entries: Entry[] = []): string => entries.map(({ path, stamp }) => path + stamp).join();
     const owners = generations.flatMap(({ record }) => record.owner?.source ?? []);
-    for (const owner of new Set([...owners, ...this.#lent.keys()])) {
+    const log = this.#log(source);
+    const concerned = new Set([...owners, ...log.lendsTo]);
+    log.lendsTo = owners;
+    for (const owner of concerned) {
       const lent = this.#lent.get(owner) ?? new Map<string, Entry[]>();
       const entries = generations.flatMap(({ record, entry }) => (record.owner?.source === owner && entry) || []);
       if (stampsOf(entries) === stampsOf(lent.get(source))) continue;
@@ -155,7 +210,7 @@ export class Owners {
       else lent.delete(source);
       if (lent.size > 0) this.#lent.set(owner, lent);
       else this.#lent.delete(owner);
-      this.#logs.get(owner)?.onLent?.();
+      this.notify(owner);
     }
   }
 }
@@ -165,10 +220,14 @@ export class OwnerUndecided extends Error {
   override readonly name = 'OwnerUndecided';
 }
 
-function isSameFile(a: GenerationRecord, b: GenerationRecord): boolean {
-  return a.inode === b.inode && a.born === b.born && a.seen.head === b.seen.head;
+function isSameInode(a: GenerationRecord, b: GenerationRecord): boolean {
+  return a.inode === b.inode && a.born === b.born;
 }
 
-function startOf({ position, lines, lacksLineFeed }: GenerationRecord): NewRecord {
+function isSameFile(a: GenerationRecord, b: GenerationRecord): boolean {
+  return isSameInode(a, b) && a.seen.head === b.seen.head;
+}
+
+export function startOf({ position, lines, lacksLineFeed }: GenerationRecord): NewRecord {
   return { position, lines, lacksLineFeed };
 }

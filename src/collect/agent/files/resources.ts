@@ -15,6 +15,8 @@ const defaultTimings = {
   gatherMs: 50,
   /** A rotated or deleted file is followed until it has been quiet for this long. */
   lingerMs: 30_000,
+  /** How long a copy of a live file, under a name that another pipeline has, waits for `copytruncate` to truncate. */
+  copyMs: 5000,
   /** How long the end of a rotated file waits for its line feed, and that of a live file. */
   halfLineMs: 5000,
   lastLineMs: 10_000,

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Logger } from '../../../lib/base/ports/logger.js';
+import { decodePath, encodePath } from '../../tailer/file-names.js';
 import { isAbsence, liveNamesOf } from '../../tailer/paths.js';
 
 /** @param name undefined when anything in the directory may have changed @param isWrite the name still stands for the same file */
@@ -85,7 +86,9 @@ export class DirectoryWatcher {
     const former = watched.watcher;
     watched.watcher = undefined;
     try {
-      watched.watcher = this.#watch(watched.path, (type, name) => this.#onEvent(watched, name, type === 'change'));
+      watched.watcher = this.#watch(encodePath(watched.path), 'latin1', (type, name) =>
+        this.#onEvent(watched, name && decodePath(name), type === 'change'),
+      );
       watched.watcher.on('error', () => {
         stop(watched);
         tellAll(watched);

@@ -110,7 +110,11 @@ test('no file outside of what is allowed is opened: not through a link, and not 
     await until(problem).toBeUndefined();
   }
   await stored('one');
-  await until(() => registry.losses).toMatchObject([{ cause: 'unreadable', bytes: 12 }, { cause: 'unreadable' }]);
+  await until(() => registry.losses).toMatchObject([
+    { cause: 'unreadable', bytes: 0, file: at('logs/link.log') },
+    { cause: 'unreadable', bytes: 12 },
+    { cause: 'unreadable' },
+  ]);
 });
 
 test('rotated files that are there at first are read, oldest first, only if the glob matches them', async () => {
