@@ -40,6 +40,8 @@ export interface DeliveryPorts {
 
 /** So long `saved` waits for the server when the local copy can answer. */
 const savedMsMax = 2000;
+/** More new sources than this get their positions together. */
+const singleClaimsMax = 32;
 
 /** Takes the records of all sources to their topics, each once and in order. docs/send/agent-guarantees.md says how. */
 export class Delivery implements SourceRegistry {
@@ -55,6 +57,8 @@ export class Delivery implements SourceRegistry {
   readonly #feeds = new Map<string, Feed[]>();
   /** Their claims were refused. */
   readonly #waitingFeeds = new Set<Feed>();
+  /** The feeds of each lane that have not claimed a position yet. */
+  readonly #newFeeds = new Map<Lane, Set<Feed>>();
   /** Called at each change, until they are taken out. */
   readonly #watchers = new Set<() => void>();
   #closing: Promise<void> | undefined;
@@ -190,6 +194,7 @@ export class Delivery implements SourceRegistry {
     const lane = this.#laneOf(topic);
     const feed = new Feed(source, lane, this.#feedParts);
     this.#feeds.set(source.id, [...before, feed]);
+    this.#newFeeds.set(lane, (this.#newFeeds.get(lane) ?? new Set<Feed>()).add(feed));
     lane.users += 1;
     lane.open();
     feed.wake();
@@ -212,7 +217,20 @@ export class Delivery implements SourceRegistry {
       this.#waitingFeeds.add(feed);
       return undefined;
     }
+    this.#newFeeds.get(lane)?.delete(feed);
+    this.#claimForNewSources(lane);
     return this.#positions.claim(source.id, lane.topic);
+  }
+
+  /** All positions are written before a batch with a new one leaves. Thousands that came one by one would take quadratic time. */
+  #claimForNewSources(lane: Lane): void {
+    const feeds = this.#newFeeds.get(lane);
+    if (feeds === undefined || feeds.size <= singleClaimsMax) return;
+    for (const { source } of feeds) {
+      const isNew = this.#positions.get(source.id) === undefined && this.#feeds.get(source.id)?.length === 1;
+      if (isNew && lane.settle(source.id)) this.#positions.claim(source.id, lane.topic);
+    }
+    feeds.clear();
   }
 
   #opened(lane: Lane): void {
@@ -226,6 +244,7 @@ export class Delivery implements SourceRegistry {
     else this.#feeds.set(id, rest);
     assert(feed.lane.users > 0, () => `${id} leaves ${feed.lane.topic}, which has no users`);
     feed.lane.users -= 1;
+    this.#newFeeds.get(feed.lane)?.delete(feed);
     if (feed.isForgotten) this.#forget(id);
     this.#changed();
   }

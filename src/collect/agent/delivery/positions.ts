@@ -46,6 +46,8 @@ interface FileContent {
 const fileName = 'checkpoints.json';
 const formatVersion = 1;
 const saveAfterMs = 5000;
+/** With this gap for each source, writing the copy takes the same share of the time however many there are. */
+const saveGapMs = 5;
 
 export const noCheckpoint: SourceCheckpoint = new Map();
 
@@ -186,7 +188,7 @@ export class Positions {
   }
 
   #saveLater(): void {
-    this.#saveTimer ??= this.#clock.setTimer(saveAfterMs, () => {
+    this.#saveTimer ??= this.#clock.setTimer(Math.max(saveAfterMs, this.#positions.size * saveGapMs), () => {
       this.#mustSave = true;
       void this.durable();
     });
