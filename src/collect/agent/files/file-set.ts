@@ -273,8 +273,8 @@ export class FileSet {
     const { registry, logger } = this.#options;
     const directories = this.#finder?.problems() ?? new Map<string, string>();
     const problems = new Map([...directories, ...this.#refused]);
-    for (const [live, { source }] of this.#running) {
-      const { problem } = source.status();
+    for (const live of this.#running.keys()) {
+      const problem = this.#owners.problemOf(live);
       if (problem !== undefined) problems.set(live, problem);
     }
     for (const [at, problem] of problems) {

@@ -101,7 +101,7 @@ export class Follower implements Holder, Polled {
           (await directories.list(directory).catch(() => undefined))?.pathOfInode(inode),
       },
     });
-    owners?.join(source, () => this.notice());
+    owners?.join(source, this);
     resources.startPolling(this);
     this.opened = this.#lookInBackground();
   }

@@ -13,6 +13,13 @@ import type { Naming } from './naming.js';
 /** The id in the `owner` of a file that is left to another log, until that log has a record of it. */
 export const unclaimedId = -1;
 
+/** What follows the files of a running log. */
+interface Member {
+  readonly problem: string | undefined;
+  /** Another log has seen a file of this one change. */
+  notice(): void;
+}
+
 interface Log {
   records: readonly GenerationRecord[];
   /** The inodes under which it is in the index. */
@@ -22,7 +29,7 @@ interface Log {
   /** The owners for which it has found entries. */
   lendsTo: readonly string[];
   /** Undefined when no source runs for it. */
-  onLent: (() => void) | undefined;
+  member: Member | undefined;
   /** It has been restored and has not looked at its files since, so its records may be incomplete. */
   isRestored: boolean;
 }
@@ -44,14 +51,13 @@ export class Owners {
     this.naming = naming;
   }
 
-  /** @param onLent another log has seen a file of this one change */
-  join(source: string, onLent: () => void): void {
-    this.#log(source).onLent = onLent;
+  join(source: string, member: Member): void {
+    this.#log(source).member = member;
   }
 
   /** @param isForgotten its checkpoint goes too */
   leave(source: string, isForgotten: boolean): void {
-    this.#log(source).onLent = undefined;
+    this.#log(source).member = undefined;
     this.#lend(source, []);
     if (!isForgotten || this.keepsEnded) return;
     this.#index(source, []);
@@ -112,13 +118,18 @@ export class Owners {
     return this.isRunning(source) && this.#log(source).records.some((record) => record.id === id && isOwn(record));
   }
 
+  /** Why a log cannot get at its files. */
+  problemOf(source: string): string | undefined {
+    return this.#logs.get(source)?.member?.problem;
+  }
+
   isRunning(source: string): boolean {
-    return this.#logs.get(source)?.onLent !== undefined;
+    return this.#logs.get(source)?.member !== undefined;
   }
 
   /** Has a log look at its files. */
   notify(source: string): void {
-    this.#logs.get(source)?.onLent?.();
+    this.#logs.get(source)?.member?.notice();
   }
 
   lentTo(source: string): Entry[] {
@@ -139,7 +150,7 @@ export class Owners {
       const isUnclaimed = record.owner.id === unclaimedId;
       const source = (isUnclaimed && this.#ownerOfInode.get(record.inode)) || record.owner.source;
       const log = this.#logs.get(source);
-      if (log?.onLent && log.isRestored) continue;
+      if (log?.member && log.isRestored) continue;
       const owned = log?.records.filter(isOwn) ?? [];
       const current =
         owned.find((other) => (isUnclaimed ? isSameInode : isSameFile)(other, record)) ??
@@ -150,7 +161,7 @@ export class Owners {
         this.#originals.set(record, original);
         Object.assign(record, startOf(original));
       }
-      if (current && log?.onLent) record.owner = { source, id: current.id };
+      if (current && log?.member) record.owner = { source, id: current.id };
       else if (!this.naming.isOthers(record.source, record.path)) record.owner = undefined;
     }
   }
@@ -164,7 +175,7 @@ export class Owners {
       // Where the time of birth is that of the last change, only content shows that an inode was not used again.
       const isSame = record.born === String(bornNs) || (bornNs === file.facts.changedNs && record.seen.offset > 0);
       if (!isSame || record.isHistory || !(await file.has(record.seen))) continue;
-      return { ...startOf(record), owner: log?.onLent && { source: owner, id: record.id } };
+      return { ...startOf(record), owner: log?.member && { source: owner, id: record.id } };
     }
     if (log?.claimed.has(inode)) throw new OwnerUndecided();
     this.#ownerOfInode.set(inode, source);
@@ -178,7 +189,7 @@ export class Owners {
       inodes: [],
       lendsTo: [],
       claimed: new Set(),
-      onLent: undefined,
+      member: undefined,
       isRestored: true,
     };
     this.#logs.set(source, log);
