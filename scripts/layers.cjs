@@ -59,7 +59,7 @@ const areas = {
       'state-store',
       'object-store',
       'partition',
-      'parsers/time-zone.ts',
+      'parsers/time/time-zone.ts',
       'own-logs/limits.ts',
     ],
     pipelines: [...basics, 'content', 'parsers'],
@@ -232,6 +232,7 @@ function pathOf(entry) {
  */
 const rooms = {
   base: ['reasons', 'ports'],
+  parsers: ['common', 'time', 'event-time', 'syslog'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],

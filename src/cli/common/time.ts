@@ -1,5 +1,5 @@
 import type { Quantity } from '../../lib/base/units.js';
-import { parseRequestTime } from '../../lib/parsers/request-time.js';
+import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 
 /** Commands take local time, and count in milliseconds since the Unix epoch. */
 export function parseTime(text: string, nowMs: number, direction?: 'past' | 'future'): Quantity {

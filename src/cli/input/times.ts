@@ -1,7 +1,7 @@
 /** `append --time`: which setting applies, and what the user is told about the times of lines. */
 import { EventTimeFinder, timeModes } from '../../lib/parsers/event-time/finder.js';
-import { findTimeZone } from '../../lib/parsers/time-zone.js';
-import type { TimeZone } from '../../lib/parsers/time-zone.js';
+import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
+import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { StreamInfo } from '../../client/index.js';
 import { LineTimes } from '../../collect/tailer/line-times.js';
 import type { Line } from '../../collect/tailer/line-times.js';

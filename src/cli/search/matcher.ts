@@ -1,7 +1,7 @@
 /** Finds the patterns in a line on this side: to highlight them, and to tell matches among the lines of a context. */
 import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
-import { decodeEscapes } from '../../lib/parsers/escapes.js';
+import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import {
   decodingsMax,
   isSearched,

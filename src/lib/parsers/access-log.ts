@@ -1,7 +1,7 @@
 /** Lines of a web server's access log: values between the fixed texts of its format. */
 import { isUtf8 } from '../base/protobuf.js';
-import { fieldKey, FormatError, hasAt, indexOfByte, skipBlanks, skipDigits } from './fields.js';
-import type { FieldKey, FieldParser, Fields } from './fields.js';
+import { fieldKey, FormatError, hasAt, indexOfByte, skipBlanks, skipDigits } from './common/fields.js';
+import type { FieldKey, FieldParser, Fields } from './common/fields.js';
 
 export interface Variable {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** Apache's `LogFormat`. Fields are named like nginx's variables, so that one query serves both. */
 import type { AccessLogFormat, Variable } from './access-log.js';
-import { FormatError } from './fields.js';
+import { FormatError } from './common/fields.js';
 
 const common = '%h %l %u %t "%r" %>s %b';
 const combined = `${common} "%{Referer}i" "%{User-Agent}i"`;

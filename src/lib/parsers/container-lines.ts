@@ -1,7 +1,7 @@
 /** The lines in which container runtimes keep what a container printed. */
-import { hasAt } from './fields.js';
-import { copyBytes, JsonError, JsonScanner } from './json-scanner.js';
-import { TimeParser } from './time.js';
+import { hasAt } from './common/fields.js';
+import { copyBytes, JsonError, JsonScanner } from './common/json-scanner.js';
+import { TimeParser } from './time/time.js';
 
 const [stdout, stderr, logKey, streamKey, timeKey] = ['stdout', 'stderr', 'log', 'stream', 'time'].map((text) =>
   Buffer.from(text),

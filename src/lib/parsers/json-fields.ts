@@ -1,7 +1,7 @@
 /** The fields of a JSON object as ranges of bytes, nested objects flattened with dots. */
-import { KnownKeys } from './fields.js';
-import type { FieldParser } from './fields.js';
-import { copyBytes, JsonError, JsonScanner } from './json-scanner.js';
+import { KnownKeys } from './common/fields.js';
+import type { FieldParser } from './common/fields.js';
+import { copyBytes, JsonError, JsonScanner } from './common/json-scanner.js';
 
 /** Far above what a record can hold; they bound the memory that one object takes. */
 const fieldsMax = 10_000;

@@ -1,6 +1,6 @@
 /** Finds the level in a line of JSON, logfmt or text. Nothing is validated, because a line that was cut has a level too. */
-import { decodeEscapes, endOfControlSequence } from './escapes.js';
-import { hasAt } from './fields.js';
+import { decodeEscapes, endOfControlSequence } from './common/escapes.js';
+import { hasAt } from './common/fields.js';
 import * as levels from './level.js';
 import type { Level } from './level.js';
 

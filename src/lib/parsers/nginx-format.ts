@@ -1,6 +1,6 @@
 /** nginx's `log_format`, as it stands in nginx.conf. */
 import type { AccessLogFormat, Variable } from './access-log.js';
-import { FormatError } from './fields.js';
+import { FormatError } from './common/fields.js';
 
 const common = '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent';
 const combined = `${common} "$http_referer" "$http_user_agent"`;

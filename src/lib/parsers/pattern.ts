@@ -8,8 +8,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { RE2JS } from 're2js';
 import { isUtf8 } from '../base/protobuf.js';
-import { fieldKey, FormatError, notUtf8 } from './fields.js';
-import type { FieldParser } from './fields.js';
+import { fieldKey, FormatError, notUtf8 } from './common/fields.js';
+import type { FieldParser } from './common/fields.js';
 import { parseRegexp } from './regexp-tree.js';
 
 const groupsMax = 200;

@@ -1,5 +1,5 @@
 /** Which lines belong to a stack trace, judged one line at a time. */
-import { hasAt, indexOfByte, skipBlanks, skipDigits } from './fields.js';
+import { hasAt, indexOfByte, skipBlanks, skipDigits } from './common/fields.js';
 
 /** The line begins a record. */
 export const begins = 0;

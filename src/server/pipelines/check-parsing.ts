@@ -1,17 +1,17 @@
 /** Checks how a pipeline's lines become records by compiling it, so that what the server accepts is what an agent can run. */
 import { accessLogFields } from '../../lib/parsers/access-log.js';
 import { readApacheFormat } from '../../lib/parsers/apache-format.js';
-import { FormatError } from '../../lib/parsers/fields.js';
-import type { FieldParser } from '../../lib/parsers/fields.js';
+import { FormatError } from '../../lib/parsers/common/fields.js';
+import type { FieldParser } from '../../lib/parsers/common/fields.js';
 import { jsonFields } from '../../lib/parsers/json-fields.js';
-import { logfmtFields } from '../../lib/parsers/logfmt.js';
+import { logfmtFields } from '../../lib/parsers/common/logfmt.js';
 import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
 import { Pattern, patternFields } from '../../lib/parsers/pattern.js';
 import { syslogFields } from '../../lib/parsers/syslog/fields.js';
-import { timeReader } from '../../lib/parsers/time-layout.js';
-import type { TimeReader } from '../../lib/parsers/time-layout.js';
-import { findTimeZone } from '../../lib/parsers/time-zone.js';
-import type { TimeZone } from '../../lib/parsers/time-zone.js';
+import { timeReader } from '../../lib/parsers/time/time-layout.js';
+import type { TimeReader } from '../../lib/parsers/time/time-layout.js';
+import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
+import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
 import { begins, continues, traceRules } from '../../lib/parsers/traces.js';
 import type { LineRule } from '../../lib/parsers/traces.js';
 import { FieldError } from './field.js';

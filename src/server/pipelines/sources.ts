@@ -1,5 +1,5 @@
 /** The written form of a pipeline's source. */
-import { findTimeZone } from '../../lib/parsers/time-zone.js';
+import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { Field } from './field.js';
 import type { ContainerSelector, ContainersSource, FilesSource, JournaldSource, ListenerSource } from './pipeline.js';
 import { byKey, readEncoding, readExclusion, readGlob, readListenAddress, readPath } from './values.js';

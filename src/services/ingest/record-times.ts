@@ -1,7 +1,7 @@
 /** The event times of the records of one request. */
 import { absurdTime, EventTimeFinder, type TimeMode } from '../../lib/parsers/event-time/finder.js';
-import { findTimeZone, type TimeZone } from '../../lib/parsers/time-zone.js';
-import { TimeParser } from '../../lib/parsers/time.js';
+import { findTimeZone, type TimeZone } from '../../lib/parsers/time/time-zone.js';
+import { TimeParser } from '../../lib/parsers/time/time.js';
 
 export interface TimeSetting {
   /** With a mode, a record that comes without a time gets the one in its line. */

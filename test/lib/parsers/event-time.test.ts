@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { absurdTime, EventTimeFinder } from '../../../src/lib/parsers/event-time/finder.js';
-import { findTimeZone } from '../../../src/lib/parsers/time-zone.js';
+import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 
 const nowMs = Date.parse('2026-12-28T12:00:00Z');
 const six = '2026-03-14T06:00:00.000Z';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonFields } from '../../../src/lib/parsers/json-fields.js';
-import { JsonError, JsonScanner } from '../../../src/lib/parsers/json-scanner.js';
+import { JsonError, JsonScanner } from '../../../src/lib/parsers/common/json-scanner.js';
 import { rounds } from '../../support/rounds.js';
 
 function build(scanner: JsonScanner): unknown {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parseSyslog } from '../../../src/lib/parsers/syslog.js';
-import { findTimeZone } from '../../../src/lib/parsers/time-zone.js';
+import { parseSyslog } from '../../../src/lib/parsers/syslog/parser.js';
+import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 import { rounds } from '../../support/rounds.js';
 
 const nanos = (time: string): bigint => BigInt(Date.parse(time)) * 1_000_000n;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { timeReader } from '../../../src/lib/parsers/time-layout.js';
-import { findTimeZone } from '../../../src/lib/parsers/time-zone.js';
+import { timeReader } from '../../../src/lib/parsers/time/time-layout.js';
+import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 
 const context = { zone: findTimeZone('Europe/Berlin')!, nowMs: () => Date.parse('2026-01-01T00:10:00Z') };
 

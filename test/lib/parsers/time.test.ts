@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { TimeParser } from '../../../src/lib/parsers/time.js';
+import { TimeParser } from '../../../src/lib/parsers/time/time.js';
 import { rounds } from '../../support/rounds.js';
 
 function parse(text: string): bigint | undefined {

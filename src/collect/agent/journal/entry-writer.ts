@@ -2,7 +2,7 @@
 import { StringDecoder } from 'node:string_decoder';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { levelOfLine } from '../../../lib/parsers/level-of-line.js';
-import { severityNames } from '../../../lib/parsers/syslog.js';
+import { severityNames } from '../../../lib/parsers/syslog/parser.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
 import type { PreparedPipeline } from '../common/parts.js';

@@ -3,7 +3,7 @@ import { withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { isLoopback } from '../../../lib/base/loopback.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { findTimeZone } from '../../../lib/parsers/time-zone.js';
+import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import { LumberjackListener } from '../../../services/protocols/lumberjack/lumberjack-listener.js';
 import { SyslogListener } from '../../../services/protocols/syslog/syslog-listener.js';

@@ -4,8 +4,8 @@
  */
 import { plural } from '../../../lib/base/format.js';
 import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/csv.js';
-import { hasAt, indexOfByte, skipBlanks } from '../../../lib/parsers/fields.js';
-import type { FieldKey, FieldParser } from '../../../lib/parsers/fields.js';
+import { hasAt, indexOfByte, skipBlanks } from '../../../lib/parsers/common/fields.js';
+import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { RecordOutput } from '../common/source.js';
 import {
   areAlike,

@@ -1,4 +1,4 @@
-import { copyBytes } from '../../../lib/parsers/json-scanner.js';
+import { copyBytes } from '../../../lib/parsers/common/json-scanner.js';
 
 const noBytes: Buffer = Buffer.alloc(0);
 const heldBytesMin = 512;

@@ -1,7 +1,7 @@
 /** The event times of the records of one output: from the field that the pipeline names, or wherever they are found. */
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
-import type { FieldKey, Fields } from '../../../lib/parsers/fields.js';
+import type { FieldKey, Fields } from '../../../lib/parsers/common/fields.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';
 import type { TopicTime } from '../common/source.js';

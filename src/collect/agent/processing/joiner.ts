@@ -1,4 +1,4 @@
-import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { RecordOutput } from '../common/source.js';
 import type { Entry } from './entry.js';
 import type { RecordWriter } from './record-writer.js';

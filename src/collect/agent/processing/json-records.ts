@@ -1,5 +1,5 @@
 /** Makes a record of each event in JSON, however it is laid out in lines. */
-import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { JsonEvents } from '../../../lib/parsers/json-events.js';
 import type { JsonEventSink, JsonEventsState } from '../../../lib/parsers/json-events.js';
 import type { RecordOutput } from '../common/source.js';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { fieldKey } from '../../../lib/parsers/fields.js';
+import { fieldKey } from '../../../lib/parsers/common/fields.js';
 import { jsonFields } from '../../../lib/parsers/json-fields.js';
 import { compileParsing, jsonNestingMax } from '../../../server/pipelines/check-parsing.js';
 import type { Parsing } from '../../../server/pipelines/check-parsing.js';

@@ -3,7 +3,7 @@ import { realpath, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { inspect, types } from 'node:util';
-import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { FieldError } from '../../../server/pipelines/field.js';
 
 type Parse = (line: string) => unknown;

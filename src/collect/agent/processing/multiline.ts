@@ -1,5 +1,5 @@
 /** Joins lines by a rule: a start pattern, or one for stack traces. */
-import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { begins, continues, follows, mayContinue, verdictMask } from '../../../lib/parsers/traces.js';
 import type { LineRule } from '../../../lib/parsers/traces.js';
 import type { RecordOutput } from '../common/source.js';

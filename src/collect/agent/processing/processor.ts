@@ -1,6 +1,6 @@
 /** The chain of one source: container format, then for each output its partial line, its joiner and its writer. */
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
-import type { FieldParser } from '../../../lib/parsers/fields.js';
+import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { RecordOutput } from '../common/source.js';
 import { Entry, HeldEntry } from './entry.js';

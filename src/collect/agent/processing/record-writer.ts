@@ -1,7 +1,7 @@
 /** The last step of the chain: an entry becomes a record within the limits, with its fields, its time and its marks. */
 import { isUtf8 } from '../../../lib/base/protobuf.js';
-import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/fields.js';
-import type { FieldKey, FieldParser } from '../../../lib/parsers/fields.js';
+import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
+import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
 import type { Entry } from './entry.js';
 import type { EventTimes } from './event-times.js';

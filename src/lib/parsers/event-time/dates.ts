@@ -1,6 +1,6 @@
 /** The days that a written date can mean. */
 import { monthNames } from '../../base/calendar-time.js';
-import { daysIn, daysSinceEpoch } from '../time.js';
+import { daysIn, daysSinceEpoch } from '../time/time.js';
 
 export const dateOrders = ['dmy', 'mdy', 'ymd'] as const;
 export type DateOrder = (typeof dateOrders)[number];

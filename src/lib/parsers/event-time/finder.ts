@@ -1,8 +1,8 @@
 /** Finds when a line's event happened. Every way in uses this class; docs/send/time.md has its rules. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
-import { skipBlanks } from '../fields.js';
-import { offsetSeconds, TimeParser } from '../time.js';
-import { findTimeZone, type TimeZone } from '../time-zone.js';
+import { skipBlanks } from '../common/fields.js';
+import { offsetSeconds, TimeParser } from '../time/time.js';
+import { findTimeZone, type TimeZone } from '../time/time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
 import { findStamp, findUnknownStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';

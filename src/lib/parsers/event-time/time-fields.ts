@@ -1,7 +1,7 @@
 /** Finds the fields of a JSON or logfmt line that usually hold its time. */
-import { KnownKeys } from '../fields.js';
-import { JsonError, JsonScanner } from '../json-scanner.js';
-import { LogfmtPairs } from '../logfmt.js';
+import { KnownKeys } from '../common/fields.js';
+import { JsonError, JsonScanner } from '../common/json-scanner.js';
+import { LogfmtPairs } from '../common/logfmt.js';
 
 const sureKeys = [
   ...[

@@ -1,7 +1,7 @@
 /** The host and the time of messages that have the header of neither RFC. */
 import { Cursor, fieldOf } from './cursor.js';
 import { readSyslogTime } from './time.js';
-import { TimeParser } from '../time.js';
+import { TimeParser } from '../time/time.js';
 import type { SyslogContext } from './time.js';
 
 interface Origin {

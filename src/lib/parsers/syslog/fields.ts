@@ -1,9 +1,9 @@
 /** The lines of the files that syslog daemons write. */
-import { fieldKey } from '../fields.js';
-import { attributesOf, parseSyslog } from '../syslog.js';
+import { fieldKey } from '../common/fields.js';
+import { attributesOf, parseSyslog } from './parser.js';
 import { absurdity } from './time.js';
-import type { FieldParser } from '../fields.js';
-import type { TimeZone } from '../time-zone.js';
+import type { FieldParser } from '../common/fields.js';
+import type { TimeZone } from '../time/time-zone.js';
 
 // The label `host` names the machine that has the file, which may collect for others.
 const [timeKey, hostKey, appKey] = [fieldKey('time'), fieldKey('hostname'), fieldKey('app')];

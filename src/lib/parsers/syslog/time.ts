@@ -2,8 +2,8 @@
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { absurdTime } from '../event-time/finder.js';
 import { Cursor } from './cursor.js';
-import { daysIn } from '../time.js';
-import type { TimeZone } from '../time-zone.js';
+import { daysIn } from '../time/time.js';
+import type { TimeZone } from '../time/time-zone.js';
 
 /** What RFC 3164 leaves out of a timestamp. */
 export interface SyslogContext {

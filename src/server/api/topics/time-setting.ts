@@ -1,7 +1,7 @@
 /** Checks a topic's setting for event times. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { timeModes } from '../../../lib/parsers/event-time/finder.js';
-import { findTimeZone } from '../../../lib/parsers/time-zone.js';
+import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { requireTimeSettingLevel, type ConfigChange } from '../../../core/streams/index.js';
 
 /**

@@ -3,7 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
-import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/json-scanner.js';
+import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/common/json-scanner.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
   endEntry,

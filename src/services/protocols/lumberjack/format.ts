@@ -1,6 +1,6 @@
 /** Turns the frames of a Lumberjack window into records, by the field names of Beats. */
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
-import { JsonError } from '../../../lib/parsers/json-scanner.js';
+import { JsonError } from '../../../lib/parsers/common/json-scanner.js';
 import { RecordTimes } from '../../ingest/record-times.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import { forEachEvent } from './frames.js';

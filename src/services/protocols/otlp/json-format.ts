@@ -4,7 +4,7 @@ import { WireType } from '../../../lib/base/protobuf.js';
 import { bigVarintBytes, writeBigVarint } from '../../../lib/base/varint.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
-import { copyBytes, JsonError, JsonScanner } from '../../../lib/parsers/json-scanner.js';
+import { copyBytes, JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
   anyValue,

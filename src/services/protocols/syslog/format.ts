@@ -5,15 +5,15 @@
  */
 import { assert } from '../../../lib/base/assert.js';
 import { mayBeMeant } from '../../../lib/parsers/event-time/finder.js';
-import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog.js';
+import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
-import { findTimeZone } from '../../../lib/parsers/time-zone.js';
+import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { MessageOutput } from '../common/fitting.js';
 import type { SyslogContext } from '../../../lib/parsers/syslog/time.js';
-import type { TimeZone } from '../../../lib/parsers/time-zone.js';
+import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
 
 export interface Entry {
   readonly message: Buffer;

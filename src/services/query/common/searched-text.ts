@@ -1,5 +1,5 @@
 /** The texts of a record that `decoded` and `anywhere` look at. Filters, the index and the command line must agree on them. */
-import { decodeEscapes, type Decoded } from '../../../lib/parsers/escapes.js';
+import { decodeEscapes, type Decoded } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
 import { topicLabel } from './records.js';
 

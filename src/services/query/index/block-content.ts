@@ -1,6 +1,6 @@
 /** What the index keeps of a block, made from its batches in a worker thread. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { escapeFinder, type Decoded } from '../../../lib/parsers/escapes.js';
+import { escapeFinder, type Decoded } from '../../../lib/parsers/common/escapes.js';
 import type { Span } from '../common/blocks.js';
 import type { Batch, Labels, SourceCount } from '../common/records.js';
 import { someDecoded, textOfField, type Text } from '../common/searched-text.js';

@@ -1,5 +1,5 @@
 /** `| decolorize`: removes a terminal's control sequences, such as colours. */
-import { endOfControlSequence } from '../../../lib/parsers/escapes.js';
+import { endOfControlSequence } from '../../../lib/parsers/common/escapes.js';
 import type { Line } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import type { CompiledStage, View } from './stage.js';

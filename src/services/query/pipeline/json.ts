@@ -1,6 +1,6 @@
 /** `| json`, `| json name="a.b[0]"` and `| unpack`. A line that is not valid JSON gives no label. */
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
-import { JsonError, JsonScanner } from '../../../lib/parsers/json-scanner.js';
+import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { invalidQuery } from '../common/errors.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';

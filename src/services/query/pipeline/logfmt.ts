@@ -1,5 +1,5 @@
 /** `| logfmt`: `key=value key="quoted value" key`. */
-import { LogfmtPairs } from '../../../lib/parsers/logfmt.js';
+import { LogfmtPairs } from '../../../lib/parsers/common/logfmt.js';
 import { labelName } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import type { Line } from './needle.js';

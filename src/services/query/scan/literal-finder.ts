@@ -1,5 +1,5 @@
 /** Finds where one of some literals may stand. It never misses a match; the pipeline decides whether a place is one. */
-import { escapesHiding } from '../../../lib/parsers/escapes.js';
+import { escapesHiding } from '../../../lib/parsers/common/escapes.js';
 import type { Literal } from '../common/records.js';
 import { distanceMax, findProbe } from './byte-probe.js';
 import type { Probe } from './byte-probe.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { JsonScanner } from '../../../../src/lib/parsers/json-scanner.js';
+import { JsonScanner } from '../../../../src/lib/parsers/common/json-scanner.js';
 import { jsonFormat } from '../../../../src/services/protocols/http/records/json-format.js';
 import type { JsonOptions } from '../../../../src/services/protocols/http/records/json-records.js';
 import { linesFormat } from '../../../../src/services/protocols/http/records/lines-format.js';

@@ -1,7 +1,7 @@
 /** JSON Lines, and what people send in its place: arrays of objects, objects over several lines, objects without line ends. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
-import { JsonError, JsonScanner, skippedNestingMax } from '../../../../lib/parsers/json-scanner.js';
+import { JsonError, JsonScanner, skippedNestingMax } from '../../../../lib/parsers/common/json-scanner.js';
 import { countMalformed } from '../../common/malformed.js';
 import { JsonRecords, type JsonOptions } from './json-records.js';
 import { encodingOfBody, resume, type TextFormat, type TextReport } from './text-body.js';

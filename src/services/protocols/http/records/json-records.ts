@@ -2,7 +2,7 @@
 import type { LabelPair, LabelSet } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
-import type { JsonScanner } from '../../../../lib/parsers/json-scanner.js';
+import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
 import { TimeHint, type TextOptions } from './text-body.js';

@@ -1,6 +1,6 @@
 /** The range of event times that a request asks for. */
 import { parseDurationMs } from '../../../../lib/base/units.js';
-import { parseRequestDate, type RequestTime } from '../../../../lib/parsers/request-time.js';
+import { parseRequestDate, type RequestTime } from '../../../../lib/parsers/time/request-time.js';
 import { badParameter, timeParameter, type Query } from '../server/query.js';
 
 export const timeParameters = ['since', 'since_unix_nanos', 'until', 'until_unix_nanos'] as const;

@@ -5,7 +5,7 @@ import {
   parseRequestTime,
   type DefaultZone,
   type RequestTime,
-} from '../../../../lib/parsers/request-time.js';
+} from '../../../../lib/parsers/time/request-time.js';
 
 export function badParameter(name: string, problem: string): LogboomError {
   const parameter = name.slice(0, 100);

@@ -1,6 +1,6 @@
 /** The functions of templates that work on numbers and times. */
-import type { TimeZone } from '../../../../lib/parsers/time-zone.js';
-import { findTimeZone } from '../../../../lib/parsers/time-zone.js';
+import type { TimeZone } from '../../../../lib/parsers/time/time-zone.js';
+import { findTimeZone } from '../../../../lib/parsers/time/time-zone.js';
 import { parseBytes, parseDurationSeconds } from '../units.js';
 import type { Functions, TemplateFunction } from './function.js';
 import { fixed, variadic } from './function.js';

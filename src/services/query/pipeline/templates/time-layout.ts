@@ -1,5 +1,5 @@
 /** Go's time layouts, which show how `Mon Jan 2 15:04:05 MST 2006` is written. */
-import type { TimeZone } from '../../../../lib/parsers/time-zone.js';
+import type { TimeZone } from '../../../../lib/parsers/time/time-zone.js';
 
 const months = 'January February March April May June July August September October November December'.split(' ');
 const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');

@@ -1,5 +1,5 @@
 /** The functions of templates that compare values, or look into them. `and` and `or` are part of the language. */
-import { JsonError, JsonScanner } from '../../../../lib/parsers/json-scanner.js';
+import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import type { Functions, TemplateFunction } from './function.js';
 import { fixed, variadic } from './function.js';
 import type { Budget, Value } from './values.js';

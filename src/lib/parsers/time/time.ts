@@ -1,6 +1,6 @@
 /** The times that logs carry, read from bytes to the nanosecond. */
-import { parseCalendarTime, type LocalZone } from '../base/calendar-time.js';
-import { skipDigits } from './fields.js';
+import { parseCalendarTime, type LocalZone } from '../../base/calendar-time.js';
+import { skipDigits } from '../common/fields.js';
 import type { TimeZone } from './time-zone.js';
 
 export const utc: LocalZone = { offsetMs: () => 0, initials: () => 'utc' };

@@ -1,6 +1,6 @@
 /** Times in a layout that the user names: the directives of strptime, or the name of a common layout. */
-import { parseCalendarTime } from '../base/calendar-time.js';
-import { FormatError, skipBlanks, skipDigits } from './fields.js';
+import { parseCalendarTime } from '../../base/calendar-time.js';
+import { FormatError, skipBlanks, skipDigits } from '../common/fields.js';
 import { daysIn, daysSinceEpoch, offsetSeconds, secondsMax, TimeParser } from './time.js';
 import type { TimeZone } from './time-zone.js';
 

@@ -1,9 +1,9 @@
 /** Syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
-import { zoneOffsetsMs } from '../base/calendar-time.js';
-import { Cursor, decoded, fieldOf } from './syslog/cursor.js';
-import { findOrigin } from './syslog/devices.js';
-import { readSyslogTime } from './syslog/time.js';
-import type { SyslogContext } from './syslog/time.js';
+import { zoneOffsetsMs } from '../../base/calendar-time.js';
+import { Cursor, decoded, fieldOf } from './cursor.js';
+import { findOrigin } from './devices.js';
+import { readSyslogTime } from './time.js';
+import type { SyslogContext } from './time.js';
 
 /** A field that the message lacks, or gives as `-`, is undefined. */
 export interface SyslogMessage {
