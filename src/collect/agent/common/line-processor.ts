@@ -21,7 +21,7 @@ export interface LineProcessor {
   /** It lacks a CSV file's header. If the next line is not the first of its file, `readHeader` should come before it. */
   readonly needsHeader: boolean;
   /** Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them. */
-  readHeader(lines: Iterable<Line>, endOffset?: number): void;
+  readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void>;
   /** A longer line should come in pieces, because it may hold many records. Undefined when it takes no pieces. */
   readonly pieceBytes: number | undefined;
   /** A line or a flush had more records than the output took. `catchUp` must write them before the source goes on or ends. */

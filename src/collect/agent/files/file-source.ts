@@ -29,7 +29,7 @@ import type { Owners } from './owners.js';
 import { ProcessorFeed } from './processor-feed.js';
 import type { Processing } from './processor-feed.js';
 import type { FileResources } from './resources.js';
-import { firstLines } from './start.js';
+import { linesAbove } from './start.js';
 
 export interface FileSourceOptions {
   readonly id: string;
@@ -335,11 +335,7 @@ export class FileSource implements AgentSource {
     run.mayNeedHeader = false;
     const [first] = this.#follower.tracker.readable();
     if (!run.processor.needsHeader || !first?.file || first.record.position.offset === 0) return;
-    // The reader reports a damaged file when it gets there.
-    run.processor.readHeader(
-      await firstLines(first.file, this.#options.encoding).catch(() => []),
-      first.record.position.offset,
-    );
+    await run.processor.readHeader(linesAbove(first.file, this.#options.encoding, first.record.position.offset));
   }
 
   async #reportAbandoned(): Promise<void> {

@@ -7,6 +7,8 @@ import type { LogFile } from '../../tailer/log-file.js';
 
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;
+/** A header may change anywhere, but of a larger file only the beginning is searched, so that starting stays quick. */
+const searchedBytesMax = 16 * 1024 * 1024;
 const utf8Mark = Buffer.from('\ufeff');
 
 /** The record of a generation whose complete lines are passed over. */
@@ -32,19 +34,30 @@ async function lastLineStart(file: LogFile, encoding: string | undefined): Promi
   return end > lastLineBytesMax ? end : 0;
 }
 
-/** The lines in which a header may be. */
-export async function firstLines(file: LogFile, encoding: string | undefined): Promise<Iterable<LineReader>> {
-  const chunks = file.chunks(0);
-  const head = Buffer.from((await chunks.next()).value?.subarray(0, headerBytesMax) ?? []);
-  await chunks.return();
+/** The lines in which the header for `offset` may be, chunk by chunk. */
+export async function* linesAbove(
+  file: LogFile,
+  encoding: string | undefined,
+  offset: number,
+): AsyncGenerator<Iterable<LineReader>, void> {
   const lines = new LineReader({ lineBytesMax: headerBytesMax, encoding });
-  lines.push(head);
-  return (function* () {
+  function* linesOfChunk(): Iterable<LineReader> {
     while (lines.next()) {
       if (lines.lineNumber === 1) dropByteOrderMark(lines);
       yield lines;
     }
-  })();
+  }
+  let remainingBytes = offset <= searchedBytesMax ? offset : headerBytesMax;
+  try {
+    for await (const chunk of file.chunks(0)) {
+      lines.push(chunk.subarray(0, remainingBytes));
+      yield linesOfChunk();
+      remainingBytes -= chunk.length;
+      if (remainingBytes <= 0) return;
+    }
+  } catch {
+    // The reader reports a damaged file when it gets there.
+  }
 }
 
 /** The tailer keeps that of UTF-8, since `append` stores it byte for byte. */

@@ -94,12 +94,12 @@ export class Processor implements LineProcessor {
     return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
   }
 
-  readHeader(lines: Iterable<Line>, endOffset = Infinity): void {
+  async readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void> {
     const { labels, limits } = this.#options;
     // A joiner of its own keeps the times of these lines from being continued.
     const reader = this.#plan.joiner(new RecordWriter(labels, limits, new EventTimes(this.#plan.time)), false);
     reader.beginFile?.();
-    for (const line of lines) if (line.offset <= endOffset) reader.push(this.#plainEntry(line), nowhere);
+    for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
     reader.flush(nowhere);
     const output = this.#outputs[0] as Output;
     const joiner = this.#plan.joiner(output.writer, false);

@@ -82,6 +82,15 @@ test.each(['id,name', '\ufeff"id","name"'])('start: end still reads the header %
   expect(registry.records[0]?.attributes).toEqual({ id: '2', name: 'new' });
 });
 
+test('start: end reads a header that changed far down in the file', async () => {
+  const { write, append, start, stored, registry } = await scene();
+  write('a.log', `id,name\n${`1,${'old'.repeat(400)}\n`.repeat(1000)}name,id\nold,1\n`);
+  await start({ start: 'end', parser: { type: 'csv' } });
+  append('a.log', 'new,2\n');
+  await stored('new,2');
+  expect(registry.records[0]?.attributes).toEqual({ id: '2', name: 'new' });
+});
+
 test('a last line without a line feed is sent when its file stays quiet, and its line feed is no empty line', async () => {
   const { write, append, start, stop, stored } = await scene({ timings: { lastLineMs: 30 } });
   write('app.log', 'one\nno end');

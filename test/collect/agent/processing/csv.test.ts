@@ -195,7 +195,7 @@ test('reading that begins in the middle of a file takes no row for the header', 
   const out = new Collected();
   push(processor, lines[2]!, out);
   expect(processor.needsHeader).toBe(true);
-  processor.readHeader(lines);
+  await processor.readHeader([lines]);
   push(processor, lines[3]!, out);
   expect([out.fields, processor.needsHeader]).toEqual([[marked('header was not read'), { a: 'z', b: 'w' }], false]);
 });
@@ -213,7 +213,7 @@ test.each([
 ])('the state of 0.2.0 before the last line of %j', async (text, state, fields) => {
   const processor = (await loadProcessor(csv))({ ...defaults, state: Buffer.from(state, 'base64') });
   const [lines, out] = [linesOf(text), new Collected()];
-  if (processor.needsHeader) processor.readHeader(lines, lines.at(-2)!.offset);
+  if (processor.needsHeader) await processor.readHeader([lines.slice(0, -1)]);
   push(processor, lines.at(-1)!, out);
   expect(out.fields).toEqual([fields]);
 });
