@@ -28,6 +28,8 @@ export interface GenerationRecord {
   repeatsUntil?: number | undefined;
   /** While its file has this stamp there is nothing to read, and it need not be opened. */
   finishedStamp?: string | undefined;
+  /** Why its content cannot be read, as a predicate. */
+  refusal?: string | undefined;
   /** The last line was taken without its line feed, which is no empty line if it still comes. */
   lacksLineFeed?: boolean | undefined;
   /** It was rotated before its source was first seen, and was passed over. */

@@ -11,6 +11,7 @@ import {
   isSameFile,
   latestWriteNs,
   mayBeWrittenAnew,
+  repeatedBytesMax,
   sharedEnd,
 } from './proof.js';
 
@@ -23,6 +24,8 @@ export interface Place {
 export interface Placement extends Place {
   /** False when the file has what was read of the generation, but not all that was seen of it. */
   readonly isWhole: boolean;
+  /** The file was written anew with the bytes that were read, and has too many of them to be read again. */
+  readonly isRewritten: boolean;
 }
 
 /** A generation may be in any file that has this fingerprint. */
@@ -50,9 +53,10 @@ export async function placeGenerations(
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
-    if (!isImport && (await mayBeWrittenAnew(place.file, place.entry?.isLive === true, generation))) return;
+    const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, place.entry?.isLive === true, generation));
+    if (isRewritten && record.position.offset <= repeatedBytesMax) return;
     if (!(await hasReadBytes(place.file, record))) return;
-    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset });
+    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset, isRewritten });
     free.delete(place);
   };
   const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));

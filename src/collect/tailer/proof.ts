@@ -14,12 +14,13 @@ import type { FileFacts } from './paths.js';
 
 /** Less content than this may well be the same in two generations: a header, a line without a time. */
 export const distinctiveBytes = 4096;
-/** More content than this that is the same to the byte was copied, not logged again. */
-const repeatedBytesMax = 1024 * 1024;
+/** More content than this that is the same to the byte is taken for a copy, and the user is told of that. */
+export const repeatedBytesMax = 1024 * 1024;
 /** Reading more than this again would hold up a log that has only grown or was copied. */
 const comparedBytesMax = 64 * 1024 * 1024;
-/** Growth may hide an overwrite. These bound what the comparisons of one growing file cost. */
-const compareBudget = { bytesPerMs: 64, savedMsMax: 60_000 };
+/** So much of a copy shows whether its writer repeats itself. */
+const sampledBytesMax = 64 * 1024;
+const compareRates = { bytesPerMs: 64, sharedBytesPerMs: 2048, savedMsMax: 60_000 };
 /** A write sets the time of a file before its size, and the kernel may pause it in between. */
 const writeMsMax = 250;
 /** `copytruncate` has truncated the original by then. */
@@ -32,6 +33,21 @@ export const hasBirthTimes = ((): boolean => {
 })();
 
 const comparisons = new WeakMap<GenerationRecord, { dueMs: number; isOwed: boolean }>();
+
+/** Growth may hide an overwrite. This bounds what the comparisons cost, for one growing file and for all together. */
+export class CompareBudget {
+  /** By this time the shared rate has paid for all comparisons so far. */
+  #paidAtMs = -Infinity;
+
+  /** Charges a comparison that was due at `dueMs`, and answers when the next one of that file is due. */
+  charge(bytes: number, dueMs: number, nowMs: number): number {
+    const savedSinceMs = nowMs - compareRates.savedMsMax;
+    this.#paidAtMs = Math.max(this.#paidAtMs, savedSinceMs) + bytes / compareRates.sharedBytesPerMs;
+    return Math.max(this.#paidAtMs, Math.max(dueMs, savedSinceMs) + bytes / compareRates.bytesPerMs);
+  }
+}
+
+const budget = new CompareBudget();
 
 /** Whether a file that has the edges of a position also has the bytes between them. A comparison that is put off is made later. */
 export async function hasReadBytes(file: LogFile, record: GenerationRecord): Promise<boolean> {
@@ -46,7 +62,7 @@ export async function hasReadBytes(file: LogFile, record: GenerationRecord): Pro
   const nowMs = performance.now();
   if (!comparison.isOwed || nowMs < comparison.dueMs) return true;
   if ((await file.sumAt(offset)) !== sum) return false;
-  comparison.dueMs = Math.max(comparison.dueMs, nowMs - compareBudget.savedMsMax) + offset / compareBudget.bytesPerMs;
+  comparison.dueMs = budget.charge(offset, comparison.dueMs, nowMs);
   comparison.isOwed = false;
   return true;
 }
@@ -59,7 +75,7 @@ export async function mayBeWrittenAnew(
 ): Promise<boolean> {
   const { offset, sum } = record.position;
   // A checkpoint without sums has no reliable times either.
-  if (sum === undefined || offset === 0 || offset > repeatedBytesMax) return false;
+  if (sum === undefined || offset === 0) return false;
   if (record.copyOf !== undefined || record.owner || !isWrittenSince(file.facts, record)) return false;
   if (old === file || isSameFile(file.facts, record))
     return isLive && offset === record.seen.offset && (await isOverwritten(file, record));
@@ -87,7 +103,9 @@ export async function mayBeNoCopy({ file, record }: Generation, original: Genera
   if (file.isCompressed && !original.entry.isLive) return false;
   if (original.file.facts.modifiedNs <= latestWriteNs(file.facts)) return false;
   if (offset === original.file.seen.offset) return offset <= repeatedBytesMax;
-  return isRepetitive(await file.head());
+  if (!isRepetitive(await file.head())) return false;
+  // The head holds too few long lines to tell. The original has the same bytes, and is not compressed.
+  return isRepetitive(await original.file.bytesBefore(Math.min(offset, sampledBytesMax), sampledBytesMax));
 }
 
 /** Tools that preserve the time of modification may round it down. */

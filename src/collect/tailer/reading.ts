@@ -24,7 +24,6 @@ export interface ReadingOptions extends ReaderOptions {
 export class Reading {
   readonly #options: ReadingOptions;
   readonly #readers = new WeakMap<Generation, GenerationReader>();
-  readonly #refusals = new WeakMap<Generation, string>();
   readonly #waitingSinceMs = new WeakMap<Generation, number>();
 
   constructor(options: ReadingOptions) {
@@ -39,18 +38,6 @@ export class Reading {
   /** Frees the memory of its reader. The next read begins at its position. */
   forget(generation: Generation): void {
     this.#readers.delete(generation);
-  }
-
-  /** Why a file is not read, if it is live or this run has refused it. */
-  async refusal({ generations }: Tracker): Promise<string | undefined> {
-    for (const generation of generations) {
-      const { record, entry, file } = generation;
-      if (!entry || record.position.offset > 0 || record.finishedStamp === undefined || record.isHistory) continue;
-      let kind = this.#refusals.get(generation);
-      if (file && entry.isLive) kind ??= await this.#describeNotText(file);
-      if (kind) return `${record.path} ${kind}`;
-    }
-    return undefined;
   }
 
   async #describeNotText(file: LogFile): Promise<string | undefined> {
@@ -92,6 +79,7 @@ export class Reading {
     try {
       const kind = startOffset === 0 ? await this.#describeNotText(file) : undefined;
       if (kind !== undefined) throw new ContentError('FORMAT_UNSUPPORTED', kind);
+      record.refusal = undefined;
       consumer.onFile?.(file);
       if (reader?.file !== file) reader = await GenerationReader.open(file, record, this.#options);
       if (!reader) return 'stale';
@@ -107,7 +95,7 @@ export class Reading {
       // How much a damaged archive held is unknown; its size is the best there is.
       const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
       const loss: Loss = { type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message };
-      if (error.code === 'FORMAT_UNSUPPORTED') this.#refusals.set(generation, error.message);
+      if (error.code === 'FORMAT_UNSUPPORTED') record.refusal = error.message;
       this.#options.onDamage(loss, generation, error);
       record.finishedStamp = file.facts.stamp;
       return 'end';

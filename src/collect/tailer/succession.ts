@@ -4,7 +4,7 @@ import type { TrailMatch } from './edits.js';
 import type { Edit } from './events.js';
 import { edgeBytes, fingerprintOf, hashOf } from './fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
-import { hasReplaced } from './identity.js';
+import { copiedPart, hasReplaced } from './identity.js';
 import type { Place } from './identity.js';
 import type { LogFile } from './log-file.js';
 import type { Entry } from './paths.js';
@@ -38,6 +38,8 @@ export async function findSuccessions(
   placed: ReadonlyMap<Generation, Place>,
 ): Promise<Successions> {
   const found: Successions = { doubts: new Map(), starts: new Map(), predecessors: new Set(), edits: [] };
+  const copies = [...placed].flatMap(([{ record }, place]) => (record.copyOf === undefined ? [] : place));
+  const places = [...unknown, ...copies];
   for (const { entry, file } of unknown)
     for (const generation of nameless) {
       const { record } = generation;
@@ -47,7 +49,7 @@ export async function findSuccessions(
       if (file.isOpaque) {
         if (!entry.isLive && isArchiveOf(file, before))
           start = { position: file.seen, finishedStamp: file.facts.stamp };
-      } else if (entry.isLive || !before.file) {
+      } else if (!before.file || (entry.isLive && !(await hasArchive(before.file, record, places)))) {
         start = (await sameBeginning(file, entry, before)) ?? (await resumptionIn(file, before));
         if (start && 'position' in start)
           found.edits.push({
@@ -64,6 +66,19 @@ export async function findSuccessions(
       } else if (start.repeatsUntil > (found.doubts.get(file)?.repeatsUntil ?? 0)) found.doubts.set(file, start);
     }
   return found;
+}
+
+/** A compressor deletes the rotated file after the new one was made, just as an editor does. Only the archive tells them apart. */
+async function hasArchive(old: LogFile, record: GenerationRecord, places: readonly Place[]): Promise<boolean> {
+  if (record.state !== 'live') return false;
+  for (const { entry, file } of places) {
+    if (entry?.source !== record.source || entry.isLive || !file.isCompressed) continue;
+    const isWhole = file.isOpaque
+      ? isArchiveOf(file, { record, file: old })
+      : (await copiedPart(file, { file: old, entry: undefined }))?.offset === old.seen.offset;
+    if (isWhole) return true;
+  }
+  return false;
 }
 
 /** A file with the fingerprint of a generation is unknown only if it has failed the proof. */

@@ -122,6 +122,8 @@ class Run implements LineConsumer {
     this.#totals = totals;
     this.#tracker = this.#newTracker(undefined);
     const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
+    // A live file is tried again at every look.
+    const damagedAt = new WeakMap<GenerationRecord, number>();
     this.#reading = new Reading({
       lineBytesMax: lineBytesMaxWith(options.times, sink.lineBytesMax),
       encoding,
@@ -133,7 +135,8 @@ class Run implements LineConsumer {
       onDamage: (loss, { entry, record }, error) => {
         if (!follow && entry?.givenIndex !== undefined)
           throw contentFailure?.(error, record.path, record.lines) ?? error;
-        onEvent(loss);
+        if (damagedAt.get(record) !== loss.offset) onEvent(loss);
+        damagedAt.set(record, loss.offset);
       },
     });
   }

@@ -453,13 +453,20 @@ export class Tracker {
     if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
   }
 
-  #move(generation: Generation, { file, entry, isWhole }: Placement, hasSuccessor: boolean): void {
+  #move(generation: Generation, { file, entry, isWhole, isRewritten }: Placement, hasSuccessor: boolean): void {
     const { record } = generation;
     const { inode, bornNs } = file.facts;
     if (record.state === 'live' && !entry?.isLive && generation.file && !hasSuccessor) {
       const isCopied = generation.file.facts.inode !== inode && !generation.file.facts.isDeleted && !file.isCompressed;
       this.#options.onEvent({ type: isCopied ? 'truncated' : 'replaced', file: record.source });
     }
+    if (isRewritten)
+      this.#options.onEvent({
+        type: 'edited',
+        file: entry?.path ?? record.path,
+        keptLines: record.lines,
+        isOldGone: true,
+      });
     if (!isWhole) {
       // A shorter copy lacks what was written between the copy and the truncation.
       const isShortCopy = inode !== record.inode && !file.isCompressed && file.seen.offset < record.seen.offset;

@@ -69,3 +69,20 @@ test("another machine's file of the same name is refused, and no loss is told", 
   await expect(run.ended).rejects.toThrow(MismatchError);
   expect([stream.lines, run.events]).toEqual([['ours'], []]);
 });
+
+test('lines that only a killed run had read are told as lost when their file is gone', async () => {
+  const { log, state, stream, follow, once, stored } = await scene('a\n');
+  const run = follow();
+  await stored('a');
+  stream.isAway = true;
+  const checkpoint = path.join(state, fs.readdirSync(state).sort()[0] ?? '');
+  const withoutLines = fs.readFileSync(checkpoint);
+  fs.appendFileSync(log, 'b\n');
+  await run.looked();
+  await run.kill();
+  // On a slow machine the line has reached the checkpoint by now.
+  fs.writeFileSync(checkpoint, withoutLines);
+  fs.rmSync(log);
+  stream.isAway = false;
+  expect((await once()).events).toContainEqual(expect.objectContaining({ type: 'loss', cause: 'deleted', offset: 2 }));
+});

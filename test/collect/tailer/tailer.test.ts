@@ -367,3 +367,13 @@ test('lines that a run sends for an earlier one are not counted as appended befo
   expect((await once()).totals.skipped).toBe(1);
   expect(stream.lines).toEqual(['one', 'two']);
 });
+
+test('a follower told of a file that is no text at every look', async () => {
+  const { log, follow, stored } = await scene('SQLite format 3\0');
+  const run = follow();
+  await run.looked();
+  await run.looked();
+  expect(run.events).toMatchObject([{ type: 'loss', cause: 'damaged', bytes: 16 }]);
+  fs.writeFileSync(log, 'text\n');
+  await stored('text');
+});

@@ -35,6 +35,7 @@ type Row = [
   seen: Mark | null,
   modified: string | null,
   repeatsUntil?: number | null,
+  refusal?: string | null,
 ];
 
 const version = Buffer.from([1]);
@@ -122,7 +123,7 @@ export class CheckpointWriter {
         put('t', trail, () => [id, Buffer.from(trail.hashes, 'base64'), trail.restBytes, trail.isWholeFile]);
     }
     // A file that grows without completing a line changes only `seen` and `modified`, which are not worth a request.
-    for (const [key, rows] of groups) put(key, rows.map((row) => row.slice(0, -3).join('\0')).join('\0'), () => rows);
+    for (const [key, rows] of groups) put(key, rows.map((row) => row.slice(0, -4).join('\0')).join('\0'), () => rows);
     if (processorState) next.set('p', processorState);
     this.checkpoint = next;
     this.#origins = origins;
@@ -147,12 +148,14 @@ function rowOf(record: GenerationRecord): Row {
     seen.offset === position.offset ? null : markOf(seen),
     record.modified ?? null,
     record.repeatsUntil ?? null,
+    record.refusal ?? null,
   ];
 }
 
 function recordOf(row: Row, source: string): GenerationRecord {
-  const [id, state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified, repeatsUntil] =
+  const [id, state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified, ...optional] =
     row;
+  const [repeatsUntil, refusal] = optional;
   const fingerprintOf = ([offset, head, tail, sum]: Mark): Fingerprint => ({
     offset,
     head,
@@ -173,6 +176,7 @@ function recordOf(row: Row, source: string): GenerationRecord {
     finishedStamp: finishedStamp ?? undefined,
     copyOf: copyOf ?? undefined,
     repeatsUntil: repeatsUntil ?? undefined,
+    refusal: refusal ?? undefined,
     owner: owner ? { source: owner[0], id: owner[1] } : undefined,
     ...(modified !== null && { modified }),
     ...Object.fromEntries(flags.map((flag, bit) => [flag, (bits & (1 << bit)) !== 0])),

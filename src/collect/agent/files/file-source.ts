@@ -94,7 +94,6 @@ export class FileSource implements AgentSource {
   #hasBacklog = false;
   #turnBytes = turnBytes;
   #isClosed = false;
-  #refusal: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   #lineAtMs = performance.now();
   #goneAtMs: number | undefined;
@@ -231,7 +230,7 @@ export class FileSource implements AgentSource {
   }
 
   status(): SourceStatus {
-    const { unreadBytes, problem = this.#refusal } = this.#follower;
+    const { unreadBytes, problem = this.#refusals() } = this.#follower;
     return { pipeline: this.#options.pipeline.name, labels: this.#options.labels, unreadBytes, problem };
   }
 
@@ -243,6 +242,13 @@ export class FileSource implements AgentSource {
     if (this.#follower.user === this.#user) await this.#follower.use(() => this.#reportAbandoned());
     if (this.#follower.user === this.#user) await this.#follower.close(this.#hasEnded);
     this.#options.onClosed?.(this.#hasEnded);
+  }
+
+  #refusals(): string | undefined {
+    const refusals = this.#follower.tracker.generations.flatMap(({ entry, record }) =>
+      entry && record.refusal ? `${record.path} ${record.refusal}` : [],
+    );
+    return refusals.join('; ') || undefined;
   }
 
   async #turn(run: Run, out: RecordOutput): Promise<TurnOutcome> {
@@ -268,7 +274,6 @@ export class FileSource implements AgentSource {
     consumer.catchUp();
     const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
     const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
-    this.#refusal = await run.reading.refusal(tracker);
     if (consumer.hasTaken) this.#lineAtMs = performance.now();
     // The reader may be gone by the next turn, which must then get further into a very long line.
     this.#turnBytes = outcome === 'full' && !consumer.hasTaken && !out.isFull ? 2 * this.#turnBytes : turnBytes;

@@ -25,11 +25,23 @@ test('a gzipped list on one line that is longer than a record gives all its even
   expect([await drained(), registry.losses]).toEqual([events, []]);
 });
 
-test('a refused file with the name of an archive is in the status too', async () => {
-  const { write, start, registry, until } = await scene();
+test('refused archives are in the status until they are gone, also after a restart', async () => {
+  const { write, remove, start, stop, registry, until } = await scene();
+  const problems = (): string => registry.sources.map((source) => source.status().problem).join('');
   write('logs.zip', 'PK\x03\x04\x14\0');
-  await start({ paths: ['*.zip'] });
-  await until(() => registry.sources.map((source) => source.status().problem).join()).toContain(
-    'logs.zip is a zip archive',
-  );
+  for (const age of [1, 2]) write(`app.log.${age}.xz`, Buffer.from(`fd377a585a00000${age}`, 'hex'));
+  for (let run = 0; run < 2; run += 1) {
+    await stop();
+    await start({ paths: ['*.zip', 'app.log*'] });
+    for (const named of [
+      'logs.zip is a zip',
+      'app.log.1.xz is compressed with xz',
+      'app.log.2.xz is compressed with xz',
+    ])
+      await until(problems).toContain(named);
+    await registry.idle();
+  }
+  expect(registry.losses.map(({ cause }) => cause)).toEqual(['damaged', 'damaged', 'damaged']);
+  remove('app.log.1.xz');
+  await until(problems).not.toContain('app.log.1.xz');
 });

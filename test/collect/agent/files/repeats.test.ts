@@ -48,6 +48,28 @@ describe.each(['runs', 'is down'])('while the agent %s', (state) => {
     expect(entries.map(({ file, bytes }) => [file, bytes])).toEqual(again.map(({ length }) => [at('app.log'), length]));
   });
 
+  test.each([
+    ['in place', overwrite],
+    ['after it was deleted', recreate],
+  ])('a large file that was written anew %s with the same content was skipped in silence', async (_, rewrite) => {
+    const { at, write, start, stop, stored, drained, registry, until } = await scene({ turnRecords: 500 });
+    const lines = numbered('x'.repeat(11_000), 100);
+    write('app.log', textOf(lines));
+    await start();
+    await stored(...lines);
+    if (state === 'is down') await stop();
+    nextTick();
+    rewrite(at('app.log'), textOf(lines));
+    if (state === 'is down') await start();
+    await until(() => registry.losses).toHaveLength(1);
+    await stop();
+    await start();
+    expect(await drained()).toEqual(lines);
+    expect(registry.losses).toMatchObject([
+      { file: at('app.log'), detail: expect.stringContaining('first 100 lines equal stored ones') as string },
+    ]);
+  });
+
   test('touch repeats nothing, also after a restart', async () => {
     const { at, write, start, stop, stored, drained, registry, until } = await scene();
     const log = at('app.log');
@@ -88,6 +110,7 @@ test('a position without a sum is resumed, and gets one', async () => {
 test.each([
   ['a heartbeat is read', ['alive', 'alive'], ['alive', 'alive']],
   ['distinct lines is a backup', report, []],
+  ['long distinct lines is a backup', numbered('x'.repeat(2000), 20), []],
 ])('a copy whose original was not seen truncated: one of %s', async (_, lines, again) => {
   const { at, write, start, stop, stored, drained, registry } = await scene();
   write('app.log', textOf(lines));
@@ -122,6 +145,23 @@ test.each(['', '.gz'])('app.log.1%s was taken for the deleted one with the same 
   rotate('end\n');
   await start({ paths: ['app.log*'] });
   expect(await drained()).toEqual(['ok', 'ok', 'ok', 'ok', 'end']);
+});
+
+test.each([
+  ['the same long header', ['#'.repeat(5000), 'old'], ['#'.repeat(5000), 'new']],
+  ['some of the same lines', numbered('step', 10), numbered('step', 10).slice(3)],
+])('a log that was rotated and compressed between two looks, with %s, was taken for an edit', async (_, old, next) => {
+  const { at, write, rename, remove, start, stored, registry } = await scene();
+  write('app.log', textOf(old));
+  await start();
+  await stored(...old);
+  rename('app.log', 'app.log.1');
+  write('app.log', textOf(next));
+  write('app.log.1.gz', gzipSync(fs.readFileSync(at('app.log.1'))));
+  nextTick();
+  remove('app.log.1');
+  await stored(...old, ...next);
+  expect([marked(registry), registry.losses]).toEqual([[], []]);
 });
 
 test('a line that leaves no room for the mark stays whole', async () => {
