@@ -2,7 +2,7 @@
  * Finds the events in a stream of JSON: objects on one line or on many, the items of arrays, and those of a list in a wrapper such
  * as `{"Records":[...]}`. It follows only strings and brackets, so whoever parses an event may still find it invalid.
  *
- * All other text is given line by line, with a problem. Only the punctuation of lists and the wrapper's own fields are left out.
+ * All other text is given line by line, with a problem. Only the punctuation of lists and the fields beside events are left out.
  */
 
 export interface JsonEventsOptions {
@@ -57,6 +57,8 @@ export interface JsonEventsState {
   hasLines: boolean;
   /** The object is what follows the list in its wrapper. */
   isWrapperEnd: boolean;
+  /** The object is a wrapper without events. */
+  hasEmptyList: boolean;
   /** The square brackets that are open in text within a list; -1 for text that only the end of its line ends. */
   textDepth: number;
   problem: string;
@@ -77,6 +79,14 @@ const lookaheadBytesMax = 1024;
 const notAnObject = 'not a JSON object';
 const broken = 'not a JSON object: it is broken or incomplete';
 const tooLarge = 'the JSON object is larger than a record; if it wraps a list of events, name the records field';
+
+/** A wrapper without events is kept with this problem, since its other fields may say why it has none. */
+export const emptyListProblem = 'the list of records is empty, so the object around it is kept';
+
+/** Whether the text is an empty list with nothing but its keys around it. */
+export function isBareWrapper(text: Buffer): boolean {
+  return /^(?:\s*\{\s*"[^"]*"\s*:)+\s*\[\s*\][\s}]*$/.test(text.toString('latin1'));
+}
 
 export class JsonEvents {
   /** The problem of the lines of an object that is too large. */
@@ -235,6 +245,7 @@ export class JsonEvents {
     state.previous = isWrapperEnd ? closingBracket : openingBrace;
     state.stringStart = state.blanks = -1;
     state.isWrapperEnd = isWrapperEnd;
+    state.hasEmptyList = false;
     this.#at = at;
     return true;
   }
@@ -259,8 +270,11 @@ export class JsonEvents {
       } else {
         if (!this.#mayFollow(byte)) return this.#giveUp(broken);
         if (byte === openingBracket && this.#isAtList()) {
-          state.listDepth = open.length;
-          return this.#passTo(this.#at + 1);
+          const next = this.#byteAt(this.#skipBlanks(this.#at + 1, true));
+          if (next < 0) return false;
+          state.hasEmptyList = next === closingBracket;
+          state.listDepth = state.hasEmptyList ? -1 : open.length;
+          if (!state.hasEmptyList) return this.#passTo(this.#at + 1);
         }
         if (byte === quote) state.stringStart = this.#at - this.#start;
         else if (byte === openingBrace || byte === openingBracket) open.push(byte);
@@ -341,7 +355,8 @@ export class JsonEvents {
       if (byte !== lineFeed && byte !== openingBrace && state.beginsLine && !state.hasLines)
         return this.#giveUp(notAnObject);
     }
-    this.#give(this.#at, undefined);
+    if (!state.hasEmptyList) this.#give(this.#at, undefined);
+    else if (!isBareWrapper(this.#bytes.subarray(this.#start, this.#at))) this.#give(this.#at, emptyListProblem);
     return this.#passTo(next);
   }
 
@@ -432,6 +447,7 @@ function initialState(): JsonEventsState {
     blanks: -1,
     hasLines: false,
     isWrapperEnd: false,
+    hasEmptyList: false,
     textDepth: -1,
     problem: '',
     brokenIndentation: -1,

@@ -34,6 +34,9 @@ describe('JsonEvents', () => {
     [`{"Records":[${a}]}`, [`{"Records":[${a}]}`]],
     [`{"n":[1],"Records":[${a},${b}],"z":{}}{"Records":[]}\n${a}`, [a, b, a], 'Records'],
     [`{"Records":[${a},{"x\n{"Records":[${b}]\n${a}`, [a, '!{"x', b, a], 'Records'],
+    [`{"R":[],"error":"denied"}\n{ "R": [\n] }\n${a}`, ['!{"R":[],"error":"denied"}', a], 'R'],
+    [`{"e":1,"x":{"R":[\n ]}}{"x":{"R":[]}}{"x":{"R":[${a}]}}`, ['!{"e":1,"x":{"R":[\n ]}}', a], 'x.R'],
+    ['{"error":"denied","R":[', ['!{"error":"denied","R":['], 'R'],
     [`{"x":{"Records":[${a}]}}`, [`{"x":{"Records":[${a}]}}`], 'Records'],
     [`{"hits":{"total":2,"hits":[${a},${b}]}}`, [a, b], 'hits.hits'],
   ])('splits %j', (text, expected, field) => {
@@ -50,7 +53,8 @@ describe('JsonEvents', () => {
     fc.assert(
       fc.property(lists, fc.nat(2), fc.integer({ min: 5, max: 200 }), (list, indent, step) => {
         const print = (value: unknown): string => JSON.stringify(value, null, indent);
-        for (const text of [print(list), list.map(print).join(''), print({ n: 1, Records: list, z: [2] })])
+        const wrapper = list.length > 0 ? { n: 1, Records: list, z: [2] } : { Records: list };
+        for (const text of [print(list), list.map(print).join(''), print(wrapper)])
           expect(split(text, step, 'Records').map((event) => print(JSON.parse(event)))).toEqual(list.map(print));
       }),
     );

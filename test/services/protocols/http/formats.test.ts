@@ -176,6 +176,7 @@ describe('JSON', () => {
 
   it.each([
     ['Records', '{"n":[{}],"Records":[{"m":"a"}],"next":{}}{"Records":[]}\n{"Records":[{"m":"b"}]}', []],
+    ['R', '{"R":[{"m":"a"}]}{"R":[],"e":1}\n{"e":2,"R":[\n]}{"R":[{"m":"b"}]}', ['{"R":[],"e":1}', '{"e":2,"R":[\n]}']],
     ['hits.hits', JSON.stringify({ hits: { total: 2, hits: [{ m: 'a' }, { m: 'b' }] }, took: 1 }, null, 2), []],
     ['Records', '{"Records":[{"m":"a"},{"m":"cu\n{"Records":[{"m":"b"}]}\n{"m":"no list"}', ['{"m":"cu', 'no list']],
   ])('takes the records of the list %s in %j', (recordsField, body, marked) => {
@@ -241,9 +242,12 @@ describe('a body in pieces', () => {
       '[{"m":1},{oops},{"m":2}]',
     ],
     ...['25/03/2020 10:00:00 a', '01/04/2020 10:00:00 b', '\ufeff{"m":true}', '{\n "m": oops,\n "n": {}\n}'],
-    ...[[{ m: 1 }, { m: null }], { list: [{ m: 3 }, { m: 4 }], more: false }].map((each) =>
-      JSON.stringify(each, null, 1),
-    ),
+    ...[
+      [{ m: 1 }, { m: null }],
+      { list: [{ m: 3 }, { m: 4 }], more: false },
+      { list: [], more: true },
+      { list: [] },
+    ].map((each) => JSON.stringify(each, null, 1)),
   );
 
   it.each([

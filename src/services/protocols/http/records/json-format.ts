@@ -2,6 +2,7 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../../../lib/parsers/common/json-scanner.js';
+import { emptyListProblem, isBareWrapper } from '../../../../lib/parsers/json-events.js';
 import { countMalformed } from '../../common/malformed.js';
 import { JsonRecords, type JsonOptions } from './json-records.js';
 import { encodingOfBody, resume, type TextFormat, type TextReport } from './text-body.js';
@@ -148,8 +149,19 @@ class JsonBody {
     let depth = 0;
     this.#skip(start, () => (depth = depthOf(recordsField)));
     if (depth === 0) return undefined;
+    let first = this.#afterBlanks(scanner.position + 1);
+    while (this.#body[first] === lineFeed) first = this.#afterBlanks(first + 1);
+    if (first === this.#body.length) return undefined;
+    if (this.#body[first] === closingBracket) return this.#takeEmptyWrapper(start);
     this.#listDepth = depth;
     return scanner.position + 1;
+  }
+
+  #takeEmptyWrapper(start: number): number {
+    this.#listDepth = undefined;
+    const end = this.#endOfValue(start);
+    if (end === undecided || (end !== undefined && isBareWrapper(this.#body.subarray(start, end)))) return end;
+    return this.#takeObject(start, emptyListProblem);
   }
 
   #closeList(start: number, depth: number): number {
@@ -161,12 +173,12 @@ class JsonBody {
     return end ?? start + 1;
   }
 
-  #takeObject(start: number): number {
+  #takeObject(start: number, problem?: string): number {
     const error = this.#read(start, this.#lineEnd);
-    if (error === undefined) return this.#write();
+    if (error === undefined) return this.#write(problem);
     const goesOn = error.position >= this.#lineEnd && this.#mayReadOn(start);
     const laterError = goesOn ? this.#read(start, this.#body.length) : error;
-    if (laterError === undefined) return this.#write();
+    if (laterError === undefined) return this.#write(problem);
     if (goesOn && laterError.position >= this.#unfinishedFrom) return undecided;
     if (goesOn) this.#noteFailure(start, laterError.position);
     countMalformed(this.#out);
@@ -191,10 +203,10 @@ class JsonBody {
     }
   }
 
-  #write(): number {
+  #write(problem: string | undefined): number {
     const { recordsField } = this.#options;
     const lacksList = recordsField !== undefined && this.#listDepth === undefined;
-    this.#records.write(lacksList ? `the object has no list ${recordsField}` : undefined);
+    this.#records.write(problem ?? (lacksList ? `the object has no list ${recordsField}` : undefined));
     this.#objects += 1;
     return this.#records.scanner.position;
   }
