@@ -82,6 +82,8 @@ export class RecordWriter {
   #valueStart = 0;
   #valueEnd = 0;
   /** The open record has a time, or its time was looked for. */
+  /** The format has written `parse_error` itself, and a record has each attribute once. */
+  #hasMarkAttribute = false;
   #isTimeSettled = false;
   #mark: { readonly kind: MarkKind; readonly cause: string; readonly isWritten?: boolean } | undefined;
   #lastSource: LabelSet | undefined;
@@ -121,7 +123,7 @@ export class RecordWriter {
       this.#valueStart =
       this.#valueEnd =
         0;
-    this.#isTimeSettled = false;
+    this.#isTimeSettled = this.#hasMarkAttribute = false;
     this.#mark = undefined;
   }
 
@@ -209,6 +211,7 @@ export class RecordWriter {
   }
 
   attribute(key: string, value: string): void {
+    if (key === markKey) this.#hasMarkAttribute = true;
     const keyBytes = utf8Bytes(key);
     const valueBytes = utf8Bytes(value);
     if (this.#admitsAttribute(keyBytes + valueBytes)) writeAttribute(this.#fields, key, keyBytes, value, valueBytes);
@@ -244,7 +247,7 @@ export class RecordWriter {
     const labels = this.#routing.hasLabelCodec ? source : undefined;
     if (source !== undefined && labels === undefined) this.#prependLabels(source);
     const mark = this.#mark;
-    if (mark !== undefined && !mark.isWritten) this.#writeMark(mark.cause);
+    if (mark !== undefined && !mark.isWritten && !this.#hasMarkAttribute) this.#writeMark(mark.cause);
     this.#count(this.#fields.length);
     const problem = this.problemWith(labels);
     if (problem !== undefined) return problem;

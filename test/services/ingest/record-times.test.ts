@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Timing } from '../../../src/services/ingest/record-times.js';
+import { RecordWriter } from '../../../src/services/ingest/record-writer.js';
 import { jsonFormat } from '../../../src/services/protocols/http/records/json-format.js';
 import { linesFormat } from '../../../src/services/protocols/http/records/lines-format.js';
 import { lokiJson } from '../../../src/services/protocols/loki/json-format.js';
@@ -18,11 +19,11 @@ const named = { labels: [], messageFields: ['m'], timeFields: ['at'], keyFields:
 const timesOf = ({ records }: { records: PlainRecord[] }) => records.map(({ timestamp }) => timestamp);
 const otlp = (record: object): string => JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: [record] }] }] });
 
-function fromSyslog(message: string) {
+function fromSyslog(message: string, timing?: Partial<Timing>) {
   const entry = { message: Buffer.from(message), missingBytes: 0, peer: '192.0.2.7' };
   const body = Buffer.alloc(entryBytes(entry));
   writeEntry(entry, body, 0);
-  return decodeRecords(syslogFormat, body, { timeZone: 'UTC', nowMs }, timed());
+  return decodeRecords(syslogFormat, body, { timeZone: 'UTC', nowMs }, timed(timing));
 }
 
 type Send = (
@@ -109,6 +110,16 @@ it.each(['1975-01-01T00:00:00Z', '2025-06-08T00:00:00Z'])('marks the stated time
   ])
     expect(result).toMatchObject({ records: [{ timestamp }], marks: [{ kind: 'time' }] });
 });
+
+it.each(['03/04/2025 06:00:00 paid', '<14>1 - till shop - - [x 03/04/2025 06:00:00', '<14>ts=soon'])(
+  'marks %j once',
+  (message) => {
+    const attribute = vi.spyOn(RecordWriter.prototype, 'attribute');
+    onTestFinished(() => attribute.mockRestore());
+    fromSyslog(message, { mode: 'auto' });
+    expect(attribute.mock.calls.filter(([key]) => key === 'parse_error')).toHaveLength(1);
+  },
+);
 
 it('does not take a syslog host that is a number for the year', () => {
   expect(fromSyslog('<14>Mar 14 06:00:00 2001 CRON[7]: paid').records).toMatchObject([
