@@ -19,6 +19,11 @@ const colon = 0x3a;
 const equals = 0x3d;
 const brace = 0x7b;
 const dockerStart = Buffer.from('{"log":"');
+/** Loguru and NestJS have these levels, which are ordinary words in other layouts. */
+const rareLevel = /^(?:SUCCESS {2}\||LOG \[)/;
+/** Programs and threads have these names too. */
+const tagBeforeLevel =
+  /^(?:[Tt]race|[Aa]lert|[Nn]ote|[Ff]ine)\W+(?:DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|CRITICAL|FATAL)\b/;
 
 /** Bytes between words that have no meaning here. */
 const isPlain = folded.map((letter, byte) =>
@@ -157,11 +162,13 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       const isInCapitals = (bytes[at - 1] as number) < 0x61;
       const counts = usage === 'word' || (usage === 'capitals' && isInCapitals);
       if (isHeader && counts && isInCapitals) return level;
+      if (isHeader && usage === 'value' && isInCapitals && words < 2 && matchesAt(rareLevel, bytes, from, end))
+        return level;
       const mayBeStated = isHeader && !isQuoted && (usage !== 'value' || (isInCapitals && bytes[at] === colon));
       // A sentence would begin with a capital.
       const followsTime = counts && words === 0 && first >= 0x61 && from > start + 8;
       if (mayBeStated && (followsTime || isSetApart(bytes, start, from, at, end, words === 0 || isInCapitals))) {
-        if (isNameBeforeLevel(bytes, at, end)) continue;
+        if (isNameBeforeLevel(bytes, at, end) || (!counts && matchesAt(tagBeforeLevel, bytes, from, end))) continue;
         if (isSetApart(bytes, start, from, at, end, isInCapitals)) return level;
         // A message can begin like this too, so a field still wins.
         hint = level;
@@ -172,6 +179,10 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
     if (isHeader && at - from > 3) words += 1;
   }
   return ofText.level() ?? hint ?? firstWord;
+}
+
+function matchesAt(pattern: RegExp, bytes: Buffer, from: number, end: number): boolean {
+  return pattern.test(bytes.toString('latin1', from, Math.min(end, from + 24)));
 }
 
 /** `E0314 06:00` */

@@ -15,6 +15,9 @@ const usualNames: ReadonlySet<string> = new Set(
   owner path pid port price priority qty quantity reason region result role server service severity size source state status subject text thread time timestamp title
   ts type uri url user username value version`.split(/\s+/),
 );
+/** Not any two words that end in a usual name will do, since a row may have `unknown user`. */
+const usualPhrase =
+  /^(first|last|middle|full|start|end|birth|user|host|file|event|status|error|log|ip|email|phone|zip|order|customer|product|account|request)[ -](name|id|date|time|type|code|level|number|address|count|message)$/i;
 /** A number, a date, a time of day, an address, a path or an id. */
 const value =
   /^[-+$€£#]?\d[\d\s.,:/TZ+%-]*$|\d:\d\d|^\d+[-/. ]\w+[-/. ]\d|^[a-z]{3,9} \d\d?,? \d{4}|^\/\w|:\/\/|\w@\w+\.|^[\da-f]{8}-/i;
@@ -67,10 +70,24 @@ export function mayBeNames(cells: readonly string[]): boolean {
   return usualShare(cells.filter((cell) => !isValue(cell))) > 0.5 || values.every((cell) => /^(19|20)\d\d$/.test(cell));
 }
 
+/** A cross table has a word and then values for its names, as in `Zeit,200,404`. */
+export function mayHeadCrossTable(cells: readonly string[]): boolean {
+  return cells.findIndex(isValue) > 0 && couldAllBeNames(cells);
+}
+
+/** Its times run either down the first column or along the header. */
+export function headsCrossTable(names: readonly string[], row: readonly string[]): boolean {
+  const isTime = (cell = ''): boolean => time.test(cell);
+  if (row.length !== names.length) return false;
+  if (!names.some(isTime)) return isTime(row[0]);
+  return names.length > 2 && names.slice(1).every(isTime) && hasValues(row) && !row.some(isTime);
+}
+
 /** The share of the cells that are usual names of columns, such as `userId` or `x`. */
 export function usualShare(cells: readonly string[]): number {
   const isUsual = (cell: string): boolean =>
     /^[a-z]$/.test(cell) ||
+    usualPhrase.test(cell) ||
     usualNames.has((cell.split(/[_.@#\ufeff]|(?<=[a-z]) ?(?=[A-Z])/).at(-1) as string).toLowerCase());
   return cells.filter(isUsual).length / Math.max(1, widthOf(cells));
 }
@@ -85,7 +102,7 @@ export function areAlike(first: readonly string[], second: readonly string[]): b
   return first.some(
     (cell, index) =>
       (cell.length > 1 && stemOf(cell) === stemOf(second[index])) ||
-      (level.test(cell) && level.test(second[index] ?? '')),
+      (level.test(cell.toUpperCase()) && level.test(second[index]?.toUpperCase() ?? '')),
   );
 }
 

@@ -17,9 +17,11 @@ import {
   hasValues,
   hashNames,
   haveValuesMoved,
+  headsCrossTable,
   isPlainRow,
   keysOf,
   mayBeNames,
+  mayHeadCrossTable,
   Shape,
   shapeOf,
   showsHeader,
@@ -63,6 +65,8 @@ const hasSeparator = 64;
 const lacksHeader = 128;
 /** Another header may have come since this one, so the rows are marked. */
 const isDoubted = 256;
+/** The doubt comes from words that are no known names, so it ends with a row of the old shape. */
+const mayBeStray = 512;
 /** A saved phase has the shape above its own bits. That of a table of words is saved as 0, or release 0.2.0 would expect a header. */
 const shapeShift = 10;
 
@@ -112,7 +116,7 @@ export class CsvRows implements Joiner {
     // A runtime rotates its files at any line, and the program in the container does not know of it.
     if (this.#isContainer && this.#keys !== undefined && this.#delimiters.length === 1) return;
     if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
-    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted));
+    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted | mayBeStray));
   }
 
   push(line: Entry, out: RecordOutput): void {
@@ -165,7 +169,7 @@ export class CsvRows implements Joiner {
     this.#setHeader(memory.subarray(1), delimiter);
     this.#shape = (phase >> shapeShift) ^ Shape.isKnown;
     // Version 0.2.0 took rows, and other directives than that of the fields, for headers.
-    const isWrong = !mayBeNames(this.#names) || isOtherDirective(memory.subarray(1));
+    const isWrong = !(phase & isShown || mayBeNames(this.#names)) || isOtherDirective(memory.subarray(1));
     if (isWrong && !this.#isDeclared && this.#options.columns === undefined) this.#forgetHeader();
   }
 
@@ -199,12 +203,14 @@ export class CsvRows implements Joiner {
       end - start <= headerBytesMax &&
       skipBlanks(buffer, start, end) < end;
     if (this.#candidate.isOpen) this.#settle(isPlain && !isComment(row) ? textOf(row) : undefined, out);
+    if (this.#phase & mayBeStray && isPlain && this.#shapeOf(textOf(row)) === this.#shape)
+      this.#phase &= ~(isDoubted | mayBeStray);
     const isSettled = (this.#phase & ~(isShown | isDoubted)) === 0 && this.#delimiters.length === 1;
     const header = this.#header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
     if (isRepeated && !this.#isDeclared) {
-      this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted);
+      this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted | mayBeStray);
       if (this.#isHeaderSure()) return;
       row.problem = mayBeRow;
     } else if (
@@ -223,8 +229,11 @@ export class CsvRows implements Joiner {
   }
 
   #learnShape(line: Buffer): void {
-    if (this.#header === undefined) return;
-    this.#shape = shapeOf(cellsOf(line, this.#delimiters[0] as number));
+    if (this.#header !== undefined) this.#shape = this.#shapeOf(line);
+  }
+
+  #shapeOf(line: Buffer): number {
+    return shapeOf(cellsOf(line, this.#delimiters[0] as number));
   }
 
   #examine(row: Entry): 'header' | 'candidate' | 'title' | 'row' {
@@ -240,24 +249,36 @@ export class CsvRows implements Joiner {
       return 'title';
     if (columns !== undefined) return this.#examineForColumns(line, split, columns);
     if (isComment(row) && (isAtTop ? hasValues(cells) : !hasValues(cells))) return 'title';
-    const own = this.#keys === undefined ? [] : cellsOf(line, this.#delimiters[0] as number);
+    const own = this.#ownCells(line);
     const fits = this.#fits(own);
-    if (mayBeNames(cells) && !(fits && hasValues(own))) {
+    if (this.#mayBeNames(cells, own)) {
       if (filledCount > 1 && this.#mayBeHeader(cells, fits)) return 'candidate';
       if (filledCount < 2 && this.#phase & awaitsHeader && !fits) {
         this.#setHeader(line, split.delimiter);
         this.#phase = mayBeTitle | (this.#phase & hasSeparator);
         return 'title';
       }
-    }
-    if (this.#phase & mayBeTitle) {
-      if (filledCount > 2) this.#forgetHeader();
-    } else if (fits) {
+    } else if (this.#phase & awaitsHeader && mayHeadCrossTable(cells)) return 'candidate';
+    if (!(this.#phase & mayBeTitle)) this.#noteRow(own);
+    else if (filledCount > 2) this.#forgetHeader();
+    return 'row';
+  }
+
+  /** Splits the line as a row of the current table. */
+  #ownCells(line: Buffer): string[] {
+    return this.#keys === undefined ? [] : cellsOf(line, this.#delimiters[0] as number);
+  }
+
+  #mayBeNames(cells: readonly string[], own: readonly string[]): boolean {
+    return mayBeNames(cells) && !(this.#fits(own) && hasValues(own));
+  }
+
+  #noteRow(own: readonly string[]): void {
+    if (this.#fits(own)) {
       // After copytruncate a program goes on without a new header.
       this.#phase &= ~awaitsHeader;
       if (!this.#isHeaderSure() && showsHeader(this.#names, own)) this.#phase = isShown;
     } else if (this.#phase & awaitsHeader && this.#keys === undefined) this.#forgetHeader();
-    return 'row';
   }
 
   #examineForColumns(line: Buffer, { cells, delimiter }: Cells, columns: readonly FieldKey[]): 'header' | 'row' {
@@ -317,6 +338,7 @@ export class CsvRows implements Joiner {
     const line = textOf(candidate);
     const { cells, delimiter } = bestSplit(line, this.#possibleDelimiters());
     const row = next === undefined || next.equals(line) ? [] : cellsOf(next, delimiter);
+    if (!this.#mayBeNames(cells, this.#ownCells(line))) return this.#settleCrossTable({ cells, delimiter }, row, out);
     const isShownByRow = showsHeader(cells, row);
     const isUsual = areUsualNames(cells);
     const isKnown = this.#sharesNames(cells);
@@ -349,11 +371,34 @@ export class CsvRows implements Joiner {
     } else {
       if (isFirst && !fits) this.#forgetHeader();
       this.#phase &= ~awaitsHeader;
-      if (verdict === 'doubt') this.#phase |= isDoubted;
+      if (verdict === 'doubt') this.#doubt(cells);
       // Two rows of words show that the values of the first row were chance.
       else if (fits && (this.#shape === 0 || (row.length > 0 && !hasValues(row)))) this.#learnShape(line);
       this.#writer.write(candidate, this.#parse, out);
     }
+    candidate.close();
+  }
+
+  #doubt(words: readonly string[]): void {
+    const names = new Set(this.#names.map((name) => name.toLowerCase()));
+    if (areUsualNames(words) || words.some((word) => names.has(word.toLowerCase()))) this.#phase &= ~mayBeStray;
+    else if (!(this.#phase & isDoubted)) this.#phase |= mayBeStray;
+    this.#phase |= isDoubted;
+  }
+
+  /** Decides on a first line that has values. */
+  #settleCrossTable({ cells, delimiter }: Cells, row: readonly string[], out: RecordOutput): void {
+    const candidate = this.#candidate;
+    const line = textOf(candidate);
+    if (headsCrossTable(cells, row)) {
+      this.#setHeader(line, delimiter);
+      this.#phase = isShown;
+      candidate.problem = mayBeRow;
+    } else {
+      this.#noteRow(this.#ownCells(line));
+      if (this.#shape === 0) this.#learnShape(line);
+    }
+    this.#writer.write(candidate, this.#parse, out);
     candidate.close();
   }
 

@@ -1,5 +1,11 @@
 /** The event times of the records of one output: from the field that the pipeline names, or wherever they are found. */
-import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
+import {
+  absurdTime,
+  EventTimeFinder,
+  mayBeMeant,
+  timeKeys,
+  timeModes,
+} from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
 import type { FieldKey, Fields } from '../../../lib/parsers/common/fields.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
@@ -17,8 +23,16 @@ export interface TimePlan {
   inZone(topicZone: string | undefined): Pick<CompiledParsing, 'zone' | 'time' | 'namesake'>;
 }
 
-/** Nanoseconds, or what is wrong with the time, or undefined for a record that has none. */
-type Found = bigint | string | undefined;
+/** Nanoseconds, or what is wrong with the time, or both, or undefined for a record that has none. */
+type Found = bigint | string | { readonly nanos: bigint; readonly problem: string } | undefined;
+
+export function nanosOf(found: Found): bigint | undefined {
+  return typeof found === 'string' ? undefined : typeof found === 'object' ? found.nanos : found;
+}
+
+export function problemOf(found: Found): string | undefined {
+  return typeof found === 'bigint' ? undefined : typeof found === 'object' ? found.problem : found;
+}
 
 const shownTimeLengthMax = 60;
 const simplified = (name: string): string => name.toLowerCase().replaceAll(/[^a-z]/g, '');
@@ -112,7 +126,11 @@ export class EventTimes {
     const found = layout === undefined ? readText(finder, this.#timeText(fields, index)) : undefined;
     const shown = JSON.stringify(fields.text(index).slice(0, shownTimeLengthMax));
     const cause = layout === undefined ? finder.problem : absurdity;
-    return found ?? `the field "${field}" is not a time in the expected layout: ${shown}${cause ? `; ${cause}` : ''}`;
+    return (
+      found ??
+      ifMeant(nanos, absurdity, fields.text(index)) ??
+      `the field "${field}" is not a time in the expected layout: ${shown}${cause ? `; ${cause}` : ''}`
+    );
   }
 
   #findInFields(finder: EventTimeFinder, fields: Fields): Found {
@@ -139,16 +157,23 @@ export class EventTimes {
     if (!/^\d\d?:\d\d/.test(text)) return text;
     const names = fields.keys.slice(0, fields.count).map((key) => key.text.toLowerCase());
     if (!names.includes('date')) return text;
-    const isUtc = this.#plan.given?.zone === undefined && names.some((name) => /^(cs|sc|c|s)-/.test(name));
+    const isUtc = names.some((name) => /^(cs|sc|c|s)-/.test(name));
     return `${fields.text(names.indexOf('date'))} ${text}${isUtc ? 'Z' : ''}`;
   }
 }
 
-function readIfPresent({ field, read }: CompiledTime, fields: Fields): bigint | undefined {
+function readIfPresent({ field, read }: CompiledTime, fields: Fields): Found {
   const index = fields.indexOf(field);
   if (index < 0) return undefined;
   const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
-  return nanos === undefined || absurdTime(nanos, Date.now()) !== undefined ? undefined : nanos;
+  const absurdity = nanos === undefined ? undefined : absurdTime(nanos, Date.now());
+  return absurdity === undefined ? nanos : ifMeant(nanos, absurdity, fields.text(index));
+}
+
+/** An absurd date that is written out is used beside its mark. A number is more likely in the wrong unit. */
+function ifMeant(nanos: bigint | undefined, problem: string | undefined, text: string): Found {
+  if (nanos === undefined || problem === undefined) return undefined;
+  return mayBeMeant(nanos) && Number.isNaN(Number(text)) ? { nanos, problem } : undefined;
 }
 
 function readText(finder: EventTimeFinder, text: string): bigint | undefined {

@@ -4,6 +4,7 @@ import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/comm
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
 import type { Entry } from './entry.js';
+import { nanosOf, problemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 
 const problemKey = 'parse_error';
@@ -63,9 +64,9 @@ export class RecordWriter {
   #writeWithFields(entry: Entry, isParsed: boolean, parseProblem: string | undefined, out: RecordOutput): void {
     const { buffer, start, end } = entry;
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, isParsed ? fields : undefined) : undefined;
-    const timeNanos = typeof time === 'bigint' ? time : entry.timeNanos;
+    const timeNanos = nanosOf(time) ?? entry.timeNanos;
     const invalid = this.#mendFields();
-    let problem = parseProblem ?? (typeof time === 'string' ? time : invalid);
+    let problem = parseProblem ?? problemOf(time) ?? invalid;
     let mark = problem === undefined ? undefined : markOf(problem);
     const excess = this.#excess(end - start, mark);
     if (excess !== undefined && fields.count > 0) {
@@ -100,7 +101,7 @@ export class RecordWriter {
   #writeCut(entry: Entry, out: RecordOutput): void {
     const { buffer, start, end, cutBytes, offset } = entry;
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, undefined) : undefined;
-    const timeNanos = typeof time === 'bigint' ? time : entry.timeNanos;
+    const timeNanos = nanosOf(time) ?? entry.timeNanos;
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const isMarked = attributes > 0 && Math.min(attributeBytes, recordBytes) >= cutMarkBytes;
     const kept = characterStart(buffer, start, Math.min(end, start + recordBytes - (isMarked ? cutMarkBytes : 0)));

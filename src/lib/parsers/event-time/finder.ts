@@ -45,6 +45,8 @@ const namedZonesMax = 32;
 const decoration = /^\xef\xbb\xbf|\x1b\[[\d;]*m/g;
 const leadingEpoch =
   /^(?:[^\w\s]{1,2} ?|(?:node=\S+ )?type=\S+ msg=audit\()?([12]\d{9}(?:\.\d+|(?:\d{3}){0,3}))(?![\w.-])/;
+/** The simple format of winston has the level, the message, and then the other fields as JSON. */
+const winstonLevel = /^(?:error|warn|info|http|verbose|debug|silly): /;
 const leadingDate = /^\[?(\d{4}[-/]\d\d[-/]\d\d(?: ?\S{1,20})?)/;
 
 /** Says why no event can have this time, or returns undefined. */
@@ -170,6 +172,8 @@ export class EventTimeFinder {
     // Tools such as `docker compose logs` put a name before each line.
     const prefix = /^(?:\xef\xbb\xbf|\S+ +(?:\| )?)(?=\{")/.exec(written)?.[0];
     if (prefix !== undefined) return this.#readFields(jsonTimeFields(bytes, start + prefix.length, end), false);
+    const fieldsAt = winstonLevel.test(head) ? bytes.subarray(start, end).lastIndexOf(' {"') : -1;
+    if (fieldsAt >= 0) return this.#readFields(jsonTimeFields(bytes, start + fieldsAt + 1, end), false);
     const date = findUnknownStamp(head) ?? leadingDate.exec(head)?.[1];
     return date !== undefined && (date.includes(':') || !this.#canContinue()) && this.#failToRead(date);
   }

@@ -70,7 +70,7 @@ export function logfmtTimeFields(bytes: Buffer, start: number, end: number): Tim
     // Hand-made formats leave out the quotes around a date and its time of day.
     const behind = bytes.toString('latin1', valueEnd, Math.min(end, valueEnd + 32));
     const clock = /^ \d\d:\d\d:\S+(?: [+-]\d{4}| [AP]M)?/.exec(behind)?.[0] ?? '';
-    fields.push(fieldOf(key, (pairs.value(index).slice(0, valueBytesMax) + clock).replace(/[,;]$/, '')));
+    fields.push(fieldOf(key, (pairs.value(index).slice(0, valueBytesMax) + clock).replace(/^'|'?[,;]$|'$/g, '')));
   }
   return ranked(fields);
 }

@@ -68,6 +68,37 @@ test.each([
   ],
   ['usual names above words', ['user,action\nroot,login'], [{ user: 'root', action: 'login' }]],
   ['unusual names above values', ['Zeit;Pumpe\n06:00;links\nZeit;Pumpe'], [{ Zeit: '06:00', Pumpe: 'links' }]],
+  ['names of two words', ['first name,last name\nx,y'], [{ 'first name': 'x', 'last name': 'y' }]],
+  [
+    'numbers for names',
+    ['Zeit,200,404\n06:00,1,2', 'Zeit,200,500\n06:01,3,4'],
+    [
+      marked('may be a row'),
+      { Zeit: '06:00', 200: '1', 404: '2' },
+      marked('may be a row'),
+      { Zeit: '06:01', 200: '3', 500: '4' },
+    ],
+  ],
+  [
+    'times for names',
+    ['node,00:00,01:00\nweb,1,2'],
+    [marked('may be a row'), { node: 'web', '00:00': '1', '01:00': '2' }],
+  ],
+  ['rows of a word and numbers', ['left,200,404\nright,1,2'], [marked('no header'), marked('no header')]],
+  [
+    'usual names with a level above a level',
+    ['user,error,message\nkernel,warn,hot'],
+    [marked('may be a row'), { user: 'kernel', error: 'warn', message: 'hot' }],
+  ],
+  [
+    'a stray line of words',
+    ['time,bar\n06:00,1\nlost,retrying\n06:01,2'],
+    [
+      { time: '06:00', bar: '1' },
+      { time: 'lost', bar: 'retrying', ...marked('may have changed') },
+      { time: '06:01', bar: '2' },
+    ],
+  ],
   ['a title with a comma', ['Pumps, north\nid,text\n1,x'], [{}, { id: '1', text: 'x' }]],
   ['a title with a date', ['Exported,2026-03-14\n\nid,text\n1,x'], [marked('no header'), {}, { id: '1', text: 'x' }]],
   ['comments', ['# pumps,"all\nid,text\n# paused, again\n#1,x'], [{}, {}, { id: '#1', text: 'x' }]],
@@ -111,10 +142,10 @@ test.each([
   ],
   [
     'words that may be new names',
-    ['time,bar\n06:00,1\nZeit,Grad\n06:01,2\ntime,bar\n06:02,3'],
+    ['time,bar\n06:00,1\ntime,Grad\n06:01,2\ntime,bar\n06:02,3'],
     [
       { time: '06:00', bar: '1' },
-      { time: 'Zeit', bar: 'Grad', ...marked('may have changed') },
+      { time: 'time', bar: 'Grad', ...marked('may have changed') },
       { time: '06:01', bar: '2', ...marked('may have changed') },
       { time: '06:02', bar: '3' },
     ],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { TopicTime } from '../../../../src/collect/agent/common/source.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
-import { Collected, defaults, linesOf, nanosOf, push } from './support.js';
+import { Collected, defaults, linesOf, nanosOf, processed, push } from './support.js';
 
 const six = nanosOf('2021-03-04T06:00:00Z');
 const marked = (text: string): unknown => expect.stringContaining(text);
@@ -31,6 +31,13 @@ test.each<[object, string, unknown[], TopicTime?]>([
   [{ time: 'ymd', parser: 'json' }, '{"ts":1714837600,"ymd":"2021-03-04T06:00:00Z"}', [six]],
   [{ time: 'none', parser: 'logfmt' }, 'none=1614837600\nts=1614837600', [six, undefined]],
   [{ time: 'auto', parser: 'logfmt' }, 'auto=1 ts=1614837600', [six]],
+  [{ time: berlin, parser: 'csv' }, '#Fields: date time c-ip\n2021-03-04 06:00:00 ::1', [undefined, six]],
+  [{ time: 'auto' }, 'warn: the disk is slow {"ms":9,"timestamp":"2021-03-04T06:00:00Z"}', [six]],
+  [
+    { time: 'auto' },
+    "event='slow disk' timestamp='2021-03-04T06:00:00Z'\nevent='up' timestamp='2021-03-04 06:00:00'",
+    [six, six],
+  ],
   [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
 ])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
   const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));
@@ -44,4 +51,16 @@ test.each<[object, string, unknown[], TopicTime?]>([
   }
   expect(out.records.map(({ fields, timeNanos }) => fields['parse_error'] ?? timeNanos)).toEqual(expected);
   expect(out.losses).toHaveLength(expected.filter((each) => typeof each === 'object').length);
+});
+
+test.each([
+  ['1975-03-04T06:00:00Z', true],
+  ['2130-03-04T06:00:00Z', true],
+  ['1970-01-01T00:00:09Z', false],
+  ['163144800', false],
+])('the named time %s is marked, and used: %s', async (at, isUsed) => {
+  const pipeline = parsePipeline({ name: 'a', topic: 'a', files: '/a', parser: 'json', time: 'at' });
+  expect((await processed(pipeline, JSON.stringify({ at }))).records).toMatchObject([
+    { timeNanos: isUsed ? nanosOf(at) : undefined, fields: { parse_error: marked("writer's clock") } },
+  ]);
 });
