@@ -121,6 +121,20 @@ it.each(['03/04/2025 06:00:00 paid', '<14>1 - till shop - - [x 03/04/2025 06:00:
   },
 );
 
+it.each([
+  ['Connection failed: timeout', expect.stringContaining('first words')],
+  ['Gate named: timeout', undefined],
+])('marks the syslog host of %j if it may be text', (text, mark) => {
+  expect(fromSyslog(`<14>Mar 14 06:00:00 ${text}`).records.map(({ attributes }) => attributes['parse_error'])).toEqual([
+    mark,
+  ]);
+});
+
+it('tells the sender when no line has a time', () => {
+  const hintsOf = (body: string) => decodeRecords(linesFormat, body, named, timed({ mode: 'auto' })).report.hints;
+  expect(['up\ndown', 'up\n2025-03-14 06:00:00 down'].map(hintsOf)).toEqual([[expect.stringContaining('no time')], []]);
+});
+
 it('does not take a syslog host that is a number for the year', () => {
   expect(fromSyslog('<14>Mar 14 06:00:00 2001 CRON[7]: paid').records).toMatchObject([
     { timestamp: six, labels: { host: '2001' } },

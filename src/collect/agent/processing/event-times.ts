@@ -87,7 +87,7 @@ export class EventTimes {
     if (this.#restored !== undefined || this.#finder === undefined) return this.#restored;
     const { memory, previous } = this.#finder;
     const isContinued = previous !== undefined && (this.#named === undefined || this.#plan.given?.mode !== undefined);
-    if (!isContinued && memory.orders.length === 0) return undefined;
+    if (!isContinued && memory.orders.length === 0 && memory.column === undefined) return undefined;
     return Buffer.from(JSON.stringify({ ...memory, foundMs: isContinued ? 0 : undefined }));
   }
 

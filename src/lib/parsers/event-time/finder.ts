@@ -5,6 +5,7 @@ import { offsetSeconds, TimeParser } from '../time/time.js';
 import { findTimeZone, type TimeZone } from '../time/time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
 import { findStamp, findUnknownStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
+import { timeCell, timeColumnOf, type TimeColumn } from './time-column.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
 
 export { timeKeys } from './time-fields.js';
@@ -26,6 +27,7 @@ export interface EventTimeMemory {
   readonly high: number;
   readonly foundMs: number | undefined;
   readonly wasJson: boolean;
+  readonly column?: TimeColumn | undefined;
   readonly orders: readonly (readonly [form: string, orders: readonly DateOrder[]])[];
 }
 
@@ -43,6 +45,8 @@ const valueBytesMax = 100;
 const namedZonesMax = 32;
 // eslint-disable-next-line no-control-regex -- colour codes begin with ESC
 const decoration = /^\xef\xbb\xbf|\x1b\[[\d;]*m/g;
+/** A level that is aligned to the right, as by `%5p` of Log4j, does not make its line an indented one. */
+const levelPadding = /^ {1,8}(?=(?:\d+ +)?(?:TRACE|DEBUG|FINE|INFO|NOTICE|WARN|WARNING|ERROR|SEVERE|FATAL|CRITICAL)\b)/;
 const leadingEpoch =
   /^(?:[^\w\s]{1,2} ?|(?:node=\S+ )?type=\S+ msg=audit\()?([12]\d{9}(?:\.\d+|(?:\d{3}){0,3}))(?![\w.-])/;
 /** The simple format of winston has the level, the message, and then the other fields as JSON. */
@@ -89,6 +93,7 @@ export class EventTimeFinder {
   /** When the last time was found. It is undefined while there is none to continue. */
   #foundMs: number | undefined;
   #wasJson = false;
+  #column: TimeColumn | undefined;
 
   constructor({ zone, mode = 'auto', nowMs }: EventTimeOptions) {
     this.#zone = zone;
@@ -118,11 +123,13 @@ export class EventTimeFinder {
       high: this.high,
       foundMs: this.#foundMs,
       wasJson: this.#wasJson,
+      column: this.#column,
       orders: [...this.#orders],
     };
   }
 
-  set memory({ low, high, foundMs, wasJson, orders }: EventTimeMemory) {
+  set memory({ low, high, foundMs, wasJson, column, orders }: EventTimeMemory) {
+    this.#column = column;
     this.low = low;
     this.high = high;
     this.#foundMs = foundMs;
@@ -159,14 +166,21 @@ export class EventTimeFinder {
   }
 
   #findInText(bytes: Buffer, start: number, end: number): boolean {
+    const cell = this.#column && timeCell(this.#column, bytes, start, end);
+    if (cell && this.#readText(cell)) return true;
+    // The column may hold a duration, or a time of day whose date stands before it.
+    if (cell && findStamp(cell) !== undefined) return false;
+    this.problem = undefined;
     const written = bytes.toString('latin1', start, Math.min(end, start + headBytes));
     const lineEnd = written.indexOf('\n', 1);
-    const head = (lineEnd < 0 ? written : written.slice(0, lineEnd)).replace(decoration, '');
+    const plain = (lineEnd < 0 ? written : written.slice(0, lineEnd)).replace(decoration, '');
+    const head = plain.startsWith(' ') ? plain.replace(levelPadding, '') : plain;
     const found = findStamp(head);
     const stamp = found === undefined || isMention(head, found) ? undefined : found;
     if (this.#readLeadingEpoch(head, stamp)) return true;
     if (stamp !== undefined) return this.#readStamp(stamp);
     if (/^\s/.test(head) && this.#canContinue()) return false;
+    this.#column = timeColumnOf(head) ?? this.#column;
     if (head.includes('=') && this.#readFields(logfmtTimeFields(bytes, start, end), /^[\w.@-]+=/.test(head)))
       return true;
     // Tools such as `docker compose logs` put a name before each line.

@@ -58,6 +58,9 @@ const notHostPattern = new RegExp(` *(?:(?:${levelWords.toUpperCase()})[ :]|last
 /** What shows that the word before it is a host, where no header is certain: a process id, or the id of a device's message. */
 const afterHostPattern = /[^ [\]]+\[\d+\]:|(?:: )?%%?\w+[-/]|(?:CEF|LEEF):/y;
 const prosePattern = /(?!last message repeated)[\w./-]+[,!]?(?: |$)|$/y;
+/** These two words would pass for a host and a tag, as in `Connection failed: timeout`. */
+const outcomePattern =
+  /^[A-Za-z][a-z]* (?:failed|failure|error|warning|refused|denied|closed|lost|started|stopped|received|detected): ?$/;
 const tagPattern = / *([^ :[{"]{1,128})(?:\[([^ \]]{1,128})\](?:: ?| |$)|:(?: |$))/y;
 
 /** Undefined when the bytes have neither a priority nor a header, or a damaged header of RFC 5424. */
@@ -169,6 +172,13 @@ function parseRfc3164(
       doubt ??= 'the host may be the first word of the text: no tag follows it';
   } else if (host === undefined ? tag[2] === undefined && cursor.sees(/%[\w-]{1,64}-\d-/y) : isZoneName(host))
     doubt ??= 'the word behind the time may be its zone or the host';
+  else if (
+    !context.isFromFile &&
+    host !== undefined &&
+    tag[2] === undefined &&
+    outcomePattern.test(`${host} ${tag[0]}`)
+  )
+    doubt ??= 'the host and the app may be the first words of the text';
   const isOther = time.form === 'other';
   if (isOther || (priority === undefined && time.form !== 'bsd' && !context.isFromFile)) {
     const after = new Cursor(cursor.text, hostEnd);

@@ -38,6 +38,14 @@ test.each<[object, string, unknown[], TopicTime?]>([
     "event='slow disk' timestamp='2021-03-04T06:00:00Z'\nevent='up' timestamp='2021-03-04 06:00:00'",
     [six, six],
   ],
+  [
+    { time: 'auto' },
+    'ERROR 2020-01-01 00:00:00 a\n INFO 2021-03-04 06:00:00,000 b',
+    [nanosOf('2020-01-01T00:00:00Z'), six],
+  ],
+  [{ time: 'auto' }, ' WARN [main] 2021-03-04 06:00:00 a\n  info: 2020-01-01 00:00:00', [six, six]],
+  [{ time: 'auto' }, 'note,created,time\n"a,b",2020-01-01 00:00:00,2021-03-04 06:00:00', [undefined, six]],
+  [{ time: 'auto' }, 'seen;time\n2021-03-04 06:00:00;12', [undefined, six]],
   [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
 ])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
   const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));

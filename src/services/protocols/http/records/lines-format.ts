@@ -49,6 +49,8 @@ export const linesFormat: TextFormat<TextOptions> = {
     if (piece?.end !== 'open' && reader.finish()) take();
     if (after === undefined && jsonDocument.test(body.toString('utf8', 0, 64)))
       hints.push('the body looks like JSON, but is stored line by line; format=json gives a record for each object');
+    if (out.times.isAuto && piece?.end !== 'open' && out.line > 0 && out.times.finder.high === 0)
+      hints.push('no time could be read from the lines, so they are stored under the time of this request');
     return { consumedBytes: reader.offset - start.offset, progress, hints };
   },
 };
