@@ -80,7 +80,7 @@ const areas = {
     restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],
   },
   services: {
-    ingest: [...basics, 'records', 'zstd', 'streams', 'platform', 'auth', 'api'],
+    ingest: [...basics, 'records', 'parsers', 'zstd', 'streams', 'platform', 'auth', 'api'],
     groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
     query: [
       ...basics,
@@ -209,6 +209,8 @@ const areas = {
       'tailer',
       'api/diagnosis',
       'query/common/records.ts',
+      'query/common/searched-text.ts',
+      'query/common/syntax.ts',
       'config',
       'auth',
       'node',
