@@ -110,9 +110,12 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
   });
 
   test('what is no event is kept and marked', async () => {
-    const { text, records } = await append('[{"a":1},{"a":x}]\npanic\n{\n "a": 3\n}\n{"a":', ['--json-events']);
+    const { text, records } = await append('[{"a":1},{"a":NaN},{"a":x}]\npanic\n{\n "a": 3\n}\n{"a":', [
+      '--json-events',
+    ]);
     expect(records.map(({ value, mark }) => `${mark ? '!' : ''}${value}`)).toEqual([
       '{"a":1}',
+      '{"a":NaN}',
       '!{"a":x}',
       '!panic',
       '{\n "a": 3\n}',

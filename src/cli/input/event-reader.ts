@@ -2,6 +2,7 @@ import { messageOf } from '../../lib/base/problem.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import type { LineReaderOptions, LineWarning } from '../../lib/content/line-reader.js';
 import { JsonEvents } from '../../lib/parsers/json-events.js';
+import { JsonScanner, skippedNestingMax } from '../../lib/parsers/common/json-scanner.js';
 
 interface FoundEvent {
   readonly bytes: Buffer;
@@ -11,6 +12,7 @@ interface FoundEvent {
 
 /** A whole document may be one line, so lines are read in pieces. */
 const pieceBytes = 64 * 1024;
+const scanner = new JsonScanner(skippedNestingMax);
 
 /** Gives the events of JSON documents as a `LineReader` gives lines. Text that is no event comes too, with a `problem`. */
 export class EventReader {
@@ -91,7 +93,9 @@ export class EventReader {
 
 function syntaxProblemOf(event: Buffer): string | undefined {
   try {
-    JSON.parse(event.toString());
+    scanner.reset(event);
+    scanner.readValue();
+    scanner.finish();
     return undefined;
   } catch (error) {
     return `not valid JSON: ${messageOf(error)}`;

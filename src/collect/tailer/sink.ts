@@ -20,6 +20,9 @@ export interface Sink {
   /** How large the checkpoint may be. Undefined when the server keeps none for this producer. */
   readonly checkpointLimits: { readonly entries: number; readonly bytes: number } | undefined;
 
+  /** What `open` would find now, without fencing another run. It needs `checkpointLimits`. */
+  peek(signal: AbortSignal): Promise<Pick<SinkWriter, 'nextNumber' | 'saved'>>;
+
   open(signal: AbortSignal): Promise<SinkWriter>;
 
   /** @throws the failure of the last writer, unless another writer can go on after it */

@@ -135,6 +135,13 @@ export class StreamSink implements Sink {
     this.key = { clusterId, stream: options.stream, streamEpoch, producer: options.producerId };
   }
 
+  async peek(signal: AbortSignal): ReturnType<Sink['peek']> {
+    const { stream, producerId } = this.#options;
+    const { checkpoints } = this.#client;
+    const found = await withRetries(() => checkpoints.read(stream, producerId, { signal }), this.#options, signal);
+    return { nextNumber: found.nextRecordNumber, saved: found.entries };
+  }
+
   async open(signal: AbortSignal): Promise<SinkWriter> {
     const { stream, producerId, fencingToken, codec, onInterruption, onResumption } = this.#options;
     const { checkpoints } = this.#client;

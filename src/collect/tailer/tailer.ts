@@ -14,6 +14,7 @@ import { lineBytesMaxWith, markKey, markRoomBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
+import { ServerPosition } from './position.js';
 import type { FilesPosition } from './position.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
 import { Reading } from './reading.js';
@@ -79,8 +80,9 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
   const delivery = new Delivery(options.sink, options.checkpoints, givingUp.signal);
   const run = new Run(options, delivery, totals);
   try {
+    await refuseOtherFiles(options, delivery, { ...totals }, givingUp.signal);
     const { files, hasLocalCopy } = await delivery.resume();
-    if (await run.start(files, hasLocalCopy)) await run.toEnd();
+    if (await run.start(files, hasLocalCopy, delivery.nextNumber)) await run.toEnd();
   } catch (error) {
     if (!givingUp.signal.aborted || error instanceof InvariantViolation) {
       await delivery.close().catch(() => {});
@@ -94,6 +96,29 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
     await run.close();
   }
   await delivery.close();
+}
+
+/**
+ * Opening the sink fences the run that has the producer. A run that was given the same id by mistake must not stop that one, so files
+ * that the local checkpoint does not name are checked first.
+ *
+ * @throws MismatchError
+ */
+async function refuseOtherFiles(
+  options: TailerOptions,
+  delivery: Delivery,
+  totals: TailerTotals,
+  signal: AbortSignal,
+): Promise<void> {
+  const { sink, checkpoints, paths } = options;
+  if (sink.checkpointLimits === undefined) return;
+  const local = await checkpoints?.load();
+  if (paths.some((given) => local?.files.sources.includes(path.resolve(given)))) return;
+  const { saved, nextNumber } = await sink.peek(signal);
+  const files = new ServerPosition(saved, sink.checkpointLimits).savedAt(nextNumber);
+  if (files === undefined) return;
+  const trial = new Run({ ...options, onEvent: () => {} }, delivery, totals);
+  await trial.start(files, local !== undefined, nextNumber).finally(() => trial.close());
 }
 
 /** So many batches are read between two looks at the files. Two such rounds may wait for the server. */
@@ -164,13 +189,13 @@ class Run implements LineConsumer {
   /**
    * Finds where to go on: by the saved position if that is about these files, otherwise by the stored records.
    *
+   * @param count how many records the producer has
    * @returns false when it was stopped before that was proved
    */
-  async start(saved: FilesPosition | undefined, hasLocalCopy: boolean): Promise<boolean> {
+  async start(saved: FilesPosition | undefined, hasLocalCopy: boolean, count: number): Promise<boolean> {
     if (saved && (await this.#restore(saved, hasLocalCopy))) return true;
     await this.#tracker.close();
     this.#tracker = this.#newTracker(undefined);
-    const count = this.#delivery.nextNumber;
     return this.#passStored(new StoredLines(count, count === 0 ? [] : await this.#options.sink.lastValues()));
   }
 

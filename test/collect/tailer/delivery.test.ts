@@ -86,3 +86,14 @@ test('lines that only a killed run had read are told as lost when their file is 
   stream.isAway = false;
   expect((await once()).events).toContainEqual(expect.objectContaining({ type: 'loss', cause: 'deleted', offset: 2 }));
 });
+
+test('a run that was refused for its files stopped the follower with the same producer', async () => {
+  const { directory, log, follow, once, stored } = await scene('a\n');
+  const other = path.join(directory, 'other.log');
+  fs.writeFileSync(other, 'other\n');
+  follow();
+  await stored('a');
+  await expect(once({ paths: [other] })).rejects.toThrow(MismatchError);
+  fs.appendFileSync(log, 'b\n');
+  await stored('a', 'b');
+});

@@ -49,6 +49,7 @@ export class MemoryStream {
       labels: undefined,
       hasLabelSets: true,
       checkpointLimits: this.checkpointLimits,
+      peek: async () => ({ nextNumber: this.#numbered.length, saved: new Map(this.#checkpoint) }),
       open: async () => this.#writer((this.#newest = sink), isKilled),
       reopen: async () => {
         if (this.#newest !== sink) throw new TakenOverError('fenced');
