@@ -163,7 +163,6 @@ async function compare(
   return ours.value / theirs.value;
 }
 
-
 console.log(`Log text: ${textSource}`);
 for (const [name, input] of Object.entries<Input>(inputs)) {
   if (!isChosen(name)) continue;

@@ -10,11 +10,12 @@ import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { withRepository } from './support/contents.js';
 import { buildOf } from './support/history.js';
+import { releases } from './support/releases.js';
 
-test.runIf(isSoak)(
-  'a single node goes back to 0.1.0 while feature-level-max is 1, and is refused afterwards',
-  async () => {
-    const release = await buildOf('718a50a');
+test.runIf(isSoak).each(releases)(
+  'a single node goes back to $version while feature-level-max is $featureLevel, and is refused afterwards',
+  async ({ commit, featureLevel }) => {
+    const release = await buildOf(commit);
     const settings = { partitions: 1, disk: { lowWaterMarkBytes: 0 }, ...withRepository(temporaryDirectory()) };
     const cluster = await ClusterHosts.alone(settings);
     const node = cluster.node(1);
@@ -27,24 +28,27 @@ test.runIf(isSoak)(
     };
     const texts = async (): Promise<string[]> =>
       [...(await client.readPage('s', { fromSeq: 0 }))].map(({ text }) => text);
-    const restoreByRelease = (): ReturnType<Build['run']> => {
+    const byRelease = (command: 'restore' | 'verify'): ReturnType<Build['run']> => {
       const directory = temporaryDirectory();
       const config = path.join(directory, 'restore.json');
       writeFileSync(config, JSON.stringify({ ...settings, dataDir: path.join(directory, 'data') }));
-      return release.run(['snapshot', 'restore', '--config', config]);
+      return release.run(['snapshot', command, '--config', config]);
     };
 
     await runWith(release);
     await client.streams.create('s');
     await client.append('s', ['release']);
-    await client.cluster.setSetting('feature-level-max', '1');
+    await client.cluster.setSetting('feature-level-max', String(featureLevel));
 
     await runWith(today);
     await client.append('s', ['held']);
-    await expect(client.streams.resetTime('s')).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+    const ofNextLevel =
+      featureLevel === 1 ? client.streams.resetTime('s') : client.topics.update('s', { time: 'auto' });
+    await expect(ofNextLevel).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
     for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
     await client.append('s', ['only in the log']);
-    expect((await restoreByRelease()).code).toBe(0);
+    expect((await byRelease('restore')).code).toBe(0);
+    expect((await byRelease('verify')).code).toBe(0);
 
     await runWith(release);
     expect(await texts()).toEqual(['release', 'held', 'only in the log']);
@@ -53,10 +57,15 @@ test.runIf(isSoak)(
     await client.cluster.setSetting('feature-level-max', undefined);
     await expect.poll(async () => (await client.cluster.membership()).featureLevel).toBe(supportedFeatureLevel);
     await client.append('s', ['risen']);
+    if (featureLevel > 1) await client.topics.update('s', { time: 'auto' });
     await client.cluster.createSnapshot(1);
-    expect(await restoreByRelease()).toMatchObject({ code: 1, stderr: expect.stringContaining('version 2') as string });
+    expect(await byRelease('restore')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(featureLevel === 1 ? 'version 2' : 'version 5') as string,
+    });
     await client.cluster.createSnapshot(0);
-    expect((await restoreByRelease()).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
+    expect((await byRelease('restore')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
+    if (featureLevel > 1) expect((await byRelease('verify')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
 
     await node.process.kill();
     const refused = node.spawn({}, release.server);

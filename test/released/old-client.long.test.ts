@@ -157,7 +157,9 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
   );
 
   test('its commands print what they printed against its own server', async () => {
-    expect(missingFacts(pinnedFacts(pinned, 'session'), await sessionFacts(release, today))).toEqual([]);
+    // From 0.2.0 on, `snapshot verify` refuses a feature level above its own, as going-back.long.test.ts shows.
+    const verifier = hasServices(pinned) ? today : release;
+    expect(missingFacts(pinnedFacts(pinned, 'session'), await sessionFacts(release, today, verifier))).toEqual([]);
   });
 
   test.runIf(hasServices(pinned))('its agent, its operator and its other commands do so too', async () => {

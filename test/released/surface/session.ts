@@ -12,8 +12,8 @@ import type { Build } from '../support/build.js';
 import { fixtureSettings, withRepository } from '../support/contents.js';
 import { jsonFacts, labelFacts, Session } from './output.js';
 
-/** The command line of one build against three nodes of another, or of the same. */
-export async function sessionFacts(commandLine: Build, server: Build): Promise<string[]> {
+/** The command line of one build against three nodes of another, or of the same. `verifier` runs `snapshot verify`. */
+export async function sessionFacts(commandLine: Build, server: Build, verifier = commandLine): Promise<string[]> {
   const repository = temporaryDirectory();
   const cluster = await ClusterHosts.make({
     ...fixtureSettings,
@@ -31,7 +31,7 @@ export async function sessionFacts(commandLine: Build, server: Build): Promise<s
   const directory = temporaryDirectory();
 
   await useStreams(session, await commandLine.client({ address: cluster.node(1).address }), directory);
-  await useSnapshots(session, server, repository, directory);
+  await useSnapshots(session, { server, verifier }, repository, directory);
   await administer(session, cluster, directory);
   const http = await Promise.all(cluster.hosts.map(httpFacts));
   await cluster.killAll();
@@ -60,7 +60,12 @@ async function useStreams(session: Session, client: LogboomClient, directory: st
   await session.fail('read');
 }
 
-async function useSnapshots(session: Session, server: Build, repository: string, directory: string): Promise<void> {
+async function useSnapshots(
+  session: Session,
+  { server, verifier }: { server: Build; verifier: Build },
+  repository: string,
+  directory: string,
+): Promise<void> {
   await expect.poll(() => session.run('trim explain', ['1'])).toContain('NO_SNAPSHOT');
   await session.run('trim', ['1', '--dry-run']);
   await session.run('status');
@@ -68,7 +73,7 @@ async function useSnapshots(session: Session, server: Build, repository: string,
   await session.run('snapshot create', ['--all']);
   await session.run('snapshot list');
   await expect.poll(() => session.run('trim explain', ['1'])).toContain('DELAY');
-  await session.run('snapshot verify', ['--repository', repository]);
+  await session.run('snapshot verify', ['--repository', repository], {}, verifier);
   const restored = ['--data-dir', path.join(directory, 'restored'), '--partitions', `${fixtureSettings.partitions}`];
   // It writes a data directory, so it takes a build of the snapshots' feature level; going-back.long.test.ts has the refusal.
   await session.run('snapshot restore', ['--repository', repository, ...restored], {}, server);
