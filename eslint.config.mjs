@@ -26,7 +26,7 @@ const behindPorts = [
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/services/protocols/grpc/handlers.ts',
   // And of the client, all but its own ports.
-  'src/client/**/!(credentials|ports).ts',
+  'src/client/**/!(credentials|tls-credentials|ports).ts',
 ];
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */
@@ -183,7 +183,7 @@ export default defineConfig(
         {
           patterns: [
             unprefixedBuiltins,
-            { regex: `^node:(?!(${[...pureModules, 'http2'].join('|')})$)`, message: usePort },
+            { regex: `^node:(?!(${[...pureModules, 'http2', 'net', 'tls'].join('|')})$)`, message: usePort },
           ],
         },
       ],

@@ -227,7 +227,7 @@ export class Delivery {
       batch.needsSaving = edits === undefined && this.#checkpoints !== undefined;
       if (batch.needsSaving && !batch.isSaved) break;
       if (records !== undefined || edits?.size) {
-        batcher.addAlone({ records, edits: edits ?? new Map() });
+        batcher.addAlone({ records, edits: edits ?? new Map<string, Buffer>() });
         this.#sentCount += 1;
       } else if (this.#sentCount === 0) this.#confirmFirst();
       else break;

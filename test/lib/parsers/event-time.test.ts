@@ -9,14 +9,14 @@ const finderOf = ({ zone = 'UTC', ...options } = {}) =>
   new EventTimeFinder({ nowMs, zone: findTimeZone(zone), ...options });
 
 /** The digits around the line show whether the finder keeps to its range. */
-function timeOf(line, finder = finderOf(), method = 'findInLine') {
+function timeOf(line, finder = finderOf(), method: 'findInLine' | 'readValue' = 'findInLine') {
   const bytes = Buffer.from(`9${line}9`);
   return finder[method](bytes, 1, bytes.length - 1)
     ? new Date(Number(finder.nanos / 1_000_000n)).toISOString()
     : finder.problem;
 }
 
-function timesOf(lines, options) {
+function timesOf(lines: string[], options = {}) {
   const finder = finderOf(options);
   return lines.map((line) => timeOf(line, finder));
 }
