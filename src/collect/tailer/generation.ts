@@ -38,6 +38,8 @@ export interface GenerationRecord {
   mayHaveHole?: boolean | undefined;
   /** A copy of the beginning of that generation; its lines are read there. */
   copyOf?: number | undefined;
+  /** It was a copy, and these bytes were stored from its original. Losing them is no loss, even before a checkpoint knows it. */
+  storedBytes?: number;
   /** Another tracker had the file first, under another name, and reads it. */
   owner?: { readonly source: string; readonly id: number } | undefined;
 }

@@ -548,6 +548,8 @@ export class Tracker {
       if (!this.isSuperseded(generation) && !this.isAbandoned(generation)) continue;
       record.state = 'missing';
       generation.file = undefined;
+      for (const { record: copy } of this.generations)
+        if (copy.copyOf === record.id) copy.storedBytes = Math.min(copy.position.offset, record.position.offset);
     }
     const missing = this.generations.filter(({ record }) => record.state === 'missing');
     const forgotten = new Set(missing.slice(0, -(this.#options.missingMax ?? 100)));

@@ -136,12 +136,12 @@ const endOf = ({ seen, position }: GenerationRecord): number => Math.max(seen.of
 /** The part of a generation before `end` that no saved record knows of. Ids rise, so one that is absent and older is settled. */
 function unknownTo(
   saved: readonly GenerationRecord[],
-  { id, path: file }: GenerationRecord,
+  { id, path: file, storedBytes = 0 }: GenerationRecord,
   end: number,
   cause: FileLoss['cause'],
 ): FileLoss[] {
   const known = saved.find((other) => other.id === id && other.state !== 'missing');
   if (!known && saved.some((other) => other.id >= id)) return [];
-  const offset = known ? endOf(known) : 0;
+  const offset = known ? endOf(known) : storedBytes;
   return end > offset ? [{ file, cause, bytes: end - offset, offset, detail: unstoredDetail }] : [];
 }

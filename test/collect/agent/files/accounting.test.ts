@@ -6,6 +6,7 @@ import { FileSource } from '../../../../src/collect/agent/files/file-source.js';
 import { FileResources } from '../../../../src/collect/agent/files/resources.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { GenerationReader } from '../../../../src/collect/tailer/reader.js';
+import { needsLinux } from '../../../support/linux.js';
 import { numbered, scene, textOf } from './scene.js';
 
 test('lines that were read, then truncated, and then not acknowledged were in no entry', async () => {
@@ -52,6 +53,37 @@ test('deleted files that were still open at a stop during an outage were in no e
     { file: at('old.log'), cause: 'deleted', offset: 4, bytes: 4 },
     { file: at('job.log'), cause: 'deleted', offset: 0, bytes: 13 },
   ]);
+});
+
+test('the archive of a stored file is no loss when it is deleted during an outage', async (context) => {
+  needsLinux(context, 'the list of open files');
+  const { write, append, rename, remove, start, stop, stored, registry, until, unread, openFiles } = await scene({
+    timings: { pollMs: 10 },
+  });
+  write('app.log', 'one\n');
+  await start();
+  await stored('one');
+  rename('app.log', 'app.log.1');
+  write('app.log', 'two\n');
+  await stored('one', 'two');
+  await registry.pause();
+  write('app.log.2.gz', gzipSync('one\n'));
+  remove('app.log.1');
+  append('app.log', 'three\n');
+  await until(unread).toBe(6);
+  // The original has now been quiet for long enough to be closed.
+  const now = performance.now.bind(performance);
+  vi.spyOn(performance, 'now').mockImplementation(() => now() + 7_200_000);
+  await until(() => openFiles().toSorted()).toEqual(['app.log', 'app.log.2.gz']);
+  remove('app.log.2.gz');
+  rename('app.log', 'app.log.1');
+  write('app.log', 'four\n');
+  await until(unread).toBe(11);
+  await stop();
+  registry.resume();
+  await start();
+  await stored('one', 'two', 'three', 'four');
+  expect(registry.losses).toEqual([]);
 });
 
 test('a deleted file is measured from the checkpoint that came just before the stop', async () => {
