@@ -87,7 +87,9 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
       'a streamed request takes no producer_id, and no encoding but gzip or zstd; use POST, or `logboom append`',
     );
   if (!isChunked || !canStream) return exchange.readBody();
-  if (exchange.header('expect') !== undefined) return exchange.readBodyStart(patienceWithPipe);
+  // The form type comes from `curl --data-binary`, which has its whole body and is held to the limit.
+  const isPipe = exchange.header('expect') !== undefined && exchange.mediaType !== 'application/x-www-form-urlencoded';
+  if (isPipe) return exchange.readBodyStart(patienceWithPipe);
   return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(patience);
 }
 
