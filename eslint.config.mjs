@@ -184,6 +184,12 @@ export default defineConfig(
           patterns: [
             unprefixedBuiltins,
             { regex: `^node:(?!(${[...pureModules, 'http2', 'net', 'tls'].join('|')})$)`, message: usePort },
+            // These names open no socket.
+            {
+              regex: '^node:(net|tls)$',
+              allowImportNames: ['isIP', 'checkServerIdentity', 'ConnectionOptions'],
+              message: usePort,
+            },
           ],
         },
       ],
