@@ -1,5 +1,5 @@
 /** Nothing in CSV marks a header, so these functions weigh what speaks for one and against it. */
-import { splitCsv } from '../../../lib/parsers/csv.js';
+import { splitCsv } from '../../../lib/parsers/common/csv.js';
 import { fieldKey, Fields } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey } from '../../../lib/parsers/common/fields.js';
 import type { Entry } from './entry.js';

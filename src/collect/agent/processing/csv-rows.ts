@@ -3,7 +3,7 @@
  * header waits for the next one, and is stored unless the two show that it is.
  */
 import { plural } from '../../../lib/base/format.js';
-import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/csv.js';
+import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/common/csv.js';
 import { hasAt, indexOfByte, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { RecordOutput } from '../common/source.js';

@@ -1,6 +1,6 @@
 /** A row of CSV may have other dates before its own time, so the header tells which cell counts. */
 import { Fields } from '../common/fields.js';
-import { splitCsv } from '../csv.js';
+import { splitCsv } from '../common/csv.js';
 
 export interface TimeColumn {
   readonly delimiter: number;

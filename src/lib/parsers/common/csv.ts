@@ -1,6 +1,6 @@
 /** The cells of a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
-import { fieldKey } from './common/fields.js';
-import type { FieldKey, Fields } from './common/fields.js';
+import { fieldKey } from './fields.js';
+import type { FieldKey, Fields } from './fields.js';
 
 const quote = 0x22;
 const space = 0x20;
