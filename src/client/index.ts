@@ -14,6 +14,7 @@ export type {
   EncodedRecords,
   CheckpointingLimits,
   ProducerCheckpoint,
+  ProducerWriter,
 } from './append/checkpoint-writer.js';
 export type { CheckpointOptions, Checkpoints, UpdateCheckpointOptions } from './append/checkpoints.js';
 export type { CheckpointChange, CheckpointEdit } from './wire/checkpoint-change.js';

@@ -73,7 +73,7 @@ interface PendingBatch extends OutgoingBatch {
  * Pipelines the batches of one producer, each with a change of its checkpoint. They are stored in the order they were given, none
  * twice and none left out. The first failure is final: open another writer, and go on from what that has `saved`.
  */
-export class CheckpointWriter<KnownLimits = CheckpointingLimits> {
+export class ProducerWriter<KnownLimits> {
   /** What the server had when this writer took over. */
   readonly saved: ProducerCheckpoint;
   readonly limits: KnownLimits;
@@ -183,6 +183,9 @@ export class CheckpointWriter<KnownLimits = CheckpointingLimits> {
       );
   }
 }
+
+/** The writer of a server that has labels and checkpoints, so that their limits are known. */
+export class CheckpointWriter extends ProducerWriter<CheckpointingLimits> {}
 
 function batchMessage(
   codec: Codec,

@@ -1,6 +1,6 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import { methods } from '../../lib/proto/methods.js';
-import { CheckpointWriter } from './checkpoint-writer.js';
+import { CheckpointWriter, ProducerWriter } from './checkpoint-writer.js';
 import type {
   CheckpointingLimits,
   CheckpointWriterOptions,
@@ -119,7 +119,7 @@ export class Checkpoints {
     // Its owner cuts batches by them, and may be here because they were lowered.
     const limits = await checkpointingLimits(this.#setup.cluster, { signal }, true);
     const [saved] = await Promise.all([this.takeOver(stream, producerId, { signal, fencingToken }), compressor.load()]);
-    return this.#open({ ...options, stream, producerId, saved, limits });
+    return this.#open(CheckpointWriter, { ...options, stream, producerId, saved, limits });
   }
 
   /** A writer that neither reads nor changes a checkpoint, for any feature level. Its first append fences earlier runs. */
@@ -127,7 +127,7 @@ export class Checkpoints {
     stream: string,
     producerId: string,
     options: CheckpointWriterOptions = {},
-  ): Promise<CheckpointWriter<Limits>> {
+  ): Promise<ProducerWriter<Limits>> {
     const { signal } = options;
     expectListeners(signal);
     const [producer, limits] = await Promise.all([
@@ -138,7 +138,7 @@ export class Checkpoints {
     const { known, nextRecordNumber, streamEpoch } = producer;
     const epoch = this.#epochAfter(producer.epoch);
     const saved = { entries: new Map<string, Buffer>(), version: 0, known, epoch, nextRecordNumber, streamEpoch };
-    return this.#open({ ...options, stream, producerId, saved, limits, isPlain: true });
+    return this.#open(ProducerWriter<Limits>, { ...options, stream, producerId, saved, limits, isPlain: true });
   }
 
   #epochAfter(epoch: number): number {
@@ -146,8 +146,9 @@ export class Checkpoints {
   }
 
   async #open<KnownLimits>(
+    Writer: typeof ProducerWriter<KnownLimits>,
     setup: Omit<CheckpointWriterSetup<KnownLimits>, 'calls' | 'compressor' | 'onEnd'>,
-  ): Promise<CheckpointWriter<KnownLimits>> {
+  ): Promise<ProducerWriter<KnownLimits>> {
     const { calls, compressor, writers } = this.#setup;
     const { stream, signal } = setup;
     // A session stays where it is opened until it is at rest.
@@ -155,7 +156,7 @@ export class Checkpoints {
     if (signal?.aborted) throw abortError(signal);
     if (this.#connection.closed) throw new ClientError('CLOSED', 'the client is closed');
     const onEnd = (): void => void writers.delete(writer);
-    const writer = new CheckpointWriter({ ...setup, calls, compressor, onEnd });
+    const writer = new Writer({ ...setup, calls, compressor, onEnd });
     writers.add(writer);
     return writer;
   }

@@ -4,7 +4,7 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { encodeLabels } from '../../client/append/labels.js';
 import type { LabelSet } from '../../client/append/labels.js';
 import { isRetryable } from '../../client/common/errors.js';
-import type { CheckpointWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
+import type { ProducerWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
 import { TakenOverError } from './events.js';
 import type { Sink, SinkWriter } from './sink.js';
 
@@ -93,7 +93,7 @@ export class StreamSink implements Sink {
   lastSeq: number | undefined;
   readonly #client: LogboomClient;
   readonly #options: StreamSinkOptions;
-  #writer: CheckpointWriter<Limits> | undefined;
+  #writer: ProducerWriter<Limits> | undefined;
   #isInterrupted = false;
 
   static async of(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
@@ -147,7 +147,7 @@ export class StreamSink implements Sink {
     const { checkpoints } = this.#client;
     const patience = { giveUpAfterMs: writerPatienceMs, onInterruption, onResumption };
     const options = { fencingToken, codec, signal, inFlightBatchesMax: 8, ...patience };
-    const open = (): Promise<CheckpointWriter<Limits>> =>
+    const open = (): Promise<ProducerWriter<Limits>> =>
       this.checkpointLimits
         ? checkpoints.writer(stream, producerId, options)
         : checkpoints.plainWriter(stream, producerId, options);
