@@ -114,6 +114,10 @@ class MarkingOutput implements RecordOutput {
     return this.#out.isFull;
   }
 
+  get topicTime(): RecordOutput['topicTime'] {
+    return this.#out.topicTime;
+  }
+
   attribute(key: string, value: Buffer, start: number, end: number): void {
     this.#keys.push(key);
     this.#attributeBytes += Buffer.byteLength(key) + end - start;

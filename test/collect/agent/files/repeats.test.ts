@@ -185,3 +185,20 @@ test('a deleted file stayed open while the new one was empty', async (context) =
   recreate(at('app.log'), '');
   await until(openFiles).toEqual(['app.log']);
 });
+
+test("a possible repeat gets its time by the topic's setting, as other lines do", async () => {
+  const { write, start, stop, stored, registry } = await scene();
+  const line = '2021-03-04 07:00:00 backup done';
+  registry.topicTime = { time: 'auto', timeZone: 'Europe/Berlin' };
+  write('app.log', textOf([line]));
+  await start();
+  await stored(line);
+  await stop();
+  nextTick();
+  write('app.log', textOf([line]));
+  await start();
+  await stored(line, line);
+  const six = BigInt(Date.parse('2021-03-04T06:00:00Z')) * 1_000_000n;
+  expect(marked(registry)).toEqual([line]);
+  expect(registry.records.map(({ timeNanos }) => timeNanos)).toEqual([six, six]);
+});

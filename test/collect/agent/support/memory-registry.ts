@@ -42,6 +42,7 @@ export class MemoryRegistry implements SourceRegistry {
   /** What sources threw. They are restored and tried again. */
   readonly errors: unknown[] = [];
   readonly limits: RecordLimits;
+  topicTime: RecordOutput['topicTime'];
   checkpoints: Checkpoints = new Map();
   readonly #turnRecords: number;
   readonly #added = new Map<string, Added>();
@@ -186,6 +187,7 @@ export class MemoryRegistry implements SourceRegistry {
     const turnRecords = this.#turnRecords;
     let attributes: Record<string, string> = {};
     const out: RecordOutput = {
+      topicTime: this.topicTime,
       get isFull() {
         return records.length >= turnRecords;
       },
