@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { appendFile, rename, utimes } from 'node:fs/promises';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { eventually } from '../support/patience.js';
 import { lines, ServedCommands } from './served-commands.js';
 
@@ -14,6 +14,9 @@ const server = new ServedCommands([
 ]);
 const { run, file, raw } = server;
 let streams = 0;
+
+// A time without a zone is local, and these cases are written for UTC.
+beforeEach(() => void vi.stubEnv('TZ', 'UTC'));
 
 async function recordsOf(stream: string) {
   const rows = (await run(['read', stream, '--output=json'])).text.trim().split('\n').slice(0, -1);
@@ -64,6 +67,11 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
     });
     expect([code, errors]).toEqual([0, '']);
     expect((await append(lines.join('\n'), ['--time=auto'])).errors).toMatch(/^line 4 of .*ambiguous.*parse_error\n$/);
+  });
+
+  test("a time without a zone is in the machine's zone, as it is for the agent", async () => {
+    vi.stubEnv('TZ', 'Asia/Tokyo');
+    expect((await append('2024-03-05 10:00:00 up', ['--time=auto'])).records[0]?.time).toBe('2024-03-05T01:00');
   });
 
   test.each([

@@ -88,7 +88,11 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .addOption(
       new Option('--time <mode>', 'take the time of each record from its line').choices([...timeModes, 'none']),
     )
-    .option('--time-zone <zone>', 'zone of times that name none, such as Europe/Berlin', parseTimeZone)
+    .option(
+      '--time-zone <zone>',
+      "time zone for times without one (default: the topic's, or this machine's)",
+      parseTimeZone,
+    )
     .option('--json-events', 'make a record of each JSON object, also in arrays or on several lines')
     .option('--records-field <name>', 'make a record of each item of this JSON list, such as Records')
     .option('--key <key>', 'append to the shard of this key')

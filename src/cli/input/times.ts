@@ -34,7 +34,7 @@ export function lineTimesOf({ time, timeZone }: TimeOptions, topic: StreamInfo):
   const wanted = time ?? topic.time ?? (timeZone && 'auto');
   const mode = timeModes.find((known) => known === wanted);
   if (mode === undefined) return undefined;
-  return new LineTimes({ mode, zone: timeZone ?? (topic.timeZone ? parseTimeZone(topic.timeZone) : undefined) });
+  return new LineTimes({ mode, zone: timeZone ?? parseTimeZone(topic.timeZone ?? 'local') });
 }
 
 export function timeCounter(times: LineTimes, totals: AppendTotals, onNotice: (message: string) => void): LineObserver {
