@@ -30,6 +30,9 @@ it.each<[string, boolean, Partial<Line>]>([
   ['|~ anywhere `http_s.*s=5..`', true, { attributes: { 'http.status': '503' } }],
   ['|= anywhere "host"', false, { labels: { host: 'a' } }],
   ['|= anywhere "web"', false, { labels: { file: 'web.log' } }],
+  ['|= anywhere "true"', false, { attributes: { possible_repeat: 'true', unfinished: 'true' } }],
+  ['|= anywhere "header"', false, { attributes: { unparsed: 'no header' } }],
+  ['|= anywhere "500"', false, { attributes: { truncated_bytes: '500' } }],
 ])('%s is %s for %j, and its negation is not', (filter, matches, record) => {
   const line = { value: 'text', ...record };
   const lines = [line, { value: 'other' }, line];
