@@ -8,22 +8,26 @@ const cluster = tlsOf('cluster');
 const stranger = tlsOf('stranger');
 
 describe('links with mutual TLS', () => {
-  it.each([undefined, 'node.logboom.test'])('carry messages and calls; expected name: %s', async (serverName) => {
-    const tls = { ...cluster, ...(serverName === undefined ? {} : { serverName }) };
-    const [one, two] = [await startNode(1, { tls }), await startNode(2, { tls })];
-    const handle = async (request: Uint8Array): Promise<Uint8Array> => request;
-    two.links.handle('echo', { kind: 'unary', access: 'members', requestBytesMax: 1 << 20, handle });
-    one.links.setPeer(two.id, two.address);
-    await until(() => isConnected(one, two), 'the link');
-    one.links.send(two.id, asPartitionId(1), [heartbeat(1)]);
-    await until(() => two.delivered.length === 1, 'a message');
-    expect(await one.links.call(two.id, 'echo', new Uint8Array(1 << 20))).toHaveLength(1 << 20);
-  });
+  it.each([undefined, 'node.logboom.test', '127.0.0.1'])(
+    'carry messages and calls; expected name: %s',
+    async (serverName) => {
+      const tls = { ...cluster, ...(serverName === undefined ? {} : { serverName }) };
+      const [one, two] = [await startNode(1, { tls }), await startNode(2, { tls })];
+      const handle = async (request: Uint8Array): Promise<Uint8Array> => request;
+      two.links.handle('echo', { kind: 'unary', access: 'members', requestBytesMax: 1 << 20, handle });
+      one.links.setPeer(two.id, two.address);
+      await until(() => isConnected(one, two), 'the link');
+      one.links.send(two.id, asPartitionId(1), [heartbeat(1)]);
+      await until(() => two.delivered.length === 1, 'a message');
+      expect(await one.links.call(two.id, 'echo', new Uint8Array(1 << 20))).toHaveLength(1 << 20);
+    },
+  );
 
   it.each([
     ['whose certificate is of another authority', { ...stranger, certificateAuthority: cluster.certificateAuthority }],
     ['that does not trust the others', { ...cluster, certificateAuthority: stranger.certificateAuthority }],
     ['that expects another name', { ...cluster, serverName: 'elsewhere.logboom.test' }],
+    ['that expects another address', { ...cluster, serverName: '127.0.0.2' }],
     ['that speaks plain text', undefined],
   ])('refuse a node %s', async (_, tls) => {
     const one = await startNode(1, tls === undefined ? {} : { tls });
