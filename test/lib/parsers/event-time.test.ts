@@ -203,6 +203,11 @@ describe('the time of a line', () => {
     ]);
   });
 
+  it.each(['', '\r'])('is the same for lines that end in %j', (end) => {
+    const lines = ['id,created,time', '1,2020-01-01 00:00:00,2026-03-14 06:00:00', '2026-03-14 17:00:00 +11'];
+    expect(timesOf(lines.map((line) => line + end))).toEqual([undefined, six, six]);
+  });
+
   it('does not pass from one JSON event to the next', () => {
     expect(timesOf([`{"time":"${six}"}`, '{"msg":"paid"}'])).toEqual([six, undefined]);
   });

@@ -145,3 +145,12 @@ test('a damaged message never throws, and its text lies within it', () => {
     { numRuns: rounds(500, 100_000) },
   );
 });
+
+test('a host may be named like a selector that is not its priority, or like a half of the day', () => {
+  const timeNanos = nanos('2026-05-06T08:00:00Z');
+  expect(parse('<14>May  6 08:00:00 mail.info shop: x')).toMatchObject({ host: 'mail.info', app: 'shop', text: 'x' });
+  expect(parse('<22>May  6 08:00:00 mail.info shop: x')).toMatchObject({ host: undefined, app: 'shop' });
+  const doubted = parse('<14>May  6 08:00:00 PM shop: x');
+  expect(doubted).toMatchObject({ host: 'PM', timeNanos });
+  expect(doubted?.doubt).toContain('host');
+});

@@ -42,6 +42,8 @@ const ranks = new WeakMap<FieldKey, number>();
 export class EventTimes {
   /** When the current file was last written. */
   writtenMs: number | undefined;
+  /** The pipeline's zone, else the topic's, else the machine's. */
+  zone: CompiledParsing['zone'] | undefined;
   readonly #plan: TimePlan;
   #topic: TopicTime | undefined;
   #named: CompiledTime | undefined;
@@ -108,6 +110,7 @@ export class EventTimes {
     const { zone, time: named, namesake } = this.#plan.inZone(topic?.timeZone);
     const saved = this.save();
     this.#topic = topic;
+    this.zone = zone;
     this.#named = named;
     this.#namesake = namesake;
     this.#finder =

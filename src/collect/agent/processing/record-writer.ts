@@ -46,10 +46,17 @@ export class RecordWriter {
     const { buffer, start, end } = entry;
     if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
     const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
-    if (!isParsed && entry.problem === undefined && !this.times.isActive(out.topicTime))
+    // This call also brings the zone up to date for the parser.
+    const findsTimes = this.times.isActive(out.topicTime);
+    if (!isParsed && entry.problem === undefined && !findsTimes)
       return out.write(this.#labels, buffer, start, end, entry.timeNanos);
     fields.clear();
-    this.#writeWithFields(entry, isParsed, isParsed ? parser(buffer, start, end, fields) : entry.problem, out);
+    this.#writeWithFields(
+      entry,
+      isParsed,
+      isParsed ? parser(buffer, start, end, fields, this.times) : entry.problem,
+      out,
+    );
   }
 
   /** Writes nothing, and answers false, unless the parser takes the entry as it is. */

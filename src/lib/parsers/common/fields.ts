@@ -15,8 +15,21 @@ export function fieldKey(name: string): FieldKey {
   return { text, bytes: encoded.length, queryName: text.replaceAll(/\W/gu, '_') };
 }
 
+/** What a parser needs for a time that lacks its year or its zone. */
+export interface TimeDefaults {
+  /** The modification time of the line's file. */
+  readonly writtenMs: number | undefined;
+  readonly zone: ((wallMs: number) => number) | undefined;
+}
+
 /** Adds the fields of `[start, end)` of `bytes`. Answers what is wrong with the line; the fields that it added count all the same. */
-export type FieldParser = (bytes: Buffer, start: number, end: number, fields: Fields) => string | undefined;
+export type FieldParser = (
+  bytes: Buffer,
+  start: number,
+  end: number,
+  fields: Fields,
+  defaults?: TimeDefaults,
+) => string | undefined;
 
 /** A pattern, a format or a layout that cannot be used. The message says why, and what to write instead. */
 export class FormatError extends Error {

@@ -66,6 +66,11 @@ export function mayBeMeant(nanos: bigint): boolean {
   return nanos >= BigInt(Date.UTC(1971, 0)) * 1_000_000n && nanos < 2n ** 63n;
 }
 
+/** A date without a year is the last such day up to this time. @param writtenMs the modification time of its file */
+export function latestDateMs(nowMs: number, writtenMs = nowMs): number {
+  return (writtenMs < earliestMs ? nowMs : Math.min(nowMs, writtenMs)) + aheadMsMax;
+}
+
 function absurdity(atMs: number, nowMs: number): string | undefined {
   if (atMs >= earliestMs && atMs <= nowMs + aheadMsMax) return undefined;
   const what = atMs < earliestMs ? 'before 1980' : 'more than two days ahead';
@@ -139,7 +144,9 @@ export class EventTimeFinder {
   }
 
   /** Looks in JSON, logfmt or plain text. A continuation line takes the time before it. */
-  findInLine(bytes: Buffer, start: number, end: number): boolean {
+  findInLine(bytes: Buffer, start: number, lineEnd: number): boolean {
+    // `append` and the HTTP API keep the CR of a line.
+    const end = lineEnd > start && bytes[lineEnd - 1] === 0x0d ? lineEnd - 1 : lineEnd;
     this.problem = undefined;
     const first = skipBlanks(bytes, start, end);
     const isJson = first < end && bytes[first] === 0x7b && bytes[skipBlanks(bytes, first + 1, end)] !== 0x27;
@@ -250,8 +257,8 @@ export class EventTimeFinder {
 
   /** Leaves out the readings that the given order, the present or the earlier dates of the log rule out. */
   #readingsOf(text: string): readonly DateReading[] {
-    const { nowMs, writtenMs = nowMs } = this;
-    const latestDays = Math.floor(((writtenMs < earliestMs ? nowMs : Math.min(nowMs, writtenMs)) + aheadMsMax) / dayMs);
+    const { nowMs } = this;
+    const latestDays = Math.floor(latestDateMs(nowMs, this.writtenMs) / dayMs);
     if (this.#date.text === text && this.#date.latestDays === latestDays) return this.#date.readings;
     let readings = readDate(text, latestDays);
     const narrow = (fits: (reading: DateReading) => boolean): void => {

@@ -10,10 +10,11 @@ const [timeKey, hostKey, appKey] = [fieldKey('time'), fieldKey('hostname'), fiel
 const usualKeys = new Map(['level', 'facility', 'procid', 'msgid'].map((name) => [name, fieldKey(name)]));
 
 /** The field `time` is in UTC and has its year, whatever the line leaves out. */
-export function syslogFields(zone: TimeZone, now: () => number): FieldParser {
-  return (bytes, start, end, fields) => {
+export function syslogFields(pipelineZone: TimeZone, now: () => number): FieldParser {
+  return (bytes, start, end, fields, defaults) => {
+    const { zone = pipelineZone, writtenMs } = defaults ?? {};
     const nowMs = now();
-    const message = parseSyslog(bytes.subarray(start, end), { nowMs, zone, isFromFile: true });
+    const message = parseSyslog(bytes.subarray(start, end), { nowMs, zone, isFromFile: true, writtenMs });
     if (message === undefined) return 'the line has no syslog header';
     const { timeNanos, host, app } = message;
     const absurd = absurdity(timeNanos, nowMs);

@@ -50,10 +50,7 @@ const forwardedPattern = / +(?:[\w.-]+ )?(?:Message forwarded from|From(?= [\w.-
 const hostBeforeIdPattern = / +([\w.-]*[a-z.][\w.-]*): (?=%(?:ASA|FTD|PIX|FWSM)-)/iy;
 const levelWords = 'trace|debug|info|notice|warn|warning|err|error|crit|critical|alert|emerg|fatal|panic|severe';
 /** BusyBox, OpenWrt and AIX write facility and severity before the tag. */
-const selectorPattern = new RegExp(
-  ` *(?:${facilityNames.join('|')})(?:\\|\\w+)?[.:](?:${levelWords})(?:\\|\\w+)? `,
-  'y',
-);
+const selectorPattern = new RegExp(` *(${facilityNames.join('|')})(?:\\|\\w+)?[.:](?:${levelWords})(?:\\|\\w+)? `, 'y');
 const notHostPattern = new RegExp(` *(?:(?:${levelWords.toUpperCase()})[ :]|last message repeated)`, 'y');
 /** What shows that the word before it is a host, where no header is certain: a process id, or the id of a device's message. */
 const afterHostPattern = /[^ [\]]+\[\d+\]:|(?:: )?%%?\w+[-/]|(?:CEF|LEEF):/y;
@@ -160,7 +157,8 @@ function parseRfc3164(
   const timeNanos = time.nanos;
   cursor.at = time.end;
   // Behind a colon comes the text, unless a tag or a message id shows that a host stands before it.
-  const host = cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor);
+  const host =
+    cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor, priority);
   const hostEnd = cursor.at;
   const hasSelector = cursor.take(selectorPattern) !== undefined;
   const tag = cursor.take(tagPattern);
@@ -172,6 +170,7 @@ function parseRfc3164(
       doubt ??= 'the host may be the first word of the text: no tag follows it';
   } else if (host === undefined ? tag[2] === undefined && cursor.sees(/%[\w-]{1,64}-\d-/y) : isZoneName(host))
     doubt ??= 'the word behind the time may be its zone or the host';
+  else if (host === 'AM' || host === 'PM') doubt ??= `${host} is read as the host, but may be a part of the time`;
   else if (
     !context.isFromFile &&
     host !== undefined &&
@@ -194,8 +193,15 @@ function parseRfc3164(
 const isZoneName = (word: string): boolean => /^[A-Z]{3,4}$/.test(word) && zoneOffsetsMs(word).length > 0;
 
 /** The C library's syslog(), BusyBox, HAProxy and Docker leave the host out. */
-function takeHost(cursor: Cursor): string | undefined {
+function takeHost(cursor: Cursor, priority: number | undefined): string | undefined {
   if (cursor.sees(tagPattern)) return cursor.take(hostBeforeIdPattern)?.[1];
-  if (cursor.sees(notHostPattern) || cursor.sees(selectorPattern)) return undefined;
+  if (cursor.sees(notHostPattern) || seesOwnSelector(cursor, priority)) return undefined;
   return fieldOf((cursor.take(forwardedPattern) ?? cursor.take(hostPattern))?.[1]);
+}
+
+/** `mail.info` is a host in a message of another facility. */
+function seesOwnSelector(cursor: Cursor, priority: number | undefined): boolean {
+  if (!cursor.sees(selectorPattern)) return false;
+  const facility = new Cursor(cursor.text, cursor.at).take(selectorPattern)?.[1];
+  return priority === undefined || facility === facilityNames[priority >> 3];
 }

@@ -1,6 +1,6 @@
 /** The time in a syslog header, in the forms that devices write. */
-import { zoneOffsetsMs } from '../../base/calendar-time.js';
-import { absurdTime } from '../event-time/finder.js';
+import { monthNames, zoneOffsetsMs } from '../../base/calendar-time.js';
+import { absurdTime, latestDateMs } from '../event-time/finder.js';
 import { Cursor } from './cursor.js';
 import { daysIn } from '../time/time.js';
 import type { TimeZone } from '../time/time-zone.js';
@@ -11,6 +11,8 @@ export interface SyslogContext {
   readonly zone: TimeZone;
   /** The message is a line that a syslog daemon has written: it may be old, and its header names a host. */
   readonly isFromFile?: boolean;
+  /** The modification time of that file. */
+  readonly writtenMs?: number | undefined;
 }
 
 export interface SyslogTime {
@@ -26,7 +28,7 @@ export interface SyslogTime {
 /** Which word behind the time is its zone: none, a known abbreviation, or also any word before a colon. */
 type ZoneNames = 'none' | 'known' | 'any';
 
-const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
+const months = monthNames.map((name) => name.slice(0, 3));
 const hourMs = 3_600_000;
 const dayMs = 86_400_000;
 /** Zones differ by more, so a time that is this close to the present was read in the right one. */
@@ -35,7 +37,8 @@ const presentMs = 600_000;
 const bsdDatePattern =
   /([*.])?(?:(?:mon|tue|wed|thu|fri|sat|sun) )?(?:(\d{4}) )?([a-z]{3}) {1,2}(\d\d?),? +(?:(\d{4}) )?/iy;
 const numericDatePattern = /(\d{4})[-/:](\d\d?)[-/:](\d\d?)([Tt -])/y;
-const clockPattern = /(\d\d?):(\d\d):(\d\d)(?:[.,](\d+)|:(\d{3}))?(?: ([AP])M(?=[ :]|$))?/y;
+/** Right before a tag, AM or PM stands in the place of the host, and is read as one. */
+const clockPattern = /(\d\d?):(\d\d):(\d\d)(?:[.,](\d+)|:(\d{3}))?(?: ([AP])M(?=[ :]|$)(?! [^ %]+: ))?/y;
 const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?=[ :]|$)/y;
 const yearPattern = / ((?:19[7-9]|20\d)\d)(?=:? |$)(?! [a-z][^ ]*: | [^ ]+\]: )/y;
 const zoneNamePattern = / ([A-Za-z][\w+/-]{0,31})(?=(: %)|(:)| |$)/y;
@@ -84,7 +87,7 @@ export function readSyslogTime(
 function midnightMs(year: string | undefined, month: number, day: number, context: SyslogContext): number {
   if (year !== undefined) return dateMs(Number(year), month, day);
   // A message that arrives with a date some weeks ahead has a wrong clock, and is not from last year.
-  const latestMs = context.nowMs + (context.isFromFile ? 2 : 31) * dayMs;
+  const latestMs = context.isFromFile ? latestDateMs(context.nowMs, context.writtenMs) : context.nowMs + 31 * dayMs;
   const latestYear = new Date(latestMs).getUTCFullYear();
   const atMs = dateMs(latestYear, month, day);
   return atMs <= latestMs ? atMs : dateMs(latestYear - 1, month, day);

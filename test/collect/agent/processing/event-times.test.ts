@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import type { TopicTime } from '../../../../src/collect/agent/common/source.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
@@ -9,10 +9,15 @@ const marked = (text: string): unknown => expect.stringContaining(text);
 const berlin = { mode: 'auto', zone: 'Europe/Berlin' };
 const topic = { time: 'auto', timeZone: 'Europe/Berlin' };
 
+// A time without a zone is local, and these cases are written for UTC.
+beforeEach(() => void vi.stubEnv('TZ', 'UTC'));
+
 test.each<[object, string, unknown[], TopicTime?]>([
   [{}, '2021-03-04T06:00:00Z up', [undefined]],
   [{ time: berlin }, 'banner\n2021-03-04 07:00:00 failed\n\tat A.b', [undefined, six, six]],
   [{ time: berlin }, 'Mar  4 07:00:00 gate sshd: up', [six]],
+  [{ time: berlin, parser: 'syslog' }, 'Mar  4 07:00:00 gate sshd: up', [six]],
+  [{ parser: 'syslog' }, 'Feb 29 07:00:00 gate sshd: up', [nanosOf('2020-02-29T06:00:00Z')], topic],
   [{ time: berlin }, '04/03/2021 07:00:00 up', [marked('ambiguous')]],
   [{ time: berlin }, '28/02/2021 07:00:00 a\n04/03/2021 07:00:00 b', [nanosOf('2021-02-28T06:00:00Z'), six]],
   [{ time: 'auto', parser: 'json' }, '{"ts":1614837600}\n{"ts":0}\n{"a":1}', [six, marked('1980'), undefined]],
