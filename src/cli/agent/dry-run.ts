@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { pipeline as pipe } from 'node:stream/promises';
 import type { Command } from 'commander';
+import { parseErrorKey } from '../../lib/base/marks.js';
 import type { Labels, Loss } from '../../collect/agent/common/source.js';
 import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import type { PrintedRecord } from '../../collect/agent/delivery/dry-run.js';
@@ -145,7 +146,7 @@ function recordText({ palette }: CommandContext, { value, attributes, timeNanos 
     .split('\n')
     .map((line, index) => `${palette.dim(index === 0 ? '>' : '|')} ${escapeControls(line)}\n`);
   const fields = attributes.map(({ key, value: text }) =>
-    key === 'parse_error' || key === 'cut_bytes'
+    key === parseErrorKey || key === 'cut_bytes'
       ? palette.red(fieldText(key, text))
       : palette.dim(fieldText(key, text)),
   );

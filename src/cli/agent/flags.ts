@@ -8,7 +8,7 @@ import { readSettings } from '../../collect/agent/config/settings.js';
 import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
-import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import { timeChoices, timeModes } from '../../lib/parsers/event-time/finder.js';
 import { Field, FieldError } from '../../server/pipelines/field.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { CommonOptions } from '../common/context.js';
@@ -168,7 +168,7 @@ function parserOf({ parser, recordsField }: AgentFlags): string | object | undef
 
 /** A mistyped mode must not pass for the name of a field, so only a pipeline can name one. */
 function timeOf({ time: mode, timeZone: zone }: AgentFlags): object | undefined {
-  if (mode !== undefined && ![...timeModes, 'none'].includes(mode.toLowerCase()))
+  if (mode !== undefined && !timeChoices.some((known) => known === mode.toLowerCase()))
     throw new UsageError(
       `--time: "${mode}" is not ${timeModes.join(', ')} or none; a pipeline in --config can name a field`,
     );

@@ -2,7 +2,7 @@ import { devNull } from 'node:os';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { Labels, LogboomClient, StreamInfo } from '../../client/index.js';
 import { historyOf, isAbsence } from '../../collect/tailer/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
@@ -85,9 +85,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .argument('[files...]', 'files to read; - or none for standard input')
     .option('-f, --follow', 'keep appending as the files grow, until interrupted')
     .option('-p, --producer <id>', 'producer id; appends each line exactly once, even across runs')
-    .addOption(
-      new Option('--time <mode>', 'take the time of each record from its line').choices([...timeModes, 'none']),
-    )
+    .addOption(new Option('--time <mode>', 'take the time of each record from its line').choices(timeChoices))
     .option(
       '--time-zone <zone>',
       "time zone for times without one (default: the topic's, or this machine's)",

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { isLogboomError, type Reason } from '../../lib/base/errors.js';
 import { topicShardsMax } from '../../lib/base/shards.js';
-import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { LogboomClient, StreamInfo, TopicInfo, UpdateTopicOptions } from '../../client/index.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -93,10 +93,7 @@ const indexDisabledOf = ({ index }: TopicOptions): boolean | undefined =>
 function withTime(command: Command): Command {
   return command
     .addOption(
-      new Option('--time <mode>', 'find the event time in lines that are sent without one').choices([
-        ...timeModes,
-        'none',
-      ]),
+      new Option('--time <mode>', 'find the event time in lines that are sent without one').choices(timeChoices),
     )
     .option('--time-zone <zone>', 'zone of such times that name none, such as Europe/Berlin; or none');
 }

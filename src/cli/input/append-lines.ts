@@ -1,4 +1,5 @@
 /** `append` for input that is read once, from start to end: pipes, JSON documents, and files without a producer. */
+import { parseErrorKey } from '../../lib/base/marks.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName } from '../../lib/base/shards.js';
 import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../../client/index.js';
@@ -6,7 +7,7 @@ import { ContentError } from '../../lib/content/content-error.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import { MismatchError } from '../../collect/tailer/events.js';
-import { markKey, markOf, markRoomBytes } from '../../collect/tailer/line-times.js';
+import { markOf, markRoomBytes } from '../../collect/tailer/line-times.js';
 import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
@@ -127,7 +128,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
     }
     const { buffer, start, end } = reader;
     const problem = events?.problem ?? times?.problem;
-    const attributes = problem === undefined ? undefined : { [markKey]: markOf(problem) };
+    const attributes = problem === undefined ? undefined : { [parseErrorKey]: markOf(problem) };
     if (timestampNanos === undefined && attributes === undefined) appender.enqueueBytes(buffer, start, end);
     else appender.enqueue({ value: buffer.subarray(start, end), timestampNanos, attributes });
     if (events?.problem)

@@ -1,7 +1,7 @@
 /** What `append` tells the user about the content of its input. */
+import { parseErrorKey } from '../../lib/base/marks.js';
 import { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
-import { markKey } from '../../collect/tailer/line-times.js';
 import type { Line } from '../../collect/tailer/line-times.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
@@ -64,7 +64,9 @@ export function countMark(
   totals.markedLines += 1;
   if (totals.marks.length < listedMax) totals.marks.push(mark);
   if (totals.markedLines === 1)
-    onNotice(`line ${mark.line} of ${mark.file}: ${mark.problem}. Such lines are stored with the attribute ${markKey}`);
+    onNotice(
+      `line ${mark.line} of ${mark.file}: ${mark.problem}. Such lines are stored with the attribute ${parseErrorKey}`,
+    );
 }
 
 /** What to do if this first line begins a JSON document whose events are not its lines, as a predicate. */

@@ -7,7 +7,6 @@ export interface Line {
   readonly end: number;
 }
 
-export const markKey = 'parse_error';
 /** A record needs at most so much more for its time or its mark. */
 export const markRoomBytes = 256;
 

@@ -1,6 +1,7 @@
 /** Sends every line of some log files once: through rotations, restarts and outages. */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseErrorKey } from '../../lib/base/marks.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { writeAttributes, writeTimestampWords } from '../../lib/records/writer.js';
 import type { Checkpoints } from './checkpoints.js';
@@ -10,7 +11,7 @@ import { Delivery } from './delivery.js';
 import type { TailerEvent } from './events.js';
 import { mayBeRepeat, repeatMark } from './generation.js';
 import type { Generation, GenerationRecord } from './generation.js';
-import { lineBytesMaxWith, markKey, markRoomBytes } from './line-times.js';
+import { lineBytesMaxWith, markRoomBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
@@ -176,7 +177,7 @@ class Run implements LineConsumer {
     const delivery = this.#delivery;
     const time = this.#timeOf(line, record);
     if (time !== undefined) writeTimestampWords(delivery.fields, time.low, time.high);
-    else if (times?.problem !== undefined) writeAttributes(delivery.fields, [[markKey, times.problem]]);
+    else if (times?.problem !== undefined) writeAttributes(delivery.fields, [[parseErrorKey, times.problem]]);
     if (
       mayBeRepeat(record, line.offset) &&
       line.end - line.start + 2 * markRoomBytes <= this.#options.sink.lineBytesMax

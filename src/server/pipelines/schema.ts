@@ -1,5 +1,5 @@
 /** The written form of pipelines (docs/send/agent.md): from plain data to `Pipeline`. */
-import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
 import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
@@ -146,19 +146,17 @@ function readParser(field: Field, place: LocalPlace | undefined): Parser {
   }
 }
 
-const modes = [...timeModes, 'none'] as const;
-
 /** `auto`, the name of a field, or `{mode, field, layout, zone}`. */
 function readTime(time: Field): EventTime {
   const hints = { format: 'did you mean layout?', timezone: 'did you mean zone?' };
-  const isMode = modes.some((word) => word === time.value);
+  const isMode = timeChoices.some((word) => word === time.value);
   const { mode, field, layout, zone } = time.isMap
     ? time.fields(['mode', 'field', 'layout', 'zone'], hints)
     : { mode: isMode ? time : undefined, field: isMode ? undefined : time };
   if (!field && (layout || !(mode ?? zone)))
     time.refuse('needs "field", the name of the parsed field that has the time');
-  if (mode?.word(modes) === 'none') field?.refuse('cannot be used with the mode none; remove one of them');
-  return { mode: mode?.word(modes), field: field?.line(), layout: layout?.text(), zone: zone?.line() };
+  if (mode?.word(timeChoices) === 'none') field?.refuse('cannot be used with the mode none; remove one of them');
+  return { mode: mode?.word(timeChoices), field: field?.line(), layout: layout?.text(), zone: zone?.line() };
 }
 
 /** The same text for pipelines that are the same, however they were written. */

@@ -1,4 +1,5 @@
 /** What a format writes its records to. It holds each against the limits, so that the append cannot refuse one for its neighbour. */
+import { parseErrorKey } from '../../lib/base/marks.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { isUtf8 } from '../../lib/base/protobuf.js';
 import {
@@ -56,7 +57,6 @@ export interface WrittenRecords {
   readonly marks: readonly Mark[];
 }
 
-const markKey = 'parse_error';
 export const problemsMax = 10;
 const problemCharactersMax = 400;
 /** Flattened keys and repeated labels make records larger than their body, but real ones not by this much. */
@@ -211,7 +211,7 @@ export class RecordWriter {
   }
 
   attribute(key: string, value: string): void {
-    if (key === markKey) this.#hasMarkAttribute = true;
+    if (key === parseErrorKey) this.#hasMarkAttribute = true;
     const keyBytes = utf8Bytes(key);
     const valueBytes = utf8Bytes(value);
     if (this.#admitsAttribute(keyBytes + valueBytes)) writeAttribute(this.#fields, key, keyBytes, value, valueBytes);
@@ -310,12 +310,12 @@ export class RecordWriter {
 
   /** A record that is at a limit goes without its mark, which would otherwise get it rejected. */
   #writeMark(cause: string): void {
-    const bytes = markKey.length + utf8Bytes(cause);
+    const bytes = parseErrorKey.length + utf8Bytes(cause);
     if (
       this.#hasRoom(bytes) &&
       this.#attributesProblem(this.#attributes + 1, this.#attributeBytes + bytes) === undefined
     )
-      this.attribute(markKey, cause);
+      this.attribute(parseErrorKey, cause);
   }
 
   /** An attribute has three heads, and the reference to the labels has one. */

@@ -1,4 +1,5 @@
 /** The records that an agent would make of sample lines. A node runs this in a worker thread, for `POST /v1/parse`. */
+import { parseErrorKey } from '../../../lib/base/marks.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Field } from '../../../server/pipelines/field.js';
 import { parsePipeline } from '../../../server/pipelines/schema.js';
@@ -21,7 +22,7 @@ class Records implements RecordOutput {
 
   attribute(name: string, bytes: Buffer, start: number, end: number): void {
     const value = bytes.toString('utf8', start, end);
-    if (name === 'parse_error') this.#problem = value;
+    if (name === parseErrorKey) this.#problem = value;
     else this.#fields.push({ name, value });
   }
 

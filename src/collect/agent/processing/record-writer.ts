@@ -1,4 +1,5 @@
 /** The last step of the chain: an entry becomes a record within the limits, with its fields, its time and its marks. */
+import { parseErrorKey } from '../../../lib/base/marks.js';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
@@ -7,14 +8,13 @@ import type { Entry } from './entry.js';
 import { nanosOf, problemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 
-const problemKey = 'parse_error';
 const cutKey = 'cut_bytes';
 /** The tags and lengths around an attribute. */
 const attributeOverheadBytes = 12;
 const problemBytesMax = 200;
 const cutMarkBytes = cutKey.length + 16 + attributeOverheadBytes;
 /** What a record that is cut or joined leaves free, so that it can be marked. */
-const marksBytes = cutMarkBytes + problemKey.length + problemBytesMax + attributeOverheadBytes;
+const marksBytes = cutMarkBytes + parseErrorKey.length + problemBytesMax + attributeOverheadBytes;
 
 /** Shared by all sources: a record is written in one go. */
 const fields = new Fields();
@@ -92,7 +92,7 @@ export class RecordWriter {
     }
     // A line that fills the record stays whole; then only the ledger tells of it.
     if (mark !== undefined && this.#excess(end - start, mark) === undefined)
-      out.attribute(problemKey, mark, 0, mark.length);
+      out.attribute(parseErrorKey, mark, 0, mark.length);
     out.write(this.#labels, buffer, start, end, timeNanos);
     if (mark !== undefined)
       out.loss({
@@ -123,7 +123,7 @@ export class RecordWriter {
   /** Renames the fields that would hide a label or a mark, as LogQL does, and makes their values UTF-8, which the server demands. */
   #mendFields(): string | undefined {
     const taken = (this.#taken ??= new Set(
-      [...Object.keys(this.#labels), problemKey, cutKey].map((name) => fieldKey(name).queryName),
+      [...Object.keys(this.#labels), parseErrorKey, cutKey].map((name) => fieldKey(name).queryName),
     ));
     let problem: string | undefined;
     for (let index = 0; index < fields.count; index += 1) {
@@ -142,7 +142,7 @@ export class RecordWriter {
   #excess(valueBytes: number, mark: Buffer | undefined): string | undefined {
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const count = fields.count + (mark === undefined ? 0 : 1);
-    let bytes = mark === undefined ? 0 : problemKey.length + mark.length;
+    let bytes = mark === undefined ? 0 : parseErrorKey.length + mark.length;
     for (let index = 0; index < fields.count; index += 1)
       bytes +=
         (fields.keys[index] as FieldKey).bytes + (fields.ends[index] as number) - (fields.starts[index] as number);

@@ -13,6 +13,8 @@ export { timeKeys } from './time-fields.js';
 /** An order is `auto` for a log whose dates, such as 03/04/2026, have that order. */
 export const timeModes = ['auto', ...dateOrders] as const;
 export type TimeMode = (typeof timeModes)[number];
+/** A sender may also give `none`, which overrides the topic's setting. */
+export const timeChoices = [...timeModes, 'none'] as const;
 
 export interface EventTimeOptions {
   /** It applies to times that name no zone, and is UTC by default. */

@@ -1,4 +1,5 @@
 /** Turns the frames of a Lumberjack window into records, by the field names of Beats. */
+import { parseErrorKey } from '../../../lib/base/marks.js';
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError } from '../../../lib/parsers/common/json-scanner.js';
 import { RecordTimes } from '../../ingest/record-times.js';
@@ -81,7 +82,7 @@ class EventWriter {
     const labels = this.#labels(pairs);
     if (!fieldsFit(out, fields.count, fieldBytes)) return this.#writeWhole(event, 'too many fields', labels, hasTime);
     if (timeProblem !== undefined) {
-      out.attribute('parse_error', timeProblem);
+      out.attribute(parseErrorKey, timeProblem);
       out.onUnparsed?.(timeProblem, 'time');
       if (absurdDate !== undefined) out.timestamp(absurdDate);
     }

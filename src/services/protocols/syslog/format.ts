@@ -3,6 +3,7 @@
  *
  *     length of the message (4 bytes) | missing bytes (4) | unfinished (1) | length of the peer (1) | peer | message
  */
+import { parseErrorKey } from '../../../lib/base/marks.js';
 import { assert } from '../../../lib/base/assert.js';
 import { mayBeMeant } from '../../../lib/parsers/event-time/finder.js';
 import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
@@ -92,7 +93,7 @@ class MessageWriter {
       parsed.header === 'none' ? 'no header' : parsed.isStructuredDataInvalid ? 'structured data' : undefined;
     const problem = absurd ?? parsed.doubt ?? unparsed;
     if (unparsed !== undefined) attributes.push(['unparsed', unparsed]);
-    if (problem !== undefined) attributes.push(['parse_error', problem]);
+    if (problem !== undefined) attributes.push([parseErrorKey, problem]);
     if (entry.isUnfinished) attributes.push(unfinishedMark);
     let fieldBytes = labels.encoded.length;
     for (const [key, value] of attributes) fieldBytes += Buffer.byteLength(key + value) + fieldOverheadBytes;
@@ -119,7 +120,7 @@ class MessageWriter {
     this.#out.begin();
     writeFittingValue(this.#out, message, labels.encoded.length + wholeMarkBytes, missingBytes);
     markUnparsed(this.#out, why);
-    this.#out.attribute('parse_error', why);
+    this.#out.attribute(parseErrorKey, why);
     if (isUnfinished) this.#out.attribute(...unfinishedMark);
     this.#out.end(labels);
   }

@@ -1,4 +1,5 @@
 /** The texts of a record that `decoded` and `anywhere` look at. Filters, the index and the command line must agree on them. */
+import { parseErrorKey } from '../../../lib/base/marks.js';
 import { decodeEscapes, type Decoded } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
 import { topicLabel } from './records.js';
@@ -13,7 +14,7 @@ const unsearched = {
   labels: new Set([topicLabel, 'file', 'filename', 'stream', 'facility']),
   attributes: new Set([
     'detected_level',
-    'parse_error',
+    parseErrorKey,
     'cut_bytes',
     'truncated_bytes',
     'possible_repeat',

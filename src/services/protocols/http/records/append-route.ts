@@ -3,7 +3,7 @@ import { LogboomError } from '../../../../lib/base/errors.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import { zoneNamed, type TimeSetting } from '../../../ingest/record-times.js';
 import type { IngestProducer } from '../../../ingest/sink.js';
-import { timeModes } from '../../../../lib/parsers/event-time/finder.js';
+import { timeChoices } from '../../../../lib/parsers/event-time/finder.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { BodyStart } from '../server/body.js';
 import { compressionOf, headBytes, isSupported } from '../../../../lib/content/compression.js';
@@ -94,10 +94,9 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
 }
 
 function timeOf(query: AppendQuery): TimeSetting {
-  const modes = [...timeModes, 'none'] as const;
   const [given, name] = [query.text('time'), query.text('time_zone')];
-  const mode = modes.find((known) => known === given);
-  if (given !== mode) throw badParameter('time', `must be one of ${modes.join(', ')}; time_field names a field`);
+  const mode = timeChoices.find((known) => known === given);
+  if (given !== mode) throw badParameter('time', `must be one of ${timeChoices.join(', ')}; time_field names a field`);
   // The plus sign of an offset arrives as a space.
   const zone = name?.replace(' ', '+');
   if (zone !== undefined && (zone === 'local' || zoneNamed(zone) === undefined))
