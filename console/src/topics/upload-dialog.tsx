@@ -127,7 +127,7 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
             ))}
           </select>
         </Field>
-        <Field label="Time zone" hint="For times that name none.">
+        <Field label="Time zone" hint="For times without a zone.">
           <input
             required
             value={zone}

@@ -52,7 +52,7 @@ their order. Otherwise batches are spread over the shards round-robin.
 
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
 to UTF-8. Both are recognized by the first bytes, not by the file name. Other
-input that is no text is refused, unless you give --binary.
+input that is not text is refused, unless you give --binary.
 
 With --time auto, each record gets the time that its line states, so that it is
 found by that time. dmy, mdy and ymd also give the order of dates such as

@@ -95,7 +95,7 @@ function withTime(command: Command): Command {
     .addOption(
       new Option('--time <mode>', 'find the event time in lines that are sent without one').choices(timeChoices),
     )
-    .option('--time-zone <zone>', 'zone of such times that name none, such as Europe/Berlin; or none');
+    .option('--time-zone <zone>', 'time zone for times without one, such as Europe/Berlin; none removes it');
 }
 
 function timeSettingOf({ time, timeZone }: TopicOptions): UpdateTopicOptions {

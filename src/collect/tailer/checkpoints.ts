@@ -18,7 +18,7 @@ export interface TailerCheckpoint {
 /** Two lists in which each item follows its length: the values of lines, and their other encoded fields. */
 export class SavedLines {
   readonly values = new ByteBuffer(0);
-  /** It ends with the last line that has any. */
+  /** Lines after the last one with fields have no item here, so the list is usually empty. */
   readonly fields = new ByteBuffer(0);
   #linesWithoutFields = 0;
 

@@ -8,7 +8,7 @@ import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
 import type { Tracker } from './tracker.js';
 
 export interface ReadingOptions extends ReaderOptions {
-  /** A file that is no text goes to `onDamage`. */
+  /** A file that is not text goes to `onDamage`. */
   readonly refusesNotText?: boolean;
   /** How long a rotated file must be left alone before its end ends a line. */
   readonly halfLineMs: number;

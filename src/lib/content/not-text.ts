@@ -1,4 +1,4 @@
-/** Recognises input that is no text by its first bytes. In doubt it is text, because a refusal costs all of its lines. */
+/** Recognises input that is not text by its first bytes. In doubt it is text, because a refusal costs all of its lines. */
 
 /** `describeNotText` looks no further. */
 export const notTextHeadBytes = 1024;

@@ -3,8 +3,11 @@
 export type Level = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'critical' | 'fatal';
 
 /**
- * Where a spelling counts, besides as the value of a field: as any word of a text; in `capitals` or set apart, as in `[crit]`; only
- * when set `apart`; or nowhere else. The later ones are ordinary words or names too.
+ * Every spelling counts as the value of a level field. Many are ordinary words too, so in plain text a spelling counts:
+ * - `word`: anywhere;
+ * - `capitals`: in capitals, or set apart as in `[crit]`;
+ * - `apart`: only when it is set apart;
+ * - `value`: only in capitals in a few known layouts, such as `LOG:`.
  */
 type Usage = 'word' | 'capitals' | 'apart' | 'value';
 

@@ -81,9 +81,9 @@ export class RecordWriter {
   #attributeBytes = 0;
   #valueStart = 0;
   #valueEnd = 0;
-  /** The open record has a time, or its time was looked for. */
   /** The format has written `parse_error` itself, and a record has each attribute once. */
   #hasMarkAttribute = false;
+  /** The open record has a time, or its time was looked for. */
   #isTimeSettled = false;
   #mark: { readonly kind: MarkKind; readonly cause: string; readonly isWritten?: boolean } | undefined;
   #lastSource: LabelSet | undefined;

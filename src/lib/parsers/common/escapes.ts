@@ -106,7 +106,7 @@ export function endOfControlSequence(bytes: Buffer, at: number, end: number): nu
   return last < end && (bytes[last] as number) >= 0x40 && (bytes[last] as number) < 0x7f ? last + 1 : at;
 }
 
-/** Negative for anything but `\uXXXX`, and for half of a surrogate pair. */
+/** Reads `\uXXXX` or a surrogate pair of them. The result is negative for other text and for a lone surrogate. */
 function codePointAt(bytes: Buffer, at: number, end: number): number {
   const high = unitAt(bytes, at, end);
   if (high < 0xd800 || high > 0xdfff) return high;

@@ -10,7 +10,7 @@ import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from '
 
 export { timeKeys } from './time-fields.js';
 
-/** An order is `auto` for a log whose dates, such as 03/04/2026, have that order. */
+/** `dmy`, `mdy` and `ymd` work like `auto`, and also say how to read a date such as 03/04/2026. */
 export const timeModes = ['auto', ...dateOrders] as const;
 export type TimeMode = (typeof timeModes)[number];
 /** A sender may also give `none`, which overrides the topic's setting. */

@@ -70,6 +70,7 @@ export function parseSyslog(bytes: Buffer, context: SyslogContext): SyslogMessag
   if (priority !== undefined && cursor.take(versionPattern) !== undefined)
     return parseRfc5424(cursor, priority, context);
   const textStart = cursor.at;
+  // Some senders put the byte order mark after the priority.
   cursor.skip(byteOrderMark);
   cursor.take(spacesPattern);
   const message = parseRfc3164(cursor, priority, textStart, context);

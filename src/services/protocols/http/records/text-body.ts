@@ -59,7 +59,7 @@ function utf16WithoutMark(body: Buffer): string | undefined {
   return /^(?:\0[\t-~]){5}/.test(head) ? 'utf-16be' : undefined;
 }
 
-/** @throws LogboomError CODEC_NOT_SUPPORTED for a body that is no text, INVALID_ARGUMENT */
+/** @throws LogboomError CODEC_NOT_SUPPORTED for a body that is not text, INVALID_ARGUMENT */
 export function encodingOfBody(body: Buffer, declared: string | undefined): string {
   try {
     const { name } = encodingOf(body, declared ?? utf16WithoutMark(body));
