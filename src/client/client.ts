@@ -88,7 +88,7 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
   /** Append only as long as the stream's positions go on from here without records of others in between. */
   readonly expectedNextSeq?: number | undefined;
   readonly codec?: 'zstd' | 'none' | undefined;
-  /** Of every record; stored once per batch. */
+  /** Every record gets these labels. They are stored once per batch. */
   readonly labels?: Labels | undefined;
   /** Aborts the appender: what is pending is rejected with the signal's reason. */
   readonly signal?: AbortSignal | undefined;

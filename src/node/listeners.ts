@@ -45,7 +45,7 @@ const wording = { section: 'workers', advice: 'send less at a time' };
 export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'>, KafkaNode {}
 
 export class Listeners {
-  /** Of those that run. */
+  /** The addresses of the listeners that run. */
   readonly addresses: Partial<Record<ListenerName, string>> = {};
   readonly parts: ListenerParts & KafkaNode;
   readonly #workers: WorkerPool;

@@ -25,7 +25,7 @@ export interface PipelineInfo {
   readonly timeMs: number;
   /** The name of the token that made this version; empty without tokens. */
   readonly author: string;
-  /** Of a rollback: the version that it repeats. */
+  /** The version that a rollback repeats. */
   readonly copyOf: number | undefined;
 }
 

@@ -31,7 +31,7 @@ export interface ClusterInfo {
   readonly nodes: readonly NodeInfo[];
   /** Partition of each hash slot. */
   readonly slotPartitions: readonly number[];
-  /** Of the table that says so: of two answers of one cluster, the higher one is newer. 0: not known. */
+  /** The version of the table behind this answer, or 0 if it is not known. A higher one of the same cluster is newer. */
   readonly tableVersion: number;
   /** Who leads which partition, as far as the node that answered knows. */
   readonly leaders: readonly { readonly partition: number; readonly node: number; readonly term: number }[];
@@ -58,7 +58,7 @@ export interface VerificationProgress {
 }
 
 export interface Verification extends VerificationProgress {
-  /** Of the logical content, at `appliedLsn`. */
+  /** The digest of the logical content at `appliedLsn`. */
   readonly digest: string;
   readonly appliedLsn: number;
   readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
@@ -139,7 +139,7 @@ export class Cluster {
     });
   }
 
-  /** Of a partition, as the repository lists them, the newest first. */
+  /** A partition's snapshots as the repository lists them, the newest first. */
   async listSnapshots(partition: number, options: CallOptions = {}): Promise<SnapshotList> {
     return this.#connection.unary(
       methods.ListSnapshots,

@@ -32,7 +32,7 @@ export interface StreamInfo {
   /** Empty when none is set. */
   readonly fencingToken: string;
   readonly producerCount: number;
-  /** Of its topic, when it is the first shard: 1 for a stream on its own. 0 on further shards. */
+  /** A topic's first shard has the number of its shards, and further shards have 0. A stream on its own has 1. */
   readonly shardCount: number;
 }
 

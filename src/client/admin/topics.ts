@@ -12,7 +12,7 @@ export interface TopicInfo {
   readonly shardCount: number;
   /** 0 keeps records for ever. */
   readonly retentionAgeMs: number;
-  /** Of each shard; 0 is no limit. */
+  /** The limit for each shard; 0 is no limit. */
   readonly retentionBytes: number;
   /** Search keeps no block index of it, and reads all its records. */
   readonly indexDisabled: boolean;
@@ -31,7 +31,7 @@ export interface UpdateTopicOptions extends CallOptions {
   /** 1 to 256, and not fewer than the topic has. */
   readonly shards?: number | undefined;
   readonly retentionAgeMs?: number | undefined;
-  /** Of each shard. */
+  /** The limit for each shard. */
   readonly retentionBytes?: number | undefined;
   /** Switches the block index of search off, which needs feature level 2, or on again. */
   readonly indexDisabled?: boolean | undefined;

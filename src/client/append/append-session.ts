@@ -91,7 +91,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   #failures = 0;
   /** By a clock that no suspended machine and no correction moves, where the system has one. */
   #progressAtMs = 0;
-  /** Of the first failure since there was progress. */
+  /** The time of the first failure since there was progress. */
   #failingSinceMs: number | undefined;
   #lastRefusal: Error | undefined;
   #toldInterruption = false;

@@ -22,7 +22,7 @@ export interface AppendBatchOptions extends CallOptions {
   readonly fencingToken?: string | undefined;
   readonly expectedEpoch?: number | undefined;
   readonly codec?: 'zstd' | 'none' | undefined;
-  /** Of every record; stored once. */
+  /** Every record gets these labels. They are stored once. */
   readonly labels?: Labels | undefined;
   /** Changes the checkpoint of `producer`, if and only if the records are stored. Needs feature level 2. */
   readonly checkpoint?: CheckpointChange | undefined;

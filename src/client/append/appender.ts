@@ -131,10 +131,10 @@ export class Appender {
   #flushScheduled = false;
   #skipBatches = 0;
   #skipStep = 0;
-  /** Of the last batch that was tried. */
+  /** The ratio that compression reached on the last batch that was tried. */
   #compressionRatio = 1;
   #failure: Error | undefined;
-  /** Of records that were enqueued without a promise; told by the next flush. */
+  /** The failure of records that were enqueued without a promise. The next flush reports it. */
   #unreported: Error | undefined;
   #closing = false;
   #closed = false;

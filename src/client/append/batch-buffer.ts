@@ -20,7 +20,7 @@ export type RecordInput = string | Uint8Array | RecordFields;
 interface Tail {
   readonly fields: ByteBuffer;
   readonly attributeCount: number;
-  /** Of keys and values alone. */
+  /** Only keys and values count. */
   readonly attributeBytes: number;
 }
 
@@ -39,7 +39,7 @@ export class BatchBuffer extends RecordSetWriter {
   readonly #labelling: Labelling;
   #scratch: ByteBuffer | undefined;
 
-  // Of the record measured last.
+  // These describe the record that was measured last.
   #valueBytes = 0;
   #bodyBytes = 0;
   #tail = noTail;

@@ -24,7 +24,7 @@ export interface ProducerCheckpoint {
   readonly streamEpoch: number;
 }
 
-/** Of a cluster that keeps checkpoints. */
+/** The limits of a cluster that keeps checkpoints. */
 export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'checkpoints']-?: NonNullable<Limits[Name]> };
 
 export interface CheckpointWriterOptions {

@@ -1,9 +1,9 @@
-/** Of the round trips of the last one or two of these, the shortest stands for a server without anything else to do. */
+/** The shortest round trip in the last one or two windows stands for a server that has nothing else to do. */
 const windowMs = 60_000;
 /** Share that a new round trip has in the average. */
 const gain = 1 / 8;
 
-/** Of the appender whose batch it is. */
+/** The limits of the appender that a batch comes from. */
 export interface GatheringLimits {
   /** A batch from this size on is worth its own way, and need not wait for more records. */
   readonly gatherBytes: number;

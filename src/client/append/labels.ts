@@ -11,7 +11,7 @@ export interface LabelSet {
   /** Equal for equal sets. */
   readonly identity: string;
   readonly count: number;
-  /** Of keys and values alone. */
+  /** Only keys and values count. */
   readonly textBytes: number;
 }
 

@@ -44,7 +44,7 @@ export interface Sharing {
   readonly alone: boolean;
 }
 
-/** Of one message with several appends: servers begin with the first while others are on their way. */
+/** A message with several appends is this small so that servers begin with the first while others are on their way. */
 const messageBytesMax = 64 * 1024;
 /** What has been without an answer for longer holds nobody back: it may wait for a leader, or for its own partition's quorum. */
 const gatherMsMax = 1000;

@@ -17,7 +17,7 @@ export interface ChosenShard {
   /** The name of the shard. */
   readonly stream: string;
   readonly shardCount: number;
-  /** Of the topic's first shard: another one after the topic was deleted and created again. */
+  /** The epoch of the topic's first shard. It changes when the topic is deleted and created again. */
   readonly topicEpoch: number;
 }
 

@@ -24,7 +24,7 @@ export interface TopicAppendResult extends AppendResult {
 export interface TopicAppenderSetup {
   readonly topic: string;
   readonly shardCount: number;
-  /** Of a named producer, whose records all go there. */
+  /** The shard that takes all records of a named producer. */
   readonly producerShard: number | undefined;
   /** For records without one of their own. */
   readonly key: string | Uint8Array | undefined;

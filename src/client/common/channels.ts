@@ -22,7 +22,7 @@ const lastingCallsMax = 1000;
 
 interface Channel {
   readonly client: Client;
-  /** Of the first call that found no connection, since one did; undefined when the last call found one. */
+  /** When calls began to find no connection; undefined when the last call found one. */
   unconnectedSinceMs: number | undefined;
   lastingCalls: number;
 }
@@ -52,7 +52,7 @@ export interface ChannelPorts {
 }
 
 export class Channels {
-  /** Of each address one for everything, and others for calls that last. */
+  /** Each address has one channel for everything, and further ones for calls that last. */
   readonly #channels = new Map<string, Channel[]>();
   readonly #options: ChannelOptions;
   readonly #credentials: () => ChannelCredentials;

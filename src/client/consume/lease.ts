@@ -41,7 +41,7 @@ export class Lease {
   #queuedBytes = 0;
   /** What comes before the queue. */
   #unpacked: BatchRecords[] = [];
-  /** Of the next record in the first unpacked batch. */
+  /** The position of the next record in the first unpacked batch. */
   #index = 0;
   readonly #reading = new AbortController();
   readonly #drained = new Wakeup();

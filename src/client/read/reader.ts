@@ -62,7 +62,7 @@ export class Page implements Iterable<LogRecord> {
   readonly nextPageToken: string;
   /** `limit`: there is more. `stream`: it ended at the newest record, or backward at the oldest. */
   readonly end: 'limit' | 'stream';
-  /** Of a topic; 1 for a stream. With more than one, the four numbers below are 0. */
+  /** A topic's shards; 1 for a stream. With more than one, the four numbers below are 0. */
   readonly shardCount: number;
   /** Positions of the stream at the time of the read. */
   readonly firstSeq: number;
@@ -70,7 +70,7 @@ export class Page implements Iterable<LogRecord> {
   readonly streamEpoch: number;
   /** The page shows the stream's partition as of this LSN, or newer: a `minLsn` for what is read next. */
   readonly appliedLsn: number;
-  /** Of an archive whose export has a filter: it has only the records that passed, as the filter wrote them. */
+  /** The filter of an archive's export. The archive has only the records that passed, as the filter wrote them. */
   readonly filter: string | undefined;
 
   constructor(response: ReadResponse, batches: readonly BatchRecords[], backward: boolean) {

@@ -27,7 +27,7 @@ export interface TailPage extends Iterable<LogRecord> {
   readonly recordCount: number;
   /** Continues behind this page, here or in a read. */
   readonly nextPageToken: string;
-  /** Of a topic; 1 for a stream. With more than one, the four numbers below are 0. */
+  /** A topic's shards; 1 for a stream. With more than one, the four numbers below are 0. */
   readonly shardCount: number;
   readonly firstSeq: number;
   readonly nextSeq: number;

@@ -17,7 +17,7 @@ interface Leader {
  */
 export class ClusterMap {
   #clusterId = '';
-  /** Of the table that addresses and slots are from. */
+  /** The version of the table that addresses and slots come from. */
   #tableVersion = 0;
   #addresses = new Map<number, string>();
   #slotPartitions: readonly number[] = [];

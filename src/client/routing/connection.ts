@@ -92,7 +92,7 @@ export class Connection {
   readonly #refresh: MapRefresh;
   readonly #asking = new Map<string, Promise<void>>();
   readonly #channels: Channels;
-  /** Of calls that are streams. */
+  /** The metadata with which each streaming call began. */
   readonly #sentWith = new WeakMap<object, Metadata>();
   /** Open calls that bring responses until somebody ends them. */
   readonly #serverStreams = new Set<ClientReadableStream<Buffer>>();

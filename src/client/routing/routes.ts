@@ -7,7 +7,7 @@ import type { Suspects } from './suspects.js';
 /** Where one attempt at a request goes. */
 export interface Route {
   readonly address: string;
-  /** Of the stream that the request is about; undefined when there is none, or it is not known. */
+  /** The partition of the request's stream; undefined when it has no stream, or the partition is not known. */
   readonly partition: number | undefined;
 }
 

@@ -18,7 +18,7 @@ export class Hit {
   readonly timeNanos: bigint;
   /** The record's value, or what `line_format` made of it. */
   readonly line: Buffer;
-  /** Of the source, with `topic`. */
+  /** The labels of the source, with `topic`. */
   readonly labels: Fields;
   /** The record's own, with `detected_level`. */
   readonly attributes: Fields;
@@ -87,7 +87,7 @@ export interface MetricResult extends Answer {
 export interface Source {
   readonly labels: Fields;
   readonly records: number;
-  /** Of their values. */
+  /** The size of their values. */
   readonly bytes: number;
 }
 

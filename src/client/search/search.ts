@@ -41,7 +41,7 @@ export interface QueryOptions extends ScopeOptions {
 export interface HitPageOptions extends QueryOptions {
   /** Newest first. */
   readonly reverse?: boolean | undefined;
-  /** Of a page, 100 by default; of `pages` and `hits`, all by default. */
+  /** A page has 100 hits by default. `pages` and `hits` have no limit by default. */
   readonly limit?: number | undefined;
   /** With the same query, topics, times and direction as before. */
   readonly pageToken?: string | undefined;
@@ -59,7 +59,7 @@ export interface MetricOptions extends QueryOptions {
 
 export interface QueryTailOptions extends Omit<ResumeOptions, 'deadlineMs'>, GapOptions {
   readonly topics?: readonly string[] | undefined;
-  /** Of a page of a query or of a tail. Without it: what is appended from now on. */
+  /** A page of a query or of a tail has this token. Without it, the tail has what is appended from now on. */
   readonly tailToken?: string | undefined;
 }
 

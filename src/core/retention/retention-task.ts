@@ -78,9 +78,9 @@ export class RetentionTask {
   readonly #deletedBatches: Counter;
   readonly #oldest: OldestBatches = new Map();
   #producersCheckedMs: number;
-  /** Of the round in progress; the first. */
+  /** The first failure of the round in progress. */
   #failure: LogboomError | undefined;
-  /** Of the wall clock, to the monotonic one. */
+  /** The offset of the wall clock from the monotonic one. */
   #clockOffsetMs: number;
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;

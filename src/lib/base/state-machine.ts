@@ -96,7 +96,7 @@ export interface LogicalView {
   ownerOf(lsn: Lsn, records: Uint8Array): Uint8Array;
 }
 
-/** Of a machine that stores no records and leaves nothing behind. */
+/** The view of a machine that stores no records and leaves nothing behind. */
 export const indexOnlyView: LogicalView = {
   isLive: () => true,
   recordsLsn: () => undefined,

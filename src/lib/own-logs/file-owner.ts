@@ -21,7 +21,7 @@ export async function findOwnFile(options: LogFileOptions): Promise<OwnFile> {
   if (file !== options.file) return { file };
 
   const claims = path.join(dir, `.${base}.owner`);
-  // Of two that start at once both append a claim, and the first line decides.
+  // When two start at once, both append a claim, and the first line decides.
   const firstClaim = async (): Promise<string> =>
     (await readFile(claims, { encoding: 'utf8', flag: 'a+' })).split('\n')[0] ?? '';
   if ((await firstClaim()) === '') await appendFile(claims, `${name}\n`);

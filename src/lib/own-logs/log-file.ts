@@ -24,7 +24,7 @@ const sendCharacters = 64 * 1024;
 interface Writer {
   readonly lines: Socket;
   readonly answers: Socket;
-  /** Of the queue's lines, how many it has been sent; `unsent` is the part of them that did not fit into the pipe yet. */
+  /** How many of the queue's lines it has been sent. `unsent` is the part of them that did not fit into the pipe yet. */
   sentLines: number;
   unsent: Buffer;
   unparsed: string;

@@ -6,7 +6,7 @@
 export interface LogFileOptions {
   /** Absolute. May contain `{name}`. */
   readonly file: string;
-  /** Of the node or agent. */
+  /** The name of the node or agent. */
   readonly name: string;
   readonly fileBytes: number;
   readonly fileAgeMs: number;

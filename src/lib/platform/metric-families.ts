@@ -118,7 +118,7 @@ export class NumberSeries implements MetricSeries {
 
 export class HistogramSeries implements MetricSeries {
   readonly #bounds: readonly number[];
-  /** Of each bucket alone; the last is of what is above all bounds. */
+  /** The counts are not cumulative. The last one counts what is above all bounds. */
   readonly #counts: Float64Array;
   #sum = 0;
   #count = 0;

@@ -5,7 +5,7 @@
 import * as fs from 'node:fs';
 import { reopen } from './second-descriptor.js';
 
-/** Of memory, place and length in the file alike; no disk asks for more. */
+/** The alignment of memory, file offset and length alike. No disk asks for more. */
 const blockBytes = 4096;
 /** What goes to the disk in one step. */
 const stagingBytes = 4 << 20;

@@ -71,7 +71,7 @@ export interface WorkerPoolOptions {
   readonly module: URL;
   readonly threads: number;
   readonly heapBytes: number;
-  /** Of one task. After it the task's thread is ended. */
+  /** The time that one task may take. After it the task's thread is ended. */
   readonly timeoutMs: number;
   /** A thread ends after so long without work; a minute when it is not set. */
   readonly idleMs?: number;

@@ -42,7 +42,7 @@ export function requireContentBytes(found: number, declared: number): void {
   if (found !== declared) throw new CompressionError(`the zstd frame declares ${declared} bytes and holds ${found}`);
 }
 
-/** Of a stored frame: a single segment, with its size in four bytes, without a checksum. */
+/** A stored frame is a single segment, with its size in four bytes and without a checksum. */
 const storedDescriptor = 0xa0;
 const storedHeaderBytes = 9;
 

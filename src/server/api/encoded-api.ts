@@ -23,7 +23,7 @@ export class EncodedApi {
     this.#services = services;
   }
 
-  /** Of the largest request; adapters refuse more. */
+  /** The size of the largest request. Adapters refuse larger ones. */
   get requestBytesMax(): number {
     return this.#services.requestBytesMax;
   }

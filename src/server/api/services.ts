@@ -55,7 +55,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
-  /** Of any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  /** Also finds the metadata's replica. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
   readonly cluster: ClusterAccess;
@@ -88,7 +88,7 @@ interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups
   readonly hasReplica: (partitionId: PartitionId) => boolean;
   /** An error of one append of a session, as its caller may see it. */
   readonly sessionError: (error: unknown) => LogboomError;
-  /** Of the largest encoded request. */
+  /** The size of the largest encoded request. */
   readonly requestBytesMax: number;
 }
 

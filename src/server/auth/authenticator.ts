@@ -14,7 +14,7 @@ import type { TokenEntry } from './tokens-file.js';
 export interface Caller {
   /** Tokens are off: nothing needs to be looked at, for everything is allowed. */
   readonly isUnlimited: boolean;
-  /** Of the token; undefined when tokens are off. */
+  /** The token's name; undefined when tokens are off. */
   readonly name?: string;
   /** Checks what the method requires. `stream`: or group, where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
   require(requirement: Requirement, stream: string): void;
@@ -51,9 +51,9 @@ export const openAuthenticator: Authenticator = { isOpen: true, refusalOf: () =>
 
 /** A refusal of the same reason is logged at most this often. */
 const logIntervalMs = 10_000;
-/** Of the streams that one session appends to; more are forgotten and looked up again. */
+/** How many of the streams that a session appends to it remembers. It looks the others up again. */
 const rememberedStreamsMax = 1000;
-/** Of a name that nobody has checked yet, in messages. */
+/** How much a message shows of a name that nobody has checked yet. */
 const shownNameMax = 300;
 
 export class TokenAuthenticator implements Authenticator {

@@ -131,12 +131,12 @@ export class NodeSecurity {
     return tlsCredentials(nodeCa ?? null, own.key, own.certificate);
   }
 
-  /** Of the certificates that are in force. */
+  /** What is wrong with the certificates that are in force. */
   get certificateProblems(): CertificateProblem[] {
     return [this.#grpc?.tls.problem, this.#link?.problem].filter((problem) => problem !== undefined);
   }
 
-  /** Of links; undefined: plain. */
+  /** Undefined when links are not encrypted. */
   get linkTls(): LinkTls | undefined {
     if (this.#link === undefined) return undefined;
     const current = (): LinkCertificates => this.#link as LinkCertificates;
@@ -351,5 +351,5 @@ function contextOf({ own, clientCa }: GrpcTls): SecureContextOptions {
   return { cert: own.certificate, key: own.key, ...(clientCa === undefined ? {} : { ca: clientCa }) };
 }
 
-/** Of `HOST:PORT`, brackets of IPv6 kept. */
+/** The host of `HOST:PORT`. An IPv6 address keeps its brackets. */
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));

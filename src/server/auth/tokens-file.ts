@@ -32,7 +32,7 @@ export interface StreamGrant {
 /** A token as the file has it. */
 export interface TokenEntry {
   readonly name: string;
-  /** Of the token's bytes, in lower-case hexadecimal digits. */
+  /** The hash of the token's bytes, in lower-case hexadecimal digits. */
   readonly sha256: string;
   /** Undefined: never. */
   readonly expiresUnixMs: number | undefined;

@@ -82,7 +82,7 @@ export function exposureViolations(configuration: Configuration, name: ListenerN
 
 const isTokenless = (name: ListenerName): name is 'syslog' | 'lumberjack' => name === 'syslog' || name === 'lumberjack';
 
-/** Of the listeners whose senders show no token. */
+/** Checks a listener whose senders show no token. */
 function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lumberjack'): Violation[] {
   const { security, syslog } = configuration;
   const found: Violation[] = [];

@@ -66,9 +66,9 @@ export interface ListenerSource {
   readonly listen: string;
   /** False keeps TCP plain although the agent has a certificate. */
   readonly tls?: boolean | undefined;
-  /** Of syslog. By default there is UDP unless TCP uses TLS. */
+  /** Only syslog has UDP. It is on by default, unless TCP uses TLS. */
   readonly udp?: boolean | undefined;
-  /** Of syslog, for times that name no zone. */
+  /** The zone of syslog times that name none. */
   readonly timeZone?: string | undefined;
 }
 

@@ -60,7 +60,7 @@ function syntaxProblem({ code, message }: YAMLError): string {
   return `${message.replaceAll(/\p{Cc}/gu, ' ').slice(0, 200)}; check the indentation, and quote values that have : or #`;
 }
 
-/** Of the field, or of the nearest one above it that the file has. */
+/** Where the field begins, or else the nearest field above it that the file has. */
 function offsetOf(document: Document.Parsed | undefined, path: FieldPath): number {
   let node: unknown = document?.contents;
   let offset = document?.contents?.range[0] ?? 0;

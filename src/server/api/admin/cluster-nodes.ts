@@ -15,7 +15,7 @@ export interface ClusterNodesParts {
   readonly remote: RemoteCalls;
   /** The newest table; undefined before there is one. */
   readonly state: () => ClusterState | undefined;
-  /** Of a partition without a replica here: the term in which it was last heard to be led. */
+  /** The term in which a partition without a replica here was last heard to have a leader. */
   readonly termOf: (partitionId: PartitionId) => number;
   /** Whether the peer connection to a node is up. */
   readonly isLinked: (nodeId: NodeId) => boolean;
@@ -41,7 +41,7 @@ export class ClusterNodes {
     this.#parts = parts;
   }
 
-  /** Of the newest table that this node has; 0 before it has one. */
+  /** The version of the newest table that this node has; 0 before it has one. */
   get tableVersion(): number {
     return this.#parts.state()?.tableVersion ?? 0;
   }

@@ -165,12 +165,12 @@ export class ClusterMethods {
     };
   }
 
-  /** Of the whole cluster. */
+  /** The partitions of the whole cluster. */
   get #partitionIds(): readonly PartitionId[] {
     return this.#parts.others.partitions.map(({ id }) => id);
   }
 
-  /** Of a partition without a known leader nothing is said. */
+  /** Empty for a partition without a known leader. */
   #leaderOf(partitionId: PartitionId): readonly messages.PartitionLeader[] {
     const { leaders, nodeFacts, partitions, others } = this.#parts;
     const replica = partitions.replicaOf(partitionId);
@@ -213,7 +213,7 @@ export class ClusterMethods {
     return { ...partition, replicas };
   }
 
-  /** Of a partition that has no replica here. */
+  /** Describes a partition that has no replica here. */
   #partitionWithout(id: number): PartitionAnswer {
     return { id, replicas: [], slotCount: this.#slotCounts.get(id) ?? 0, streamCount: 0 };
   }

@@ -70,7 +70,7 @@ export class VerifyMethod {
     const { leaders, nodes, local } = this.#parts;
     const partitionId = asPartitionId(request.partition);
     const here = async (): Promise<void> => local(request, sink, context);
-    // Of a partition that the cluster does not have, nobody would ever lead it.
+    // Nobody would ever lead a partition that the cluster does not have.
     if (context.isForwarded || !nodes.partitions.some(({ id }) => id === partitionId)) return here();
     const remote = (node: RemoteNode): Promise<void> => this.#send(node, request, sink, context);
     return leaders.run(partitionId, { signal: context.signal, isForwarded: false }, { local: here, remote });

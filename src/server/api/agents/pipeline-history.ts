@@ -7,7 +7,7 @@ import type { Edits, TableState } from '../streams/system-table.js';
 
 /** A value of the table, under the key `NAME/VERSION`. */
 export interface StoredVersion extends PipelineVersion {
-  /** Of the table before the change that made it: orders the versions of different pipelines. */
+  /** The table's revision before the change that made this version. It orders the versions of different pipelines. */
   readonly revision: number;
 }
 

@@ -76,7 +76,7 @@ export function withoutRepository(
       leader?.trimHolds.some(({ code }) => code === 'NO_REPOSITORY') ? [leader.nodeId] : [],
     ),
   );
-  // Of nodes that lead nothing, or send no codes, it is not known whether they have one.
+  // We cannot tell whether a node has one when it leads nothing, or sends no codes.
   const leading = new Set(
     leaders.flatMap((leader) =>
       leader === undefined || lacksCodes(leader.trimHolds, leader.trimHeldBecause) ? [] : [leader.nodeId],

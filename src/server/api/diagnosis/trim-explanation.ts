@@ -8,7 +8,7 @@ export interface TrimExplanation {
   /** Undefined without a leader: nobody decides then. */
   readonly leaderNode: number | undefined;
   readonly mode: string;
-  /** Of the group; the logs of single replicas may begin earlier. */
+  /** The group's trim point. The logs of single replicas may begin earlier. */
   readonly trimPoint: number;
   /** 0: none. */
   readonly archivedLsn: number;

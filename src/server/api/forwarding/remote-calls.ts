@@ -30,13 +30,13 @@ export interface ForwardedCall {
   readonly isIdempotent: boolean;
   /** Whether its answer is waited for also when another node has come to lead. */
   readonly outlivesLeadership: boolean;
-  /** Of a unary call: it waits for long, so many of its kind must not fill the connection that all calls share. */
+  /** Marks a unary call that waits long. Many such calls must not fill the connection that all calls share. */
   readonly isLasting?: boolean;
   readonly signal: AbortSignal;
   /** Milliseconds since the Unix epoch; Infinity when there is none. */
   readonly deadlineUnixMs: number;
   readonly authorization: string | undefined;
-  /** Of a stream that begins at once: how long its first message is waited for. An attempt to connect has no end of its own. */
+  /** How long a stream that begins at once may take to its first message. An attempt to connect has no time limit of its own. */
   readonly beginsWithinMs?: number;
 }
 
@@ -221,7 +221,7 @@ function limitReadAhead(stream: ClientReadableStream<Buffer>): void {
   if (state) state.highWaterMark = 1;
 }
 
-/** Of the words of grpc-js for a call that never got a connection, those of the system. */
+/** Takes the operating system's error out of what grpc-js says of a call that never got a connection. */
 function causeIn(details: string): string {
   return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
 }

@@ -26,7 +26,7 @@ export interface RoutedAppendsParts {
   readonly clock: Clock;
   readonly partitionOf: (stream: string) => PartitionId;
   readonly publicError: (error: unknown) => LogboomError;
-  /** Of the session. */
+  /** The session's credentials. */
   readonly authorization: string | undefined;
 }
 

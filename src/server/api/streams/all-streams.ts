@@ -15,7 +15,7 @@ export interface AllStreamsParts {
   readonly crc32: Crc32;
   readonly leaders: Leaders;
   readonly remote: RemoteCalls;
-  /** Of streams, without a replica here. */
+  /** The partitions of streams that have no replica here. */
   readonly elsewhere: () => readonly PartitionId[];
   /** Those of the replicas here. */
   readonly local: ListStreams;

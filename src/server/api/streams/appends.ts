@@ -45,7 +45,7 @@ export interface AppenderParts {
 
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
-/** Of checkpoints' changes that are verified in one turn of the event loop: a few milliseconds if all their keys are short. */
+/** The bytes of checkpoint changes that one turn of the event loop verifies. They take a few milliseconds if all keys are short. */
 const turnChangeBytes = 64 * 1024;
 
 export class Appender {

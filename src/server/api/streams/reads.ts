@@ -36,7 +36,7 @@ export interface ReaderParts {
 
 export interface PageSize {
   readonly records: number;
-  /** Of payloads. */
+  /** Only payloads count. */
   readonly bytes: number;
 }
 

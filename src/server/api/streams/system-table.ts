@@ -21,7 +21,7 @@ export interface TableEntries<Value> {
 
 /** The table after a whole number of changes. */
 export interface TableState<Entries> {
-  /** Of the stream; 0 while there is none. A restore gives another. */
+  /** The stream's epoch; 0 while there is no stream. A restore changes it. */
   readonly epoch: number;
   /** Grows with every change. */
   readonly revision: number;
@@ -34,7 +34,7 @@ export type Edits<Value> = ReadonlyMap<string, Value | undefined>;
 
 export interface SystemTableOptions<Entries> {
   readonly newEntries: () => Entries;
-  /** Of changes that wait for their append. */
+  /** How many changes may wait for their append. */
   readonly waitingMax: number;
 }
 
@@ -75,7 +75,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   readonly #confirmations: { last: Promise<void>; next?: Promise<void> | undefined } = { last: Promise.resolve() };
   #isWriting = false;
   #compaction: Compaction | undefined;
-  /** Of the stream, after the last compaction by this node. */
+  /** The size of the stream after this node last compacted it. */
   #compactedBytes = 0;
 
   constructor(name: SystemStream, parts: SystemStreamParts, options: SystemTableOptions<Entries>) {
@@ -89,7 +89,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     return this.#records.replica;
   }
 
-  /** Of the records of one change. */
+  /** The limit for the records of one change. */
   get changeBytesMax(): number {
     return this.#records.appendBytesMax;
   }

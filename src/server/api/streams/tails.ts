@@ -37,7 +37,7 @@ export interface TailsParts {
   readonly drain: AbortSignal;
 }
 
-/** Of a page, what does not keep its stored batches in memory. */
+/** The parts of a page that do not keep its stored batches in memory. */
 interface TailMessage extends Pick<Page, 'stream' | 'next' | 'end'> {
   readonly size: PageSize;
   readonly encoded: Buffer;
@@ -99,7 +99,7 @@ export class Tails {
       bounds.look(replica, minLsn, context, () => load(() => reader.readPage(replica.reader, request.stream, first)));
     let news: News | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
-    /** Of the read budget. */
+    /** Gives back the share of the read budget. */
     let release: (() => void) | undefined;
     // A function of its own, so that no message is held while the loop below waits.
     const sendNext = async (): Promise<Page['end'] | { readonly lacksBytes: number }> => {

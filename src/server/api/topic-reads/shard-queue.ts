@@ -67,7 +67,7 @@ export class ShardQueue {
     return this.#slices.at(-1);
   }
 
-  /** Of the slices that it holds. */
+  /** The size of the slices that the queue holds. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -77,7 +77,7 @@ export class ShardQueue {
     return this.#slices.length === 0 && !this.#hasUnread;
   }
 
-  /** Of its next record, or a time before that in reading order. Undefined when nothing is known. */
+  /** The time of the next record, or a time before it in reading order. Undefined when nothing is known. */
   get nextTimeMs(): number | undefined {
     return this.isDone ? undefined : (this.head?.appendTimeUnixMs ?? this.#nextTimeMs);
   }

@@ -33,7 +33,7 @@ const oneShard = readTopicResponse.encode({ shardCount: 1 });
 
 export class TopicReads {
   readonly #parts: TopicReadsParts;
-  /** Of pages that are being merged. Apart from the read budget, which they wait for while they hold this. */
+  /** Bounds the pages that are being merged. It is not the read budget, because they wait for that while they hold this. */
   readonly #merging: Semaphore;
 
   constructor(parts: TopicReadsParts) {

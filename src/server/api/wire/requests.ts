@@ -153,7 +153,7 @@ function readProducerPosition(reader: ProtobufReader): ProducerPosition {
 
 const noAppends: readonly Uint8Array[] = [];
 
-/** Of one message: what a turn of the event loop may take on beside everything else. */
+/** The appends in one message: as many as a turn of the event loop can take on beside its other work. */
 export const messageAppendsMax = 256;
 
 /** Refuses `appends` in it: its bytes may be forwarded as a message, and the leader would take them for that message's. */

@@ -6,7 +6,7 @@ import type { LogboomError } from '../../../lib/base/errors.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../../core/streams/index.js';
 
 const durabilityQuorumSynced = 1;
-/** Of every answer to a read. */
+/** Every answer to a read has this field. */
 const appliedLsnField = 15;
 const pageEnd = { limit: 1, stream: 2 } as const;
 
