@@ -3,7 +3,7 @@ import { encodingNamed } from '../../../lib/content/encoding.js';
 import type { CollectorParts } from '../common/parts.js';
 import type { Collector, Labels, Loss, SourceHandle } from '../common/source.js';
 import type { FileResources } from '../files/resources.js';
-import { ContainerOutput, missedDetail, outputIdOf } from './container-output.js';
+import { ContainerOutput, missedDetail, outputIdOf, reportUnreadable } from './container-output.js';
 import type { ContainerParts } from './container-output.js';
 import type { Container, ContainerEvents, ContainerFacts, Runtime } from './container.js';
 import { describeActor, Docker, dockerKeyPrefix } from './docker.js';
@@ -121,6 +121,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       seen: (container) => void (isDuplicate(container.key, container) || this.#onSeen(container)),
       removed: (key) => this.#onRemoved(key),
       missed: (facts, labels) => this.#onMissed(facts, labels),
+      unreadable: (labels, problem) => reportUnreadable(this.#parts, labels, problem),
       listed: (prefix, keys) => this.#onListed(prefix, keys),
     };
     const onProblem = (cause: string): void => logger.warn('container discovery failed', { cause });
@@ -259,11 +260,8 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     problem = pipeline && tracked.container.outputProblem,
   ): Promise<void> {
     const { container, output: former } = tracked;
-    if (problem !== undefined && problem !== tracked.problem) {
-      const labels = { ...this.#parts.labels, ...container.recordLabels };
-      this.#parts.logger.warn("A container's output is not read", { ...container.recordLabels, cause: problem });
-      this.#parts.registry.loss({ labels, cause: 'unreadable', bytes: 0, detail: problem });
-    }
+    if (problem !== undefined && problem !== tracked.problem)
+      reportUnreadable(this.#parts, container.recordLabels, problem);
     tracked.problem = problem;
     tracked.isUndecided = false;
     if (former && former.pipeline === pipeline) return;

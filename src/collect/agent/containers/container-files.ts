@@ -23,6 +23,7 @@ interface Place {
 
 interface View {
   readonly layers: readonly string[];
+  readonly adviceOnLayers?: string | undefined;
   /** Longest destination first. */
   readonly mounts: readonly (Mount & { readonly isVisible: boolean; readonly isDirect: boolean })[];
   /** The root of its process. It stays usable when the process has gone. */
@@ -53,10 +54,10 @@ export class ContainerFiles implements FileSystem {
   }
 
   /** One call at a time. */
-  async update({ layers, process, mounts }: ContainerLayout): Promise<void> {
+  async update({ layers, adviceOnLayers, process, mounts }: ContainerLayout): Promise<void> {
     const former = this.#view;
     const root = (process && (await openRoot(this.#hostRoot, process))) ?? former.root;
-    const bare: View = { layers, mounts: [], root, calls: new Set() };
+    const bare: View = { layers, adviceOnLayers, mounts: [], root, calls: new Set() };
     const hostRoot = await realpath(this.#hostRoot);
     // The runtime follows the links in a destination, and makes the directories that are missing.
     const mountPointOf = (at: string): Promise<string> =>
@@ -209,7 +210,8 @@ export class ContainerFiles implements FileSystem {
       return view.layers.map((layer) => ({ base: path.join(this.#hostRoot, layer), rest: real }));
     if (view.root) return [{ base: pathOf(view.root), rest: real }];
     if (this.isRemoved) throw absent(real);
-    throw failure('ESRCH', "it is reached only through the container's process, and the agent sees none");
+    const cause = "it is reached only through the container's process, and the agent sees none";
+    throw failure('ESRCH', mount || view.adviceOnLayers === undefined ? cause : `${cause}; ${view.adviceOnLayers}`);
   }
 }
 

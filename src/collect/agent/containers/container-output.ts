@@ -19,6 +19,7 @@ import type { FileSourceOptions } from '../files/file-source.js';
 import type { FileResources } from '../files/resources.js';
 import type { Watch } from '../files/watcher.js';
 import type { Container } from './container.js';
+import { danglingLinkProblem, followHostLinks, isMissing } from './host-links.js';
 import { encodeOrigin, noFiles, originOf, withOrigin } from './origin.js';
 import type { Origin } from './origin.js';
 
@@ -46,6 +47,13 @@ interface Log {
 export const outputIdOf = (containerKey: string): string => `container:${containerKey}`;
 export const missedDetail = 'the container was removed before its log could be opened';
 const replacedDetail = 'the pod was re-created and its earlier logs were deleted, perhaps with unread lines';
+const unreachedDetail = 'the log was behind a link that the agent could not follow, and was passed over';
+
+/** Its size is 0, because nothing is lost while the log is there. */
+export function reportUnreadable({ logger, registry, labels }: ContainerParts, own: Labels, problem: string): void {
+  logger.warn("A container's output is not read", { ...own, cause: problem });
+  registry.loss({ labels: { ...labels, ...own }, cause: 'unreadable', bytes: 0, detail: problem });
+}
 
 /** The stdout and stderr of a container, as one source: the kubelet's logs of its restarts are read one after the other. */
 export class ContainerOutput implements AgentSource {
@@ -56,7 +64,10 @@ export class ContainerOutput implements AgentSource {
   readonly #directory: string;
   /** By the number of the restart. Each holds its files open from the moment it is found. */
   readonly #logs = new Map<number, Log>();
+  /** Why the logs of some restarts are not found. Each is a link whose target has never been there. */
+  readonly #dangling = new Map<number, string>();
   #container: Container;
+  #hasRun: boolean;
   /** As they were when the first record was sent, since `context` goes by equal labels. */
   #ownLabels: Labels;
   #handle: SourceHandle | undefined;
@@ -75,11 +86,13 @@ export class ContainerOutput implements AgentSource {
     this.id = outputIdOf(container.key);
     this.#options = options;
     this.#container = container;
+    this.#hasRun = container.hasRun;
     this.#ownLabels = container.recordLabels;
     this.#directory = path.join(options.parts.hostRoot, container.logDirectory);
     for (const [restart, log] of former ? former.#logs : [])
       this.#open(restart, log.path, log.format, log.source, log.isGone);
-    if (container.logName !== undefined) this.#open(0, path.join(this.#directory, container.logName), 'docker');
+    for (const [restart, problem] of former ? former.#dangling : []) this.#dangling.set(restart, problem);
+    if (container.log) this.#open(0, path.join(this.#directory, container.log.name), container.log.format);
     else {
       const onEvent = (_name: string | undefined, isWrite: boolean): void => void (isWrite || this.search());
       this.#watch = options.parts.resources.watcher.watch(this.#directory, undefined, onEvent);
@@ -101,6 +114,7 @@ export class ContainerOutput implements AgentSource {
 
   update(container: Container): void {
     this.#container = container;
+    this.#hasRun ||= container.hasRun;
     for (const { source } of this.#logs.values()) {
       source.notice();
       if (!container.mayWrite) source.flush();
@@ -115,14 +129,12 @@ export class ContainerOutput implements AgentSource {
       for (const name of await readdir(this.#directory).catch(() => [])) {
         const restart = Number(/^(\d+)\.log(\.|$)/.exec(name)?.[1] ?? -1);
         if (restart < this.#firstNeeded || this.#logs.has(restart)) continue;
-        const own = this.#ownPath(restart);
-        // With cri-dockerd it is a link to Docker's log.
-        const target = await readlink(own).catch(() => '');
-        const base = path.isAbsolute(target) ? this.#options.parts.hostRoot : this.#directory;
-        const linked = target === '' ? own : path.join(base, target);
-        this.#open(restart, linked, target.endsWith('-json.log') ? 'docker' : 'cri');
+        const at = await this.#locate(restart);
+        this.#open(restart, at, at.endsWith('-json.log') ? 'docker' : 'cri');
         this.#handle?.wake();
       }
+      for (const restart of this.#dangling.keys())
+        if (this.#logs.get(restart)?.source.livePath !== undefined) this.#dangling.delete(restart);
     });
   }
 
@@ -156,7 +168,11 @@ export class ContainerOutput implements AgentSource {
     const outcome = current ? await current.log.source.read(out) : 'ended';
     if (outcome !== 'ended') return outcome;
     const labels = this.#labels();
+    const hasNoFile = !current || filesOf(this.checkpoint(), current.log.path).generations.length === 0;
+    const isUnreached = current !== undefined && hasNoFile && this.#dangling.has(current.restart);
     const next = Math.min(...[...this.#logs.keys()].filter((restart) => restart > (current?.restart ?? -1)));
+    if (isUnreached && (next < Infinity || isFinished))
+      out.loss({ labels, cause: 'deleted', bytes: 0, file: current.log.path, detail: unreachedDetail });
     if (next < Infinity) {
       const detail = `the kubelet deleted the logs of the restarts before number ${next} unread`;
       if (current && next > current.restart + 1) out.loss({ labels, cause: 'deleted', bytes: 0, detail });
@@ -166,8 +182,8 @@ export class ContainerOutput implements AgentSource {
     }
     // A log that is absent for long ends by itself, but its container may still be started.
     if (!isFinished) return 'idle';
-    if (current && this.#container.hasRun && filesOf(this.checkpoint(), current.log.path).generations.length === 0)
-      out.loss({ labels, cause: 'deleted', bytes: 0, file: current.log.path, detail: missedDetail });
+    if (this.#hasRun && hasNoFile && !isUnreached)
+      out.loss({ labels, cause: 'deleted', bytes: 0, file: current?.log.path, detail: missedDetail });
     return 'ended';
   }
 
@@ -183,6 +199,7 @@ export class ContainerOutput implements AgentSource {
     for (const [earlier, { source }] of this.#logs) {
       if (earlier >= restart) continue;
       this.#logs.delete(earlier);
+      this.#dangling.delete(earlier);
       source.stored(source.checkpoint());
       void source.close().catch(() => {});
     }
@@ -194,13 +211,12 @@ export class ContainerOutput implements AgentSource {
   status(): SourceStatus {
     const unread = [...this.#logs].filter(([restart]) => restart >= (this.#current?.restart ?? 0));
     const statuses = unread.map(([, { source }]) => source.status());
-    const isUnseen = this.#container.hasRun && !this.#isFinished && unread[0]?.[1].source.livePath === undefined;
-    const unseen = `there is no log in ${this.#directory}; an agent in a container needs that directory mounted`;
+    const isUnseen = !this.#isFinished && unread.every(([, { source }]) => source.livePath === undefined);
     return {
       pipeline: this.pipeline.name,
       labels: this.#labels(),
       unreadBytes: statuses.reduce((sum, { unreadBytes }) => sum + unreadBytes, 0),
-      problem: statuses.find(({ problem }) => problem)?.problem ?? (isUnseen ? unseen : undefined),
+      problem: statuses.find(({ problem }) => problem)?.problem ?? (isUnseen ? this.#whyUnseen() : undefined),
     };
   }
 
@@ -210,6 +226,34 @@ export class ContainerOutput implements AgentSource {
     this.#watch?.close();
     await Promise.all([...this.#logs.values()].map(({ source }) => source.close()));
     this.#options.onChange();
+  }
+
+  #whyUnseen(): string | undefined {
+    const dangling = this.#dangling.get(Math.max(...this.#logs.keys()));
+    if (dangling !== undefined || !this.#hasRun) return dangling;
+    const advice = this.#container.log
+      ? 'an agent in a container needs that directory mounted'
+      : 'a node that runs its pods in Docker needs the log driver json-file';
+    return `there is no log in ${this.#directory}; ${advice}`;
+  }
+
+  /** Where the agent finds the log of a restart. With cri-dockerd, the kubelet has only a link to Docker's log. */
+  async #locate(restart: number): Promise<string> {
+    const { parts } = this.#options;
+    const own = this.#ownPath(restart);
+    const target = await readlink(own).catch(() => undefined);
+    if (target === undefined) return own;
+    const linked = path.join(path.isAbsolute(target) ? parts.hostRoot : this.#directory, target);
+    if (!(await isMissing(linked))) return linked;
+    const link = path.join(this.#container.logDirectory, path.basename(own));
+    const real = await followHostLinks(parts.hostRoot, link);
+    const at = path.join(parts.hostRoot, real);
+    if (await isMissing(at)) {
+      const problem = danglingLinkProblem(parts.hostRoot, link, real);
+      this.#dangling.set(restart, problem);
+      reportUnreadable(parts, this.#ownLabels, problem);
+    }
+    return at;
   }
 
   #ownPath(restart: number): string {

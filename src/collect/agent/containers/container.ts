@@ -24,6 +24,8 @@ export interface Mount {
 export interface ContainerLayout {
   /** The directories of its overlay, the writable one first. Empty where the runtime does not tell. */
   readonly layers: readonly string[];
+  /** What to do where an engine hides the layers, though its users may count on them. */
+  readonly adviceOnLayers?: string | undefined;
   /** While it runs. Where the runtime tells no pid, the process is searched. */
   readonly process: { readonly containerId: string; readonly pid?: number } | undefined;
   readonly mounts: readonly Mount[];
@@ -35,11 +37,11 @@ export interface Container extends ContainerFacts {
   readonly recordLabels: Labels;
   /** The host's directory with its output. */
   readonly logDirectory: string;
-  /** The name of its one log there, in Docker's format. Undefined for the kubelet's, which has one for each restart. */
-  readonly logName: string | undefined;
+  /** Its one log there. Undefined for the kubelet's, which has one for each restart. */
+  readonly log: { readonly name: string; readonly format: 'docker' | 'cri' } | undefined;
   /** Why its output cannot be read. */
   readonly outputProblem: string | undefined;
-  /** It has been started, so it has a log. */
+  /** It is known to have been started, so it has a log. */
   readonly hasRun: boolean;
   /** False only when it is known that it writes nothing before it is started again. */
   readonly mayWrite: boolean;
@@ -54,6 +56,8 @@ export interface ContainerEvents {
   removed(key: string): void;
   /** It ran, and was gone before its output could be opened. */
   missed(facts: ContainerFacts, recordLabels: Labels): void;
+  /** The output of what these labels name cannot be found. */
+  unreadable(recordLabels: Labels, problem: string): void;
   /** A full list is through: a key with this prefix that is not among `keys` is gone. */
   listed(prefix: string, keys: ReadonlySet<string>): void;
 }

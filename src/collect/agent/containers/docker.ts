@@ -1,4 +1,4 @@
-/** Finds containers through the Docker Engine API: by its events, and by a full list now and then. */
+/** Finds containers through the Docker Engine API, which Podman has too: by its events, and by a full list now and then. */
 import { request } from 'node:http';
 import path from 'node:path';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -6,6 +6,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import type { Labels } from '../common/source.js';
 import type { Container, ContainerEvents, ContainerFacts, Runtime } from './container.js';
+import { withAdviceOnDenial } from './host-links.js';
 import { HttpStatusError, JsonApi, keepConnected } from '../../../lib/kubernetes/json-api.js';
 
 export const dockerKeyPrefix = 'docker:';
@@ -39,9 +40,17 @@ export interface DockerOptions {
   readonly onProblem: (problem: string) => void;
 }
 
+/** The last two are Podman's names for the two before them. */
 const filters = encodeURIComponent(
-  JSON.stringify({ type: ['container'], event: ['create', 'start', 'die', 'destroy'] }),
+  JSON.stringify({ type: ['container'], event: ['create', 'start', 'die', 'destroy', 'died', 'remove'] }),
 );
+/** Each list has Podman's own names after Docker's. */
+const statesBeforeStart = ['created', 'configured', 'initialized'];
+const statesAfterEnd = ['exited', 'dead', 'stopped'];
+
+const adviceOnLayers =
+  "this engine hides its containers' layers, as Docker's containerd image store does: write the files to a volume, " +
+  "or give the agent the host's /proc and CAP_SYS_PTRACE to read running containers";
 
 export class Docker implements Runtime {
   problem: string | undefined;
@@ -80,7 +89,8 @@ export class Docker implements Runtime {
 
   /** What the engine remembers of that time: its last 256 events, unless it was restarted. */
   async eventsBetween(sinceMs: number, untilMs: number): Promise<DockerEvent[]> {
-    const query = `since=${secondsOf(sinceMs)}&until=${secondsOf(untilMs)}&filters=${filters}`;
+    // Without `stream`, Podman may keep the answer open. Docker ignores it.
+    const query = `since=${secondsOf(sinceMs)}&until=${secondsOf(untilMs)}&stream=false&filters=${filters}`;
     const events: DockerEvent[] = [];
     for await (const event of await this.#api.stream<DockerEvent>(`/events?${query}`, this.#closing.signal))
       events.push(event);
@@ -94,7 +104,8 @@ export class Docker implements Runtime {
   }
 
   #report(error: Error | undefined): void {
-    const problem = error && `the Docker engine at ${this.#options.socket} cannot be queried: ${error.message}`;
+    const problem =
+      error && `the Docker engine at ${this.#options.socket} cannot be queried: ${withAdviceOnDenial(error)}`;
     if (problem !== undefined && problem !== this.problem) this.#options.onProblem(problem);
     this.problem = problem;
   }
@@ -123,7 +134,7 @@ export class Docker implements Runtime {
     this.#lastEventMs = timeNano / 1e6 + 0.001;
     const id = actor.ID;
     void this.#inOrder(id, async () => {
-      if (action === 'destroy') return this.#remove(id);
+      if (action === 'destroy' || action === 'remove') return this.#remove(id);
       if (action === 'start') this.#started.set(id, actor);
       if (!(await this.#inspect(id)) && action === 'start') this.#remove(id);
     }).catch(() => {
@@ -208,8 +219,13 @@ function containerOf(inspected: Inspected, dataDirectory: string): Container {
   const [facts, recordLabels] = describe(id, inspected.Name.replace(/^\//, ''), config.Image, config.Labels ?? {});
   const driver = host.LogConfig.Type;
   const { UpperDir: upper, LowerDir: lower } = inspected.GraphDriver?.Data ?? {};
+  const dockerLogName = `${id}-json.log`;
+  // LogPath is empty before Docker's first start, and the directory must be watched by then.
+  const logPath = inspected.LogPath || path.join(dataDirectory, 'containers', id, dockerLogName);
+  const logName = path.basename(logPath);
   const layout = {
     layers: upper ? [upper, ...(lower?.split(':') ?? [])] : [],
+    adviceOnLayers: upper ? undefined : adviceOnLayers,
     process: state.Pid ? { containerId: id, pid: state.Pid } : undefined,
     mounts: [
       ...(inspected.Mounts ?? []).map(({ Type: type, Source: source, Destination: destination }) => ({
@@ -230,15 +246,15 @@ function containerOf(inspected: Inspected, dataDirectory: string): Container {
     ),
     key: dockerKeyPrefix + id,
     recordLabels,
-    // LogPath is empty before the first start, and the directory must be watched by then.
-    logDirectory: inspected.LogPath ? path.dirname(inspected.LogPath) : path.join(dataDirectory, 'containers', id),
-    logName: `${id}-json.log`,
+    logDirectory: path.dirname(logPath),
+    // Podman reports json-file for its driver k8s-file, which writes the kubelet's format under another name.
+    log: { name: logName, format: logName === dockerLogName ? 'docker' : 'cri' },
     outputProblem:
-      driver === 'json-file'
+      driver === 'json-file' || driver === 'k8s-file'
         ? undefined
         : `its log driver is ${driver}, and only json-file can be read: run it with --log-driver json-file, or exclude it`,
-    hasRun: state.Status !== 'created',
-    mayWrite: state.Status !== 'exited' && state.Status !== 'dead',
+    hasRun: !statesBeforeStart.includes(state.Status),
+    mayWrite: !statesAfterEnd.includes(state.Status),
     layout,
   };
 }

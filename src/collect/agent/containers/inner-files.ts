@@ -36,7 +36,7 @@ export class InnerFiles {
   #rules = new Map<ContainersPipeline, FileRule>();
   #running = 0;
   #layout = '';
-  #mayWrite = true;
+  #showsProblems = true;
   readonly #work = new Semaphore(1);
   #onDrained: (() => void) | undefined;
 
@@ -61,14 +61,15 @@ export class InnerFiles {
   }
 
   problems(): string[] {
-    return this.#mayWrite ? this.#set.problems() : [];
+    return this.#showsProblems ? this.#set.problems() : [];
   }
 
   update({ layout, mayWrite }: Container, pipelines: readonly ContainersPipeline[]): Promise<void> {
     return this.#inOrder(async () => {
       const hasMoved = JSON.stringify(layout) !== this.#layout;
       this.#layout = JSON.stringify(layout);
-      this.#mayWrite = mayWrite;
+      // What a stopped container had in memory is gone, and nobody can mend that. Its hidden layers still hold their lines.
+      this.#showsProblems = mayWrite || layout.adviceOnLayers !== undefined;
       if (hasMoved) await this.#files.update(layout);
       this.#rules = new Map(
         pipelines.map((pipeline) => [pipeline, this.#rules.get(pipeline) ?? this.#ruleOf(pipeline)]),

@@ -1,10 +1,12 @@
 /** Finds containers by the kubelet's log directories, `NAMESPACE_POD_UID/CONTAINER`, and gives them their pod's metadata. */
+import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isAbsence } from '../../tailer/paths.js';
 import type { DirectoryWatcher, Watch } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
+import { danglingLinkProblem, followHostLinks, isMissing, withAdviceOnDenial } from './host-links.js';
 import { podIdOf, Pods } from './pods.js';
 import type { ApiServer, Pod } from './pods.js';
 
@@ -40,6 +42,8 @@ export class Kubelet implements Runtime {
   readonly #found = new Map<string, Found>();
   readonly #watches = new Map<string, Watch>();
   #scanProblem: string | undefined;
+  /** Why directories that are links cannot be listed, by the name of their pod's directory. */
+  #linkProblems = new Map<string, string>();
   readonly #scans = new Semaphore(1);
   #isScanQueued = false;
   #timer: NodeJS.Timeout | undefined;
@@ -51,7 +55,7 @@ export class Kubelet implements Runtime {
   }
 
   get problem(): string | undefined {
-    return this.#scanProblem ?? this.#pods?.problem;
+    return this.#scanProblem ?? [...this.#linkProblems.values()][0] ?? this.#pods?.problem;
   }
 
   async start(): Promise<void> {
@@ -75,7 +79,7 @@ export class Kubelet implements Runtime {
         await this.#scan();
         this.#scanProblem = undefined;
       } catch (error) {
-        const problem = `the pods' logs cannot be listed: ${(error as Error).message}`;
+        const problem = `the pods' logs cannot be listed: ${withAdviceOnDenial(error as Error)}`;
         if (problem !== this.#scanProblem) this.#options.onProblem(problem);
         this.#scanProblem = problem;
       }
@@ -87,7 +91,7 @@ export class Kubelet implements Runtime {
     const { hostRoot, logDirectory, events } = this.#options;
     const watched = new Set<string>();
     // The watch comes before the list, so that nothing falls between them.
-    const directoriesIn = async (directory: string): Promise<string[]> => {
+    const directoriesIn = async (directory: string): Promise<Dirent[]> => {
       const at = path.join(hostRoot, directory);
       watched.add(at);
       if (this.#watches.has(at)) this.#watches.get(at)?.renew();
@@ -96,25 +100,37 @@ export class Kubelet implements Runtime {
           at,
           this.#options.watcher.watch(at, undefined, () => void this.#scanSoon()),
         );
-      return (await readdir(at, { withFileTypes: true })).filter((entry) => !entry.isFile()).map(({ name }) => name);
+      return (await readdir(at, { withFileTypes: true })).filter((entry) => !entry.isFile());
     };
+    const placeOf = async (above: string, entry: Dirent): Promise<string> => {
+      const at = path.join(above, entry.name);
+      return entry.isSymbolicLink() && (await isMissing(path.join(hostRoot, at))) ? followHostLinks(hostRoot, at) : at;
+    };
+    const linkProblems = new Map<string, string>();
     const keys = new Set<string>();
     let failure: Error | undefined;
-    for (const podDirectory of await directoriesIn(logDirectory)) {
+    for (const podEntry of await directoriesIn(logDirectory)) {
+      const podDirectory = podEntry.name;
       const [namespace, podName, uid, ...rest] = podDirectory.split('_');
       if (!namespace || !podName || !uid || rest.length > 0) continue;
-      const names = await directoriesIn(path.join(logDirectory, podDirectory)).catch((error: Error) => {
+      const [given, podPlace] = [path.join(logDirectory, podDirectory), await placeOf(logDirectory, podEntry)];
+      const entries = await directoriesIn(podPlace).catch((error: Error) => {
         if (!isAbsence(error)) failure = error;
+        else if (podPlace !== given) linkProblems.set(podDirectory, danglingLinkProblem(hostRoot, given, podPlace));
         return [];
       });
-      for (const name of names) {
+      for (const entry of entries) {
+        const { name } = entry;
         const key = `${podKeyPrefix}${podDirectory}/${name}`;
-        const directory = path.join(logDirectory, podDirectory, name);
+        const directory = await placeOf(podPlace, entry);
+        if (entry.isSymbolicLink() && (await isMissing(path.join(hostRoot, directory))))
+          linkProblems.set(podDirectory, danglingLinkProblem(hostRoot, path.join(given, name), directory));
         keys.add(key);
         if (!this.#found.has(key))
           this.#found.set(key, { namespace, podName, uid, name, directory, foundAtMs: performance.now() });
       }
     }
+    this.#tellOfLinks(linkProblems);
     // A directory that cannot be listed is not gone.
     if (failure) throw failure;
 
@@ -133,6 +149,15 @@ export class Kubelet implements Runtime {
     this.#pods?.prune(new Set([...this.#found.values()].map(podIdOf)));
     events.listed(podKeyPrefix, keys);
     if ([...this.#found.values()].some((found) => this.#isOverdue(found))) this.#pods?.listAgain();
+  }
+
+  #tellOfLinks(problems: Map<string, string>): void {
+    for (const [podDirectory, problem] of problems) {
+      if (this.#linkProblems.has(podDirectory)) continue;
+      const [namespace = '', pod = ''] = podDirectory.split('_');
+      this.#options.events.unreadable({ namespace, pod }, problem);
+    }
+    this.#linkProblems = problems;
   }
 
   #isOverdue({ announced, foundAtMs }: Found): boolean {
@@ -162,9 +187,9 @@ export class Kubelet implements Runtime {
       // No container_id: each restart has another, and the labels of a source must stay the same.
       recordLabels: { container: name, pod: podName, namespace, ...(image ? { image } : {}) },
       logDirectory: directory,
-      logName: undefined,
+      log: undefined,
       outputProblem: undefined,
-      hasRun: false,
+      hasRun: runningId !== undefined,
       mayWrite: pod?.isOver !== true,
       layout: { layers: [], process: runningId === undefined ? undefined : { containerId: runningId }, mounts },
     };

@@ -24,7 +24,11 @@ export interface RuntimeAddresses {
   readonly apiServer: ApiServer | undefined;
 }
 
-const usual = { dockerSocket: '/var/run/docker.sock', podLogDirectory: '/var/log/pods' };
+const usual = {
+  dockerSocket: '/var/run/docker.sock',
+  podmanSocket: '/run/podman/podman.sock',
+  podLogDirectory: '/var/log/pods',
+};
 
 /** @throws Error when there is no runtime, or the API server cannot be used */
 export function findRuntimes(
@@ -34,11 +38,11 @@ export function findRuntimes(
 ): RuntimeAddresses {
   let { dockerSocket, podLogDirectory } = options;
   if (dockerSocket === undefined && podLogDirectory === undefined) {
-    if (exists(usual.dockerSocket)) dockerSocket = usual.dockerSocket;
+    dockerSocket = [usual.dockerSocket, usual.podmanSocket].find((at) => exists(at));
     if (exists(path.join(options.hostRoot ?? '/', usual.podLogDirectory))) podLogDirectory = usual.podLogDirectory;
     if (dockerSocket === undefined && podLogDirectory === undefined)
       throw new Error(
-        `neither ${usual.dockerSocket} nor ${usual.podLogDirectory} exists; set containers.dockerSocket or containers.podLogDirectory`,
+        `neither ${usual.dockerSocket} nor ${usual.podLogDirectory} exists; set containers.dockerSocket or containers.podLogDirectory, or for Podman start podman.socket`,
       );
   }
   const { nodeName } = options;

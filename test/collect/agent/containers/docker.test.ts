@@ -231,3 +231,34 @@ describe("Docker containers' output", () => {
     await expect.poll(agent.routed).toEqual(['own line']);
   });
 });
+
+describe("Podman containers' output", () => {
+  test("is read in the kubelet's format, to its last piece, and forgotten when the container is removed", async () => {
+    const { engine, agent } = await withEngine(never);
+    engine.isPodman = true;
+    await agent.start(await pipelineTo('all'));
+    const app = engine.run('app');
+    const pieces = ['stdout P one ', 'stderr F error', 'stdout F two', 'stdout P prompt> '];
+    appendFileSync(app.log, pieces.map((piece) => `2025-01-01T01:00:00.123456789+01:00 ${piece}\n`).join(''));
+    engine.stop(app);
+    await expect.poll(agent.texts).toEqual(['error', 'one two', 'prompt> ']);
+    expect(agent.problems()).toEqual([]);
+    engine.remove(app);
+    await expect.poll(agent.remembered).toEqual([]);
+    expect(agent.registry.losses).toEqual([]);
+  });
+
+  test('of a container that came and went while the agent was down is in the ledger', async () => {
+    const { engine, agent } = await withEngine();
+    engine.isPodman = true;
+    const pipeline = await pipelineTo('all');
+    await agent.start(pipeline);
+    await expect.poll(() => agent.registry.checkpoints.size).toBe(1);
+    await agent.kill();
+    engine.remove(engine.run('meanwhile'));
+    const removedAtMs = Date.now();
+    await expect.poll(() => Date.now()).toBeGreaterThan(removedAtMs + 1);
+    await agent.start(pipeline);
+    await expect.poll(() => agent.registry.losses).toMatchObject([{ labels: { container: 'meanwhile' } }]);
+  });
+});

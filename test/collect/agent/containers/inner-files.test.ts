@@ -69,6 +69,22 @@ describe('files inside a container', () => {
     ]);
   });
 
+  test('that an engine hides in a stopped container are a problem and in the ledger, and its volumes are read', async () => {
+    const { host, engine, agent } = await withEngine();
+    engine.hidesLayers = true;
+    put(host, 'volume/app.log', 'mounted\n');
+    const app = engine.run('app', { mounts: [bind('/volume', '/data')] });
+    put(app.upper, 'logs/app.log', 'hidden\n');
+    engine.stop(app);
+    await agent.start(await pipelineTo('t', { paths: ['/logs/*.log', '/data/*.log'] }));
+    await expect.poll(agent.texts).toEqual(['mounted']);
+    const advice = expect.stringMatching(/\/logs.*containerd image store.*volume/) as string;
+    await expect.poll(agent.problems).toEqual([advice]);
+    expect(agent.registry.losses).toMatchObject([
+      { cause: 'unreadable', labels: { container: 'app' }, detail: advice },
+    ]);
+  });
+
   test('that vanished while the agent was down give their unfinished record, and are forgotten', async () => {
     const { engine, agent } = await withEngine();
     const app = engine.run('app');

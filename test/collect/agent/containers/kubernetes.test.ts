@@ -243,6 +243,88 @@ describe("pods' output", () => {
   });
 });
 
+describe("pods' logs that are links", () => {
+  const dockerLog = '/var/lib/docker/containers/abc/abc-json.log';
+
+  async function withLinks() {
+    const node = await withNode(0, false);
+    const onHost = (at: string): string => {
+      mkdirSync(path.dirname(path.join(node.host, at)), { recursive: true });
+      return path.join(node.host, at);
+    };
+    const link = (at: string, target: string): void => symlinkSync(target, onHost(at));
+    const put = (at: string, content: string): void => appendFileSync(onHost(at), content);
+    return { ...node, link, put };
+  }
+
+  test('name the directory to mount, and are read from their beginning once it is there', async () => {
+    const { host, agent, link, put, remove } = await withLinks();
+    link('/pods/shop_pod-a_a/app/0.log', dockerLog);
+    await agent.start(await pipelineTo('all'));
+    const advice = expect.stringContaining(`mounted at ${host}/var/lib/docker/containers `) as string;
+    await expect.poll(agent.problems).toEqual([advice]);
+    expect(agent.logged).toContainEqual([expect.any(String), expect.objectContaining({ cause: advice })]);
+
+    put(dockerLog, dockerLine('first\n'));
+    await expect.poll(agent.texts).toEqual(['first']);
+    expect(agent.problems()).toEqual([]);
+    remove('a');
+    await expect.poll(agent.remembered).toEqual([]);
+    expect(agent.registry.losses).toMatchObject([{ cause: 'unreadable', labels: { pod: 'pod-a' }, detail: advice }]);
+  });
+
+  test('are lost in the ledger, each of them, when the container restarts and the pod goes', async () => {
+    const { agent, link, remove } = await withLinks();
+    const lost = (): unknown[] =>
+      agent.registry.losses.flatMap(({ cause, file = '' }) => (cause === 'deleted' ? path.basename(file) : []));
+    link('/pods/shop_pod-a_a/app/0.log', dockerLog);
+    link('/pods/shop_pod-a_a/app/1.log', dockerLog.replaceAll('abc', 'def'));
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(lost).toEqual(['abc-json.log']);
+    remove('a');
+    await expect.poll(lost).toEqual(['abc-json.log', 'def-json.log']);
+  });
+
+  test("are followed on the host through further links, and where a pod's or a container's directory is one", async () => {
+    const { agent, link, put } = await withLinks();
+    link('/pods/shop_pod-a_a/app/0.log', dockerLog);
+    link('/var/lib/docker', '/disk/docker');
+    put('/disk/docker/containers/abc/abc-json.log', dockerLine('a\n'));
+    link('/pods/shop_pod-b_b', '/disk/b');
+    put('/disk/b/app/0.log', cri('b'));
+    link('/pods/shop_pod-c_c/app', '/disk/c');
+    put('/disk/c/0.log', cri('c'));
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.routed).toEqual(['all a', 'all b', 'all c']);
+    expect([agent.problems(), agent.registry.losses]).toEqual([[], []]);
+  });
+
+  test.each([
+    ['/pods/shop_pod-a_a', '/disk/a/app/0.log'],
+    ['/pods/shop_pod-a_a/app', '/disk/a/0.log'],
+  ])('are a problem while the directory %s leads nowhere', async (directory, log) => {
+    const { agent, link, put } = await withLinks();
+    link(directory, '/disk/a');
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.problems).toEqual([expect.stringContaining(`${directory} is a link to /disk/a`)]);
+    put(log, cri('line'));
+    await expect.poll(agent.texts).toEqual(['line']);
+    await expect.poll(agent.problems).toEqual([]);
+    expect(agent.registry.losses).toMatchObject([{ cause: 'unreadable', labels: { pod: 'pod-a' } }]);
+  });
+
+  test('are a problem, and lost in the ledger, when Docker has no file for a running container to link to', async () => {
+    const { api, agent, write, remove } = await withNode();
+    const containerStatuses = [{ name: 'app', containerID: 'docker://c1', state: { running: {} } }];
+    api.put({ ...podOf('a'), status: { containerStatuses } });
+    write('a', 'other', '');
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.problems).toEqual([expect.stringContaining('json-file')]);
+    remove('a');
+    await expect.poll(() => agent.registry.losses).toMatchObject([{ cause: 'deleted', labels: { pod: 'pod-a' } }]);
+  });
+});
+
 test("files in a pod are read from its emptyDir and through its process, but not through a helper with the host's root", async (context) => {
   needsLinux(context, 'opening files through /proc/self/fd');
   const { host, api, agent, write } = await withNode();

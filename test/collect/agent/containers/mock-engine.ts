@@ -33,12 +33,17 @@ export class MockEngine {
   readonly socket: string;
   /** No events are sent or remembered. */
   isSilent = false;
+  /** It has Podman's files and its names for events and states. */
+  isPodman = false;
+  /** It names no layers, as with Docker's containerd image store. */
+  hidesLayers = false;
   lists = 0;
   subscriptions = 0;
   readonly #hostRoot: string;
   readonly #containers = new Map<string, MockContainer>();
-  readonly #events: { timeNano: number }[] = [];
-  readonly #followers = new Set<ServerResponse>();
+  readonly #events: { Action: string; timeNano: number }[] = [];
+  /** With the actions that each has asked for. */
+  readonly #followers = new Map<ServerResponse, readonly string[]>();
   #server: Server | undefined;
   #created = 0;
 
@@ -64,7 +69,9 @@ export class MockEngine {
   create(name: string, options: MockContainerOptions = {}): MockContainer {
     const id = createHash('sha256').update(`${this.#created++}`).digest('hex');
     const at = (...names: string[]): string => path.join(this.#hostRoot, 'docker', ...names);
-    const log = at('containers', id, `${id}-json.log`);
+    const log = this.isPodman
+      ? at('overlay-containers', id, 'userdata', 'ctr.log')
+      : at('containers', id, `${id}-json.log`);
     const container = { ...options, id, name, status: 'created', log, upper: at(id, 'diff'), lower: at(id, 'image') };
     for (const directory of [path.dirname(log), container.upper, container.lower])
       mkdirSync(directory, { recursive: true });
@@ -90,7 +97,7 @@ export class MockEngine {
   }
 
   stop(container: MockContainer): void {
-    container.status = 'exited';
+    container.status = this.isPodman ? 'stopped' : 'exited';
     this.#emit('die', container);
   }
 
@@ -98,7 +105,7 @@ export class MockEngine {
     if (container.status === 'running') this.stop(container);
     for (const inside of [container.log, container.upper]) rmSync(path.dirname(inside), { recursive: true });
     this.#containers.delete(container.id);
-    this.#emit('destroy', container);
+    this.#emit(this.isPodman ? 'remove' : 'destroy', container);
   }
 
   #emit(action: string, { id, name, labels }: MockContainer): void {
@@ -107,7 +114,8 @@ export class MockEngine {
     const timeNano = Math.max((Date.now() + 0.5) * 1e6, (this.#events.at(-1)?.timeNano ?? 0) + 5000);
     const event = { Type: 'container', Action: action, Actor: actor, timeNano };
     this.#events.push(event);
-    for (const follower of this.#followers) follower.write(`${JSON.stringify(event)}\n`);
+    for (const [follower, actions] of this.#followers)
+      if (actions.includes(action)) follower.write(`${JSON.stringify(event)}\n`);
   }
 
   #answer({ pathname, searchParams }: URL, response: ServerResponse): void {
@@ -118,13 +126,18 @@ export class MockEngine {
       return json([...this.#containers.values()].map(({ id, status }) => ({ Id: id, State: status })));
     if (pathname === '/events') {
       const nanosOf = (name: string): number => Number(searchParams.get(name) ?? Infinity) * 1e9;
+      const { event: actions } = JSON.parse(searchParams.get('filters')!) as { event: string[] };
       response.flushHeaders();
       for (const event of this.#events)
-        if (event.timeNano >= nanosOf('since') && event.timeNano <= nanosOf('until'))
+        if (actions.includes(event.Action) && event.timeNano >= nanosOf('since') && event.timeNano <= nanosOf('until'))
           response.write(`${JSON.stringify(event)}\n`);
-      if (searchParams.has('until')) return void response.end();
+      if (this.isPodman ? searchParams.get('stream') === 'false' : searchParams.has('until'))
+        return void response.end();
       this.subscriptions += 1;
-      this.#followers.add(response.on('close', () => this.#followers.delete(response)));
+      this.#followers.set(
+        response.on('close', () => this.#followers.delete(response)),
+        actions,
+      );
       return;
     }
     const container = this.#containers.get(pathname.split('/')[2] ?? '');
@@ -134,11 +147,13 @@ export class MockEngine {
     json({
       Id: container.id,
       Name: `/${container.name}`,
-      LogPath: container.status === 'created' || container.driver ? '' : onHost(container.log),
+      LogPath: (container.status === 'created' && !this.isPodman) || container.driver ? '' : onHost(container.log),
       State: { Status: container.status, Pid: 0 },
       Config: { Image: 'app:1', Env: container.env ?? null, Labels: container.labels ?? {} },
       HostConfig: { LogConfig: { Type: container.driver ?? 'json-file' } },
-      GraphDriver: { Data: { UpperDir: onHost(container.upper), LowerDir: onHost(container.lower) } },
+      GraphDriver: this.hidesLayers
+        ? undefined
+        : { Data: { UpperDir: onHost(container.upper), LowerDir: onHost(container.lower) } },
       Mounts: container.mounts ?? [],
     });
   }

@@ -68,6 +68,11 @@ export class TestAgent {
   /** The sources of containers that have a checkpoint. */
   readonly remembered = (): string[] =>
     [...this.registry.checkpoints.keys()].filter((id) => id !== 'containers:docker');
+  /** Those of the collector and of its sources. */
+  readonly problems = (): string[] => [
+    ...this.collector.problems(),
+    ...this.registry.sources.flatMap((source) => source.status().problem ?? []),
+  ];
   readonly unreadBytes = (): number =>
     this.registry.sources.reduce((sum, source) => sum + source.status().unreadBytes, 0);
 }
