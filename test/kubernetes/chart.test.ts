@@ -246,6 +246,62 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(await topicsWith({ operator: { enabled: true } })).toEqual(['web']);
   });
 
+  const podOf = (chart: Chart, kind: string, name: string): object =>
+    objectOf<Workload>(chart, kind, name).spec.template.spec;
+
+  test("the agent has Docker's logs, to which a pod's log may be a link, once and read-only", async () => {
+    const mountPath = '/host/var/lib/docker/containers';
+    const mountsOf = (chart: Chart): unknown =>
+      objectOf<Workload>(chart, 'DaemonSet', 'logboom-agent').spec.template.spec.containers[0]?.volumeMounts?.filter(
+        (mount) => mount.mountPath === mountPath,
+      );
+    expect(mountsOf(await byDefault())).toMatchObject([{ readOnly: true }]);
+    const own = { name: 'own', mountPath };
+    expect(mountsOf(await renderChart({ ...ownTls, agent: { extraVolumeMounts: [own] } }))).toEqual([own]);
+  });
+
+  test("the agent's security contexts take additions, such as a type for SELinux", async () => {
+    const podSecurityContext = { seLinuxOptions: { type: 'spc_t' } };
+    const securityContext = { readOnlyRootFilesystem: false, capabilities: { add: ['SYS_PTRACE'] } };
+    const chart = await renderChart({ ...ownTls, agent: { podSecurityContext, securityContext } });
+    expect(podOf(chart, 'DaemonSet', 'logboom-agent')).toMatchObject({
+      securityContext: { runAsUser: 0, ...podSecurityContext },
+      containers: [
+        { securityContext: { readOnlyRootFilesystem: false, capabilities: { add: ['SYS_PTRACE'], drop: ['ALL'] } } },
+      ],
+    });
+    expect(namesOf(chart, 'SecurityContextConstraints')).toEqual([]);
+  });
+
+  test('on OpenShift only the agent names a user, and has constraints that admit it', async () => {
+    const chart = await renderChart({ ...ownTls, openShift: true, operator: { enabled: true } });
+    const others = { StatefulSet: 'logboom', Deployment: 'logboom-operator', Job: 'logboom-scale-down' };
+    for (const [kind, name] of Object.entries(others))
+      expect(podOf(chart, kind, name)).toHaveProperty('securityContext', {
+        runAsNonRoot: true,
+        fsGroupChangePolicy: 'OnRootMismatch',
+        seccompProfile: { type: 'RuntimeDefault' },
+      });
+    // Only the image's user may enter the image's working directory, unless a volume covers it.
+    expect(podOf(chart, 'StatefulSet', 'logboom')).toMatchObject({ initContainers: [{ workingDir: '/' }] });
+    expect(podOf(chart, 'Job', 'logboom-scale-down')).toMatchObject({ containers: [{ workingDir: '/' }] });
+    expect(podOf(chart, 'DaemonSet', 'logboom-agent')).toMatchObject({
+      serviceAccountName: 'logboom-agent',
+      securityContext: { runAsUser: 0, seLinuxOptions: { type: 'spc_t' } },
+    });
+    expect(objectOf(chart, 'SecurityContextConstraints', 'logs.logboom-agent')).toMatchObject({
+      users: ['system:serviceaccount:logs:logboom-agent'],
+      allowHostDirVolumePlugin: true,
+      allowPrivilegedContainer: false,
+      allowedCapabilities: [],
+      volumes: expect.arrayContaining(['configMap', 'hostPath', 'projected']) as string[],
+    });
+  });
+
+  test('it takes `enabled`, which a chart that depends on it passes down', async () => {
+    expect(namesOf(await renderChart({ ...ownTls, enabled: true }), 'StatefulSet')).toEqual(['logboom']);
+  });
+
   const limitedTo = (memory: string | number): object => ({ ...ownTls, server: { resources: { limits: { memory } } } });
 
   test.each(['1023Mi', '0.5Gi', '1G', '2048m', 2 ** 29])('a memory limit of %s is refused', async (memory) => {

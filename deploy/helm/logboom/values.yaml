@@ -12,6 +12,9 @@ image:
 fullnameOverride: ''
 clusterDomain: cluster.local
 
+# true leaves the servers' user ids to OpenShift, and gives the agents SecurityContextConstraints and the SELinux type spc_t.
+openShift: false
+
 # false turns off TLS and tokens: whoever reaches a pod can then read, change and delete everything.
 secure: true
 
@@ -87,7 +90,6 @@ server:
   serviceAccountAnnotations: {}
   podAnnotations: {}
   podLabels: {}
-  # On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
   podSecurityContext:
     runAsNonRoot: true
     runAsUser: 1000
@@ -119,7 +121,13 @@ agent:
   config: {}
   # On the node.
   podLogDirectory: /var/log/pods
+  # Where links in podLogDirectory lead, as on nodes that run their pods in Docker. A node that lacks one gets it empty.
+  linkedLogDirectories: [/var/lib/docker/containers]
   stateDirectory: /var/lib/logboom-agent
+  # Added to the pod's, which runs as root. Nodes that enforce SELinux need seLinuxOptions: { type: spc_t }.
+  podSecurityContext: {}
+  # Added to the container's, which has no capability.
+  securityContext: {}
   resources:
     requests:
       cpu: 50m

@@ -176,3 +176,12 @@ resources:
           name: kube-root-ca.crt
           items: [{ key: ca.crt, path: ca.crt }]
 {{- end -}}
+
+{{/* For all pods but the agents'. OpenShift gives each namespace its own range of ids, and refuses others. */}}
+{{- define "logboom.podSecurityContext" -}}
+{{- $context := .Values.server.podSecurityContext -}}
+{{- if .Values.openShift -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+{{- toJson $context -}}
+{{- end -}}

@@ -2,6 +2,18 @@
 {{- $name := printf "%s-agent" (include "logboom.name" .) }}
 {{- $agent := .Values.agent }}
 {{- $settings := include "logboom.agentSettings" . }}
+{{- /* Only root may read the pods' logs. It owns them, so it needs no capability. */}}
+{{- $podContext := dict "runAsUser" 0 "runAsGroup" 0 "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if .Values.openShift }}
+{{- $_ := set $podContext "seLinuxOptions" (dict "type" "spc_t") }}
+{{- end }}
+{{- $podContext = mustMergeOverwrite $podContext (deepCopy ($agent.podSecurityContext | default dict)) }}
+{{- $container := mustMergeOverwrite (include "logboom.container" . | fromYaml) (dict "securityContext" (deepCopy ($agent.securityContext | default dict))) }}
+{{- /* A pod may not have two mounts at one path, and extraVolumeMounts may have this one. */}}
+{{- $linked := $agent.linkedLogDirectories | default list | uniq }}
+{{- range $agent.extraVolumeMounts }}
+{{- $linked = without $linked (clean .mountPath | trimPrefix "/host") }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -16,6 +28,31 @@ metadata:
   {{- include "logboom.metadata" (list . "agent" "-agent") | nindent 2 }}
 ---
 {{ include "logboom.clusterRole" (list . "agent" "-agent" "pods" (list "list" "watch")) }}
+{{- if .Values.openShift }}
+---
+apiVersion: security.openshift.io/v1
+kind: SecurityContextConstraints
+metadata:
+  name: {{ printf "%s.%s" .Release.Namespace $name | quote }}
+  labels:
+    {{- include "logboom.labels" (list . "agent") | nindent 4 }}
+users: [{{ printf "system:serviceaccount:%s:%s" .Release.Namespace $name | quote }}]
+allowHostDirVolumePlugin: true
+allowHostIPC: false
+allowHostNetwork: false
+allowHostPID: false
+allowHostPorts: false
+allowPrivilegedContainer: {{ dig "privileged" false $container.securityContext }}
+allowPrivilegeEscalation: {{ $container.securityContext.allowPrivilegeEscalation }}
+allowedCapabilities: {{ dig "capabilities" "add" list $container.securityContext | toJson }}
+readOnlyRootFilesystem: {{ $container.securityContext.readOnlyRootFilesystem }}
+runAsUser: { type: RunAsAny }
+seLinuxContext: { type: RunAsAny }
+fsGroup: { type: RunAsAny }
+supplementalGroups: { type: RunAsAny }
+seccompProfiles: [runtime/default]
+volumes: [configMap, downwardAPI, emptyDir, hostPath, persistentVolumeClaim, projected, secret]
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -35,14 +72,10 @@ spec:
     spec:
       {{- include "logboom.pod" (list . $agent) | nindent 6 }}
       serviceAccountName: {{ $name }}
-      # Only root may read the pods' logs. It owns them, so it needs no capability.
-      securityContext:
-        runAsUser: 0
-        runAsGroup: 0
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{ toJson $podContext }}
       containers:
         - name: agent
-          {{- include "logboom.container" . | nindent 10 }}
+          {{- toYaml $container | nindent 10 }}
           args: [agent, --config=/etc/logboom/config/agent.yaml, --name=$(NODE_NAME)]
           # The image's own is closed to all but its user.
           workingDir: /
@@ -70,6 +103,9 @@ spec:
             - { name: config, mountPath: /etc/logboom/config, readOnly: true }
             - { name: state, mountPath: /state }
             - { name: pod-logs, mountPath: {{ printf "/host%s" $agent.podLogDirectory | quote }}, readOnly: true }
+            {{- range $index, $directory := $linked }}
+            - { name: linked-logs-{{ $index }}, mountPath: {{ printf "/host%s" $directory | quote }}, readOnly: true }
+            {{- end }}
             {{- include "logboom.clientMount" . | nindent 12 }}
             {{- range $agent.extraVolumeMounts }}
             - {{ toJson . }}
@@ -83,6 +119,10 @@ spec:
             type: DirectoryOrCreate
         - name: pod-logs
           hostPath: { path: {{ quote $agent.podLogDirectory }}, type: Directory }
+        {{- range $index, $directory := $linked }}
+        - name: linked-logs-{{ $index }}
+          hostPath: { path: {{ quote $directory }}, type: DirectoryOrCreate }
+        {{- end }}
         {{- include "logboom.clientVolume" (list . "agent") | nindent 8 }}
         {{- range $agent.extraVolumes }}
         - {{ toJson . }}

@@ -58,7 +58,7 @@ spec:
     spec:
       {{- include "logboom.pod" (list . $operator) | nindent 6 }}
       serviceAccountName: {{ $name }}
-      securityContext: {{ toJson .Values.server.podSecurityContext }}
+      securityContext: {{ include "logboom.podSecurityContext" . }}
       containers:
         - name: operator
           {{- include "logboom.container" . | nindent 10 }}

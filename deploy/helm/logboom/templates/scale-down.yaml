@@ -65,7 +65,7 @@ spec:
       {{- include "logboom.pod" (list . .Values.server) | nindent 6 }}
       restartPolicy: Never
       serviceAccountName: {{ $name }}-scale-down
-      securityContext: {{ toJson .Values.server.podSecurityContext }}
+      securityContext: {{ include "logboom.podSecurityContext" . }}
       containers:
         - name: scale-down
           {{- include "logboom.container" . | nindent 10 }}
@@ -75,6 +75,7 @@ spec:
             - --namespace={{ .Release.Namespace }}
             - --stateful-set={{ $name }}
             - --replicas={{ .Values.server.replicas }}
+          workingDir: /
           env:
             {{- include "logboom.clientEnv" . | nindent 12 }}
           resources:

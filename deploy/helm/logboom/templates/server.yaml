@@ -91,7 +91,7 @@ spec:
     spec:
       {{- include "logboom.pod" (list . $server) | nindent 6 }}
       serviceAccountName: {{ $name }}
-      securityContext: {{ toJson $server.podSecurityContext }}
+      securityContext: {{ include "logboom.podSecurityContext" . }}
       terminationGracePeriodSeconds: 70
       topologySpreadConstraints:
         - topologyKey: {{ $server.zones.label | quote }}
@@ -121,6 +121,8 @@ spec:
             - --label={{ $server.zones.label }}
             - --from=/etc/logboom/shared/server.yaml
             - --to=/etc/logboom/config/server.yaml
+          # The image's own is closed to all but its user.
+          workingDir: /
           env:
             - name: NODE_NAME
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
