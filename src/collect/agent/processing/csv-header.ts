@@ -13,7 +13,10 @@ const usualNames: ReadonlySet<string> = new Set(
   `action address age amount app application bytes category city class code comment component count country date datetime description
   detail details duration email event file host hostname id ip key kind label level logger message method module msg name note number
   owner path pid port price priority qty quantity reason region result role server service severity size source state status subject text thread time timestamp title
-  ts type uri url user username value version`.split(/\s+/),
+  ts type uri url user username value version
+  at created datum elapsed fecha heure hora latency modified ms seconds seen temperature uhrzeit updated zeit zeitstempel`.split(
+    /\s+/,
+  ),
 );
 /** Not any two words that end in a usual name will do, since a row may have `unknown user`. */
 const usualPhrase =
@@ -65,9 +68,23 @@ export function hasValues(cells: readonly string[]): boolean {
 /** A table may have years or percentiles for columns, as in `country,2024,2025`. */
 export function mayBeNames(cells: readonly string[]): boolean {
   const values = cells.filter(isValue);
-  if (values.length === 0) return true;
+  if (values.length === 0 || isSeries(cells)) return true;
   if (isValue(cells[0] as string) || values.some((cell) => cell.includes(':'))) return false;
   return usualShare(cells.filter((cell) => !isValue(cell))) > 0.5 || values.every((cell) => /^(19|20)\d\d$/.test(cell));
+}
+
+/** pandas numbers its columns from 0, and leaves the name of its index empty. */
+export function countsColumns(cells: readonly string[]): boolean {
+  const names = cells[0] === '' ? cells.slice(1) : cells;
+  return names.length > 1 && names.every((name, index) => name === String(index));
+}
+
+/** Numbers that rise in equal steps, such as years or channels. */
+export function isSeries(cells: readonly string[]): boolean {
+  if (countsColumns(cells)) return true;
+  if (cells.length < 3 || !cells.every((cell) => /^\d+$/.test(cell))) return false;
+  const [first, second] = cells.map(Number) as [number, number];
+  return second > first && cells.every((cell, index) => Number(cell) === first + index * (second - first));
 }
 
 /** A cross table has a word and then values for its names, as in `Zeit,200,404`. */
@@ -83,13 +100,17 @@ export function headsCrossTable(names: readonly string[], row: readonly string[]
   return names.length > 2 && names.slice(1).every(isTime) && hasValues(row) && !row.some(isTime);
 }
 
-/** The share of the cells that are usual names of columns, such as `userId` or `x`. */
+function isUsualName(cell: string): boolean {
+  const lastWord = cell.split(/[_.@#\ufeff]|(?<=[a-z]) ?(?=[A-Z])/).at(-1) as string;
+  return usualPhrase.test(cell) || usualNames.has(lastWord.toLowerCase());
+}
+
+/** The share of the cells that are usual names of columns, such as `userId`. Letters count unless other words stand beside them. */
 export function usualShare(cells: readonly string[]): number {
-  const isUsual = (cell: string): boolean =>
-    /^[a-z]$/.test(cell) ||
-    usualPhrase.test(cell) ||
-    usualNames.has((cell.split(/[_.@#\ufeff]|(?<=[a-z]) ?(?=[A-Z])/).at(-1) as string).toLowerCase());
-  return cells.filter(isUsual).length / Math.max(1, widthOf(cells));
+  const count = cells.filter(isUsualName).length;
+  const letters = cells.filter((cell) => /^[a-z]$/.test(cell)).length;
+  const hasOthers = cells.filter((cell) => cell !== '' && !isValue(cell)).length > count + letters;
+  return (hasOthers ? count : count + letters) / Math.max(1, widthOf(cells));
 }
 
 export function areUsualNames(cells: readonly string[]): boolean {
@@ -104,6 +125,14 @@ export function areAlike(first: readonly string[], second: readonly string[]): b
       (cell.length > 1 && stemOf(cell) === stemOf(second[index])) ||
       (level.test(cell.toUpperCase()) && level.test(second[index]?.toUpperCase() ?? '')),
   );
+}
+
+/** Whether words among rows of values may be a new header. Some of its names may be such as `error`. */
+export function mayBeNewNames(words: readonly string[]): boolean {
+  const names = words.slice(0, widthOf(words));
+  const placeholders = names.filter((name) => placeholder.test(name));
+  if (new Set(names).size < names.length || names.some((name) => level.test(name))) return false;
+  return 2 * placeholders.length < names.length && names.some((name) => name.length > 1);
 }
 
 /** A header has each name once, and none of the words that are typical of rows. */
@@ -124,6 +153,23 @@ export function shapeOf(row: readonly string[]): number {
   const values = row.filter(isNumeric);
   const bits = row.slice(0, 18).reduce((sum, cell, index) => sum | (isNumeric(cell) ? 4 << index : 0), 0);
   return Shape.isKnown | (values.length > 1 || time.test(values[0] ?? '') ? Shape.isTyped : 0) | bits;
+}
+
+/**
+ * Words above numbers prove nothing, since a row may have `offline` where the next has `12`. A usual name above a number does.
+ *
+ * @param shape that of the row below
+ */
+export function namesNumber(names: readonly string[], shape: number): boolean {
+  const isName = (name: string, index: number): boolean => isUsualName(name) || (index === 0 && name === 'a');
+  return names.slice(0, 18).some((name, index) => (shape & (4 << index)) !== 0 && isName(name, index));
+}
+
+/** A column may mix `localhost` with addresses, or `ab12` with `1234`. */
+export function mayMixWithWords(words: readonly string[], row: readonly string[], shape: number): boolean {
+  const isMixed = (word: string, index: number): boolean =>
+    (shape & (4 << index)) !== 0 && (/\d/.test(word) || !/^(-?\d+([.,]\d+)?)?$/.test(row[index] ?? ''));
+  return words.slice(0, 18).some(isMixed);
 }
 
 /** Whether each of two shapes has a value where the other has none. */
@@ -178,8 +224,8 @@ export function hashNames(names: readonly string[]): HashedNames {
 }
 
 /**
- * Tells most rows from a new header without making strings: a cell begins with a digit, or the table is one of words and the line
- * has a cell for each of the current names, of which at most one is such a name or a usual one.
+ * Tells most rows from a new header without making strings: the first column of numbers has a digit, or the table is one of words and
+ * the line has a cell for each of the current names, of which at most one is such a name or a usual one.
  */
 export function isPlainRow(
   { buffer, start, end }: Entry,
@@ -187,12 +233,14 @@ export function isPlainRow(
   names: HashedNames,
   shape: number,
 ): boolean {
+  const numbers = shape & Shape.columns;
+  const firstNumbers = 29 - Math.clz32(numbers & -numbers);
   let hasDigit = false;
   let cellCount = 0;
   let nameCount = 0;
   for (let at = start, hash = 0, isQuoted = false; at <= end; at += 1) {
     const byte = at < end ? (buffer[at] as number) : delimiter;
-    if (hash === 0 && byte >= 0x30 && byte <= 0x39) {
+    if (hash === 0 && byte >= 0x30 && byte <= 0x39 && (numbers === 0 || cellCount === firstNumbers)) {
       if (!names.hasDigit) return true;
       hasDigit = true;
     }

@@ -13,15 +13,20 @@ import {
   bestSplit,
   cellsOf,
   couldAllBeNames,
+  countsColumns,
   declaredColumns,
   hasValues,
   hashNames,
   haveValuesMoved,
   headsCrossTable,
   isPlainRow,
+  isSeries,
   keysOf,
   mayBeNames,
+  mayBeNewNames,
   mayHeadCrossTable,
+  mayMixWithWords,
+  namesNumber,
   Shape,
   shapeOf,
   showsHeader,
@@ -65,8 +70,6 @@ const hasSeparator = 64;
 const lacksHeader = 128;
 /** Another header may have come since this one, so the rows are marked. */
 const isDoubted = 256;
-/** The doubt comes from words that are no known names, so it ends with a row of the old shape. */
-const mayBeStray = 512;
 /** A saved phase has the shape above its own bits. That of a table of words is saved as 0, or release 0.2.0 would expect a header. */
 const shapeShift = 10;
 
@@ -116,7 +119,7 @@ export class CsvRows implements Joiner {
     // A runtime rotates its files at any line, and the program in the container does not know of it.
     if (this.#isContainer && this.#keys !== undefined && this.#delimiters.length === 1) return;
     if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
-    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted | mayBeStray));
+    else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted));
   }
 
   push(line: Entry, out: RecordOutput): void {
@@ -203,15 +206,14 @@ export class CsvRows implements Joiner {
       end - start <= headerBytesMax &&
       skipBlanks(buffer, start, end) < end;
     if (this.#candidate.isOpen) this.#settle(isPlain && !isComment(row) ? textOf(row) : undefined, out);
-    if (this.#phase & mayBeStray && isPlain && this.#shapeOf(textOf(row)) === this.#shape)
-      this.#phase &= ~(isDoubted | mayBeStray);
     const isSettled = (this.#phase & ~(isShown | isDoubted)) === 0 && this.#delimiters.length === 1;
     const header = this.#header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
     if (isRepeated && !this.#isDeclared) {
-      this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted | mayBeStray);
-      if (this.#isHeaderSure()) return;
+      this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted);
+      if (this.#hasUsualNames || this.#options.columns !== undefined) return;
+      if (this.#phase & isShown && namesNumber(this.#names, this.#shape)) return;
       row.problem = mayBeRow;
     } else if (
       isPlain &&
@@ -317,7 +319,7 @@ export class CsvRows implements Joiner {
 
   /** Whether these words come among rows that have values. */
   #standsOut(words: readonly string[]): boolean {
-    return this.#shape > Shape.isKnown && couldAllBeNames(words) && words.some((word) => word.length > 1);
+    return this.#shape > Shape.isKnown && mayBeNewNames(words);
   }
 
   /** Judges a line of words in the middle of a file that would also fit as a row. */
@@ -329,7 +331,7 @@ export class CsvRows implements Joiner {
     if (isUsual && (!this.#isHeaderSure() || (isTyped && showsHeader(cells, row)))) return 'header';
     if (!this.#standsOut(cells) || areAlike(cells, row)) return isKnown ? 'doubt' : 'row';
     if (isKnown || haveValuesMoved(this.#shape, below)) return 'header';
-    return isTyped || isUsual ? 'doubt' : 'row';
+    return isTyped || isUsual || !mayMixWithWords(cells, row, this.#shape) ? 'doubt' : 'row';
   }
 
   /** Decides what the candidate is. @param next the line after it, if one has come that may be a row */
@@ -350,6 +352,7 @@ export class CsvRows implements Joiner {
       ? isShownByRow ||
         isUsual ||
         isKnown ||
+        countsColumns(cells) ||
         !(areAlike(cells, row) || (fits && !couldAllBeNames(cells) && valuesBelowWords(cells, row).length === 0))
       : fits
         ? verdict === 'header'
@@ -357,33 +360,22 @@ export class CsvRows implements Joiner {
 
     if (isFirst && !isShownByRow && !fits && this.#isTitle(cells, next)) this.#writer.write(candidate, undefined, out);
     else if (isHeader) {
-      const isSure = (isShownByRow || isUsual) && !areAlike(cells, row);
+      const isSure = (isUsual || (isShownByRow && namesNumber(cells, shapeOf(row)))) && !areAlike(cells, row);
       const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || (isUsual && !fits));
       this.#setHeader(line, delimiter);
-      const isLikely =
-        isKnown ||
-        valuesBelowWords(cells, row).length > 0 ||
-        (hasValues(cells) ? widthOf(cells) > 2 && !/^\d+$/.test(row[0] ?? '') : usualShare(cells) > 0);
-      this.#phase = isUsual ? 0 : isShownByRow ? isShown : isLikely ? 0 : isGuess;
+      this.#phase = isUsual ? 0 : isShownByRow ? isShown : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
       if (!isSure || !mayReplace) candidate.problem = mayBeRow;
       // What seemed to be a title may have been the header of a single column, and this line a row of it.
       if (followsTitle || candidate.problem !== undefined) this.#writer.write(candidate, undefined, out);
     } else {
       if (isFirst && !fits) this.#forgetHeader();
       this.#phase &= ~awaitsHeader;
-      if (verdict === 'doubt') this.#doubt(cells);
+      if (verdict === 'doubt') this.#phase |= isDoubted;
       // Two rows of words show that the values of the first row were chance.
       else if (fits && (this.#shape === 0 || (row.length > 0 && !hasValues(row)))) this.#learnShape(line);
       this.#writer.write(candidate, this.#parse, out);
     }
     candidate.close();
-  }
-
-  #doubt(words: readonly string[]): void {
-    const names = new Set(this.#names.map((name) => name.toLowerCase()));
-    if (areUsualNames(words) || words.some((word) => names.has(word.toLowerCase()))) this.#phase &= ~mayBeStray;
-    else if (!(this.#phase & isDoubted)) this.#phase |= mayBeStray;
-    this.#phase |= isDoubted;
   }
 
   /** Decides on a first line that has values. */
@@ -464,6 +456,12 @@ export class CsvRows implements Joiner {
     if (this.#phase & hasSeparator) return this.#delimiters;
     return this.#options.delimiter === undefined ? csvDelimiters : [this.#options.delimiter];
   }
+}
+
+function isLikelyHeader(names: readonly string[], row: readonly string[]): boolean {
+  if (isSeries(names)) return countsColumns(names);
+  if (hasValues(names)) return widthOf(names) > 2 && !/^\d+$/.test(row[0] ?? '');
+  return valuesBelowWords(names, row).length > 0 || usualShare(names) > 0;
 }
 
 function textOf({ buffer, start, end }: Entry): Buffer {

@@ -96,7 +96,39 @@ test.each([
     [
       { time: '06:00', bar: '1' },
       { time: 'lost', bar: 'retrying', ...marked('may have changed') },
-      { time: '06:01', bar: '2' },
+      { time: '06:01', bar: '2', ...marked('may have changed') },
+    ],
+  ],
+  [
+    'a row of words above numbers, and the same row again',
+    ['pump,offline,closed\nvalve,12,200\npump,offline,closed'],
+    [marked('may be a row'), { pump: 'valve', offline: '12', closed: '200' }, marked('may be a row')],
+  ],
+  [
+    'a usual name above a word, which proves nothing',
+    ['server,down,closed\nproxy,12,200'],
+    [marked('may be a row'), { server: 'proxy', down: '12', closed: '200' }],
+  ],
+  ['letters in place of numbers', ['web,x,y\ndb,1,2'], [marked('may be a row'), { web: 'db', x: '1', y: '2' }]],
+  ['a usual name above a number', ['pump,flow,count\nleft,1,2'], [{ pump: 'left', flow: '1', count: '2' }]],
+  [
+    'numbered columns',
+    ['0,1,2\n7,a,b', '0,1,2\n8,c,d'],
+    [marked('may be a row'), { 0: '7', 1: 'a', 2: 'b' }, marked('may be a row'), { 0: '8', 1: 'c', 2: 'd' }],
+  ],
+  ['numbered columns and an index', [',0,1\n0,a,b'], [marked('may be a row'), { column_1: '0', 0: 'a', 1: 'b' }]],
+  [
+    'a series for names',
+    ['400,450,500\n3,1,2'],
+    [marked('may be a row'), { 400: '3', 450: '1', 500: '2', ...marked('a guess') }],
+  ],
+  [
+    'a host among addresses',
+    ['ip,state\n192.0.2.1,up\nlocalhost,down\n192.0.2.2,up'],
+    [
+      { ip: '192.0.2.1', state: 'up' },
+      { ip: 'localhost', state: 'down' },
+      { ip: '192.0.2.2', state: 'up' },
     ],
   ],
   ['a title with a comma', ['Pumps, north\nid,text\n1,x'], [{}, { id: '1', text: 'x' }]],
@@ -207,6 +239,16 @@ test.each([
   ['a quote that its file never closes', ['a,b\n1,"x\ny', 'a,b\n2,z'], [marked('not closed'), { a: '2', b: 'z' }]],
 ])('%s', async (_, files, fields) => {
   expect((await processed(csv, files)).fields).toEqual(fields);
+});
+
+test.each([
+  ['time,size,count', '06:00,1,2', 'Stempel,Druck,Menge'],
+  ['time,size,count', '06:00,1,2', 'stamp,2xx,5xx'],
+  ['time,size,count', '06:00,1,2', 'stamp,error,load'],
+  ['id,text', '1,x', 'Nummer,Wort'],
+])('below %s and %s, the line %s marks all rows up to the next header', async (header, row, words) => {
+  const { fields } = await processed(csv, [header, row, words, row, row, header, row].join('\n'));
+  expect(fields.map((each) => 'parse_error' in each)).toEqual([false, true, true, true, false]);
 });
 
 test('named columns need no header, and pass over one that repeats them', async () => {
