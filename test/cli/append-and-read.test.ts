@@ -154,10 +154,9 @@ describe('append and read', () => {
     expect((await raw('truncated')).toString()).toBe(lines(5000));
   });
 
-  test('line ends of CR alone get a notice', async () => {
-    const { code, errors } = await run(['append', 'cr'], { stdin: 'a\rb\r' });
-    expect([code, errors]).toEqual([0, expect.stringMatching(/^standard input seems to end its lines with CR alone/)]);
-    expect((await raw('cr')).toString()).toBe('a\rb\r\n');
+  test('line ends of CR alone give a record a line', async () => {
+    expect(await run(['append', 'cr'], { stdin: 'a\rb\r' })).toMatchObject({ code: 0 });
+    expect((await raw('cr')).toString()).toBe('a\nb\n');
   });
 
   test('read: places to end', async () => {

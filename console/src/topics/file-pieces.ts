@@ -3,8 +3,10 @@
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 /** A line is held until its end is read. No node takes one of this size. */
 const lineBytesMax = 64 * 2 ** 20;
-/** The encoding and the line ends are told from so much of a file. */
+/** The encoding is told from so much of a file. */
 const headBytes = 64 * 2 ** 10;
+/** A first line that fits a record keeps its CRs, since it may be a progress bar. */
+const firstLineBytesMax = 2 ** 20;
 
 export interface Piece {
   readonly body: Blob;
@@ -33,8 +35,8 @@ export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGene
     yield { body: file.slice(), readBytes: file.size, isJson: true };
     return;
   }
-  const endsLinesWithCr =
-    !head.includes(lineFeed) && head.filter((byte) => byte === carriageReturn).length > 1 && !encoding;
+  const firstLine = new TextDecoder(encoding).decode(await read(0, firstLineBytesMax));
+  const endsLinesWithCr = !firstLine.includes('\n') && firstLine.indexOf('\r') !== firstLine.lastIndexOf('\r');
   const decoder = encoding && new TextDecoder(encoding);
   let rest = new Uint8Array();
   for (let at = beginsWith(0xef, 0xbb, 0xbf) ? 3 : 0; at < file.size; at += pieceBytes) {

@@ -155,6 +155,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
       reader.push(chunk);
       await takeAll();
     }
+    if (reader instanceof LineReader && !signal.aborted && reader.settle()) await takeAll();
     await appender.ready();
     // One that the server has is compared, not left.
     const leavesRest = signal.aborted || (!toEnd && stored.isPassed);
@@ -163,7 +164,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
       await takeAll();
       totals.leftBytes += reader.incompleteBytes;
     } else if (leavesRest) totals.leftBytes += reader.incompleteBytes;
-    else if (reader.finish()) take();
+    else while (reader.finish()) take();
   } catch (error) {
     throw contentFailure(error, source.name, reader.lineNumber);
   }

@@ -88,7 +88,7 @@ function warningText(warning: LineWarning, source: string, line: number): string
     case 'invalid-encoding':
       return `line ${line} of ${source} is not valid in its encoding; such lines are stored unconverted`;
     case 'cr-line-ends':
-      return `${source} seems to end its lines with CR alone, but only LF ends a record; convert it with: tr '\\r' '\\n'`;
+      return `${source} has a CR within its only line; if that is a line end, convert it with: tr '\\r' '\\n'`;
     case 'utf-16-without-mark':
       return `${source} looks like UTF-16 without a byte order mark; if it is, give --encoding utf-16le or utf-16be`;
   }

@@ -75,6 +75,7 @@ export class EventReader {
    */
   close(mayGrow: boolean): void {
     this.#isClosed = true;
+    if (this.#lines.settle()) while (this.#lines.next()) this.#split(!this.#lines.isPartial);
     if (this.#lines.finish()) this.#split(false);
     const [count, { heldBytes }] = [this.#found.length, this.#events];
     this.#events.flush();

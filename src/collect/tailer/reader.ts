@@ -22,6 +22,9 @@ export interface ReaderOptions extends LineReaderOptions {
   readonly leavesTrail?: boolean;
 }
 
+/** A file without LF that has rested so long is not waiting for the end of a progress bar. */
+const carriageReturnWaitMs = 5000;
+
 /** `stale`: the file has changed under the reader, which is of no more use. */
 export type ReadOutcome = 'end' | 'full' | 'stale';
 
@@ -29,7 +32,7 @@ export type ReadOutcome = 'end' | 'full' | 'stale';
 export class GenerationReader {
   readonly file: LogFile;
   readonly #record: GenerationRecord;
-  readonly #options: ReaderOptions;
+  #options: ReaderOptions;
   #lines: LineReader | undefined;
   #chunks: AsyncGenerator<Buffer, void> | undefined;
   #chunk: Buffer = Buffer.alloc(0);
@@ -37,6 +40,8 @@ export class GenerationReader {
   #before: Edges;
   #behind: Edges;
   #takenOffset: number;
+  /** Those of the generation's position. */
+  #saved: Edges;
   /** The content is read from its start, and has had nothing but NULs so far. */
   #isAllNul: boolean;
 
@@ -55,10 +60,10 @@ export class GenerationReader {
     this.file = file;
     this.#record = record;
     this.#options = options;
-    this.#before = this.#behind = edges;
+    this.#saved = this.#before = this.#behind = edges;
     this.#takenOffset = edges.offset;
     this.#isAllNul = edges.offset === 0 && !options.binary;
-    if (edges.offset > 0 || !record.mayHaveHole || options.binary) this.#lines = new LineReader(options, edges);
+    this.#lines = this.#linesAt(edges);
   }
 
   /** Bytes that wait for their line feed. */
@@ -76,14 +81,20 @@ export class GenerationReader {
     const start = record.position;
     try {
       for (;;) {
-        while (!consumer.isFull && this.#lines?.next()) this.#take(consumer, this.#lines);
+        while (!consumer.isFull && this.#lines?.next()) {
+          if (this.#lines.hasTurnedToCr) await this.#readAgain();
+          else this.#take(consumer, this.#lines);
+        }
         if (consumer.isFull) return 'full';
         this.#savePosition();
         this.#chunks ??= this.file.chunks(this.#behind.offset);
         const { value: chunk } = await this.#chunks.next();
         // Checked after reading: bytes of a file that was truncated and has grown again must not continue the old lines.
         if (!(await this.#isUnchanged())) return 'stale';
-        if (!chunk) break;
+        if (!chunk) {
+          if ((endsLine || this.file.quietMs >= carriageReturnWaitMs) && this.#lines?.settle()) continue;
+          break;
+        }
         this.#push(chunk);
         consumer.onChunk?.(chunk.length);
       }
@@ -102,6 +113,21 @@ export class GenerationReader {
       if (record.position !== start && record.state === 'live' && !this.#options.leavesTrail)
         record.trail = await trailAt(this.file, record.position);
     }
+  }
+
+  #linesAt(edges: Edges): LineReader | undefined {
+    const mayBeginWithHole = edges.offset === 0 && this.#record.mayHaveHole && !this.#options.binary;
+    return mayBeginWithHole ? undefined : new LineReader(this.#options, edges);
+  }
+
+  /** Lines that turn out to end in CR lie in earlier chunks, and a position can be saved only within the current one. */
+  async #readAgain(): Promise<void> {
+    await this.#chunks?.return();
+    this.#chunks = undefined;
+    this.#options = { ...this.#options, lineEnds: 'cr' };
+    this.#before = this.#behind = this.#saved;
+    this.#isAllNul = this.#saved.offset === 0;
+    this.#lines = this.#linesAt(this.#saved);
   }
 
   #push(chunk: Buffer): void {
@@ -140,6 +166,7 @@ export class GenerationReader {
       () => `lines were taken up to ${this.#takenOffset}, not ${edges.offset}`,
     );
     this.#record.position = fingerprintOf(edges);
+    this.#saved = edges;
     this.file.remember(edges);
   }
 

@@ -1,4 +1,5 @@
 import { encodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
+import { lineEndsBehind, type LineEnds } from './line-ends.js';
 import { LineSplitter } from './line-splitter.js';
 
 export interface LineReaderOptions {
@@ -6,12 +7,14 @@ export interface LineReaderOptions {
   readonly lineBytesMax: number;
   /** A name from `encodingNamed`, for content without a byte order mark. Default: the bytes stay as they are. */
   readonly encoding?: string | undefined;
-  /** Ignore a byte order mark too. */
+  /** Ignore a byte order mark too, and end lines only at LF. */
   readonly binary?: boolean | undefined;
   /** A long run of NULs, as a power loss leaves it, ends a line and is passed over. */
   readonly skipsHoles?: boolean | undefined;
   /** A longer line is not cut, but comes in pieces of about this size, each with its own `offset`. */
   readonly pieceBytes?: number | undefined;
+  /** What an earlier reader has found out about the content at this position. */
+  readonly lineEnds?: LineEnds | undefined;
 }
 
 /** Where reading resumes. */
@@ -20,12 +23,14 @@ export interface LineReaderStart {
   readonly offset: number;
   /** The first bytes of the content, four or more where it has them: they hold the byte order mark. */
   readonly head: Buffer;
+  /** The last bytes before `offset`, which show whether lines end in CR. */
+  readonly tail?: Buffer;
 }
 
 /**
  * What the user should be told about a line, which keeps its bytes in each case:
  * - `invalid-encoding`: it is not valid in the encoding, and was not converted.
- * - `cr-line-ends`: the content seems to end its lines with CR alone.
+ * - `cr-line-ends`: the only line has a CR within it, which was too little to take it for a line end.
  * - `utf-16-without-mark`: the content seems to be UTF-16, but has no byte order mark.
  */
 export type LineWarning = 'invalid-encoding' | 'cr-line-ends' | 'utf-16-without-mark';
@@ -38,7 +43,7 @@ const encodedBytesPerByte = 4;
  *
  *     reader.push(chunk);
  *     while (reader.next()) use(reader.buffer, reader.start, reader.end, reader.offset);
- *     if (reader.finish()) use(...); // once nothing can follow
+ *     while (reader.finish()) use(...); // once nothing can follow
  *
  * Content is split before it is converted, so `offset` is exact in every encoding.
  */
@@ -67,7 +72,7 @@ export class LineReader {
     this.#options = options;
     this.#firstOffset = start?.offset ?? 0;
     this.#beganAtStart = this.#firstOffset === 0;
-    if (start && start.offset > 0) this.#open(start.head);
+    if (start && start.offset > 0) this.#open(start.head, start);
   }
 
   /** The position in the content behind the current line and its line feed. */
@@ -78,6 +83,15 @@ export class LineReader {
   /** Bytes behind `offset` that wait for their line feed, once `next` has returned false. */
   get incompleteBytes(): number {
     return this.#splitter?.incompleteBytes ?? this.#head.length;
+  }
+
+  get lineEnds(): LineEnds {
+    return this.#splitter?.lineEnds ?? 'unknown';
+  }
+
+  /** The lines may then come from earlier chunks than the last. */
+  get hasTurnedToCr(): boolean {
+    return this.#splitter?.hasTurnedToCr ?? false;
   }
 
   /** The NULs that were passed over before the current line. */
@@ -105,10 +119,15 @@ export class LineReader {
     return true;
   }
 
-  /** Moves to what follows the last line feed; false when nothing does. */
+  /** Says that no LF is to be expected. True when what is held turns out to be lines that end in CR, which `next` then finds. */
+  settle(): boolean {
+    return this.#splitter?.settle() ?? false;
+  }
+
+  /** Moves to the next line of what follows the last line feed; false when there is none. */
   finish(): boolean {
     const splitter = this.#splitter ?? this.#openAtHead();
-    if (this.next()) return true;
+    if (this.next() || (this.settle() && this.next())) return true;
     if (!splitter.finish()) return false;
     this.#take(splitter, false);
     return true;
@@ -122,14 +141,16 @@ export class LineReader {
     return splitter;
   }
 
-  #open(head: Buffer): { splitter: LineSplitter; markBytes: number } {
-    const { lineBytesMax, encoding, binary, skipsHoles, pieceBytes } = this.#options;
+  #open(head: Buffer, start?: LineReaderStart): { splitter: LineSplitter; markBytes: number } {
+    const { lineBytesMax, encoding, binary, skipsHoles, pieceBytes, lineEnds } = this.#options;
     const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
     const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
     // A piece has whole code units, and stays within the limit at twice its size and three bytes of UTF-8 for each.
     const evenPieceBytes = pieceBytes && Math.max(2, Math.min(pieceBytes, lineBytesMax / 6) & ~1);
-    this.#splitter = new LineSplitter(encodedBytesMax, lineFeedOf(name), skipsHoles, evenPieceBytes);
+    const lineFeed = lineFeedOf(name);
+    this.#splitter = new LineSplitter(encodedBytesMax, lineFeed, skipsHoles, evenPieceBytes);
+    if (!binary) this.#splitter.lineEnds = lineEnds ?? (start ? lineEndsBehind(head, start.tail, lineFeed) : 'unknown');
     return { splitter: this.#splitter, markBytes };
   }
 

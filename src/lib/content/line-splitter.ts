@@ -1,10 +1,12 @@
+import { carriageReturnFor, indexOfUnit, seemsToEndLinesWithCr, type LineEnds } from './line-ends.js';
+
 const noBytes = Buffer.alloc(0);
 /** No text has so many NULs in a row. */
 const shortestHole = Buffer.alloc(16);
 
 /**
- * Splits chunks of bytes into lines at each LF, and at nothing else: a CR stays where it is, bytes that are no UTF-8 stay
- * as they are, an empty line is a line, and so is what follows the last LF, once `finish` says that nothing comes any more.
+ * Splits chunks of bytes into lines at each LF: a CR stays where it is, bytes that are no UTF-8 stay as they are, an empty line
+ * is a line, and so is what follows the last LF, once `finish` says that nothing comes any more. See `LineEnds` for CR alone.
  *
  * Lines are given as ranges of a buffer, so that a fast reader makes no object a line:
  *
@@ -26,6 +28,9 @@ export class LineSplitter {
   holeBytes = 0;
   /** The line is a piece of a longer one, and more of that follows. */
   isPartial = false;
+  lineEnds: LineEnds = 'lf';
+  /** It has gone back to split at CR what it had held. */
+  hasTurnedToCr = false;
   readonly #pieceBytes: number;
   readonly #skipsHoles: boolean;
   /** Where the next hole of the chunk begins, or the chunk's length. */
@@ -33,6 +38,7 @@ export class LineSplitter {
   #skippedBytes = 0;
   readonly #lineBytesMax: number;
   readonly #lineFeed: Buffer;
+  readonly #carriageReturn: Buffer;
   #chunk: Buffer = noBytes;
   #position = 0;
   /** The first byte of a UTF-16 code unit whose second has not come. */
@@ -51,6 +57,7 @@ export class LineSplitter {
     this.#skipsHoles = skipsHoles;
     this.#lineBytesMax = lineBytesMax;
     this.#lineFeed = lineFeed;
+    this.#carriageReturn = carriageReturnFor(lineFeed);
   }
 
   /** Bytes of the incomplete line behind the last LF. */
@@ -83,9 +90,14 @@ export class LineSplitter {
     if (this.#position === this.#holeAt && this.#partBytes === 0) this.#skipHole();
     const from = this.#position;
     if (from >= chunk.length) return false;
-    const found = this.#lineFeed.length === 1 ? chunk.indexOf(10, from) : this.#findWideLineFeed(from);
+    const found = this.lineEnds === 'cr' ? this.#findCrOrLf(from) : indexOfUnit(chunk, this.#lineFeed, from);
     const hasLineFeed = found >= 0 && found < this.#holeAt;
     const lineEnd = hasLineFeed ? found : this.#holeAt;
+    if (this.lineEnds === 'unknown') {
+      const isTooLong = this.#partBytes + lineEnd - from > Math.min(this.#lineBytesMax, this.#pieceBytes);
+      if (isTooLong && this.#turnToCr(false)) return this.next();
+      if (isTooLong || hasLineFeed) this.lineEnds = 'lf';
+    }
     const end = this.#partBytes + lineEnd - from > this.#pieceBytes ? this.#pieceEnd(from, lineEnd) : lineEnd;
     this.isPartial = end < lineEnd;
     if (end === chunk.length) {
@@ -94,6 +106,8 @@ export class LineSplitter {
       return false;
     }
     const lineFeedBytes = hasLineFeed && !this.isPartial ? this.#lineFeed.length : 0;
+    if (this.lineEnds === 'cr' && lineFeedBytes > 0 && chunk[end + this.#lineFeed.indexOf(10)] === 10)
+      this.lineEnds = 'lf';
     this.#position = end + lineFeedBytes;
     this.consumedBytes += lineFeedBytes;
     if (this.#partBytes === 0) this.#take(chunk, from, end - from);
@@ -102,6 +116,11 @@ export class LineSplitter {
       this.#takeParts();
     }
     return true;
+  }
+
+  /** At the end of the input: true when what is held turns out to be lines that end in CR, which `next` then finds. */
+  settle(): boolean {
+    return this.lineEnds === 'unknown' && this.#partBytes > 0 && this.#turnToCr(true);
   }
 
   /** At the end of the input: what follows the last LF; false when nothing does. */
@@ -125,11 +144,25 @@ export class LineSplitter {
     return last;
   }
 
-  /** At an odd position the same two bytes are halves of two other characters. */
-  #findWideLineFeed(from: number): number {
-    let found = this.#chunk.indexOf(this.#lineFeed, from);
-    while (found % 2 === 1) found = this.#chunk.indexOf(this.#lineFeed, found + 1);
-    return found;
+  /** Splits the open line anew, if it has the CRs for that. */
+  #turnToCr(isWhole: boolean): boolean {
+    const bytes = Buffer.concat([...this.#parts, this.#chunk.subarray(this.#position)]);
+    const line = bytes.subarray(0, Math.min(this.#lineBytesMax, this.#pieceBytes));
+    if (!seemsToEndLinesWithCr(line, this.#carriageReturn, isWhole)) return false;
+    this.lineEnds = 'cr';
+    this.hasTurnedToCr = true;
+    this.#chunk = bytes;
+    this.#parts = [];
+    this.#position = this.#partBytes = 0;
+    this.#holeAt = this.#findHole(0);
+    return true;
+  }
+
+  #findCrOrLf(from: number): number {
+    const chunk = this.#chunk;
+    const carriageReturn = indexOfUnit(chunk, this.#carriageReturn, from);
+    const lineFeed = indexOfUnit(carriageReturn < 0 ? chunk : chunk.subarray(0, carriageReturn), this.#lineFeed, from);
+    return lineFeed < 0 ? carriageReturn : lineFeed;
   }
 
   #findHole(from: number): number {

@@ -34,6 +34,12 @@ test('so does UTF-16 without a byte order mark, and a file whose lines end in CR
     expect(Buffer.concat(await bodiesOf(file, 5)).toString()).toBe(clean);
 });
 
+test('CR ends the lines of UTF-16 too, but not within a long progress bar', async () => {
+  expect(Buffer.concat(await bodiesOf(Buffer.from('\ufeffa\rb\r', 'utf16le'), 4)).toString()).toBe('a\nb\n');
+  const bar = `${'10%\r'.repeat(20_000)}done\n`;
+  expect(Buffer.concat(await bodiesOf(Buffer.from(bar), 50_000)).toString()).toBe(bar);
+});
+
 test('bytes that are not UTF-8, and a CR within a line, stay', async () => {
   const file = Buffer.from('caf\xe9\rx\n', 'latin1');
   expect(await bodiesOf(file, 4)).toEqual([file]);

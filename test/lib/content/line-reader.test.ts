@@ -7,7 +7,8 @@ import type { LineReaderOptions } from '../../../src/lib/content/line-reader.js'
 type Line = Pick<LineReader, 'offset' | 'oversizeBytes' | 'warning'> & { bytes: Buffer };
 
 function read(content: Buffer, options: Partial<LineReaderOptions> = {}, size = 1, offset = 0): Line[] {
-  const reader = new LineReader({ lineBytesMax: 1000, ...options }, { offset, head: content.subarray(0, 4) });
+  const start = { offset, head: content.subarray(0, Math.min(offset, 8)), tail: content.subarray(0, offset) };
+  const reader = new LineReader({ lineBytesMax: 1000, ...options }, start);
   const lines: Line[] = [];
   const take = ({ buffer, start, end, offset, oversizeBytes, warning }: LineReader): number =>
     lines.push({ bytes: Buffer.from(buffer.subarray(start, end)), offset, oversizeBytes, warning });
@@ -15,7 +16,7 @@ function read(content: Buffer, options: Partial<LineReaderOptions> = {}, size = 
     reader.push(content.subarray(at, at + size));
     while (reader.next()) take(reader);
   }
-  if (reader.finish()) take(reader);
+  while (reader.finish()) take(reader);
   return lines;
 }
 
@@ -74,12 +75,35 @@ test('the limit is that of the converted line, and a cut leaves whole characters
 });
 
 test.each([
-  ['a\rb\r', 'cr-line-ends'],
+  ['a\rb', 'cr-line-ends'],
   ['a\r', undefined],
   ['10%\r20%\n', undefined],
   ['a\0b\0c\0\n\0', 'utf-16-without-mark'],
 ])('%j: the warning is %s', (content, warning) => {
   expect(read(latin1(content))[0]?.warning).toBe(warning);
+});
+
+test.each([
+  ['a\rb\r', ['a', 'b']],
+  ['a\r\r上b\rc', ['a', '', '上b', 'c']],
+  ['\ra\r', ['', 'a']],
+  ['line\r'.repeat(50), Array<string>(50).fill('line')],
+  [`${'line\r'.repeat(50)}x\n1%\r2%\r3%\n`, [...Array<string>(50).fill('line'), 'x', '1%\r2%\r3%']],
+  ['1%\r2%\r3%\ndone\r\n4%\r5%\r6%', ['1%\r2%\r3%', 'done\r', '4%\r5%\r6%']],
+  ['\r1%\r2%', ['\r1%\r2%']],
+])('the lines of %j, in any chunks and from any line on', (text, lines) => {
+  const utf16 = Buffer.from(`\ufeff${text}`, 'utf16le');
+  for (const content of [Buffer.from(text), utf16, Buffer.from(utf16).swap16()])
+    for (const size of [1, 7, 1000]) {
+      const found = read(content, { lineBytesMax: 40 }, size);
+      expect(texts(found)).toEqual(lines);
+      for (const [index, { offset }] of found.entries())
+        expect(texts(read(content, { lineBytesMax: 40 }, size, offset))).toEqual(lines.slice(index + 1));
+    }
+});
+
+test('binary content ends its lines only at LF', () => {
+  expect(texts(read(latin1('a\rb\r'), { binary: true }))).toEqual(['a\rb\r']);
 });
 
 test('UTF-32 is refused, and binary content is not looked at', () => {

@@ -1,5 +1,6 @@
 /** Beginning in the middle of a file. */
 import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
+import { carriageReturnFor, lineEndsBehind } from '../../../lib/content/line-ends.js';
 import { LineReader } from '../../../lib/content/line-reader.js';
 import { fingerprintOf } from '../../tailer/fingerprint.js';
 import type { Generation, GenerationRecord } from '../../tailer/generation.js';
@@ -23,12 +24,15 @@ export async function atEnd({ record, file }: Generation, encoding: string | und
 }
 
 async function lastLineStart(file: LogFile, encoding: string | undefined): Promise<number> {
-  const lineFeed = lineFeedOf(encodingOf(await file.head(), encoding).name);
+  const head = await file.head();
+  const lineFeed = lineFeedOf(encodingOf(head, encoding).name);
   const end = file.seen.offset - (file.seen.offset % lineFeed.length);
   for (const length of [4096, lastLineBytesMax]) {
     const bytes = await file.bytesBefore(end, length);
-    let found = bytes.lastIndexOf(lineFeed);
-    while (found > 0 && found % lineFeed.length !== 0) found = bytes.lastIndexOf(lineFeed, found - 1);
+    const endsWithCr = length === lastLineBytesMax && lineEndsBehind(head, bytes, lineFeed) === 'cr';
+    const lineEnd = endsWithCr ? carriageReturnFor(lineFeed) : lineFeed;
+    let found = bytes.lastIndexOf(lineEnd);
+    while (found > 0 && found % lineEnd.length !== 0) found = bytes.lastIndexOf(lineEnd, found - 1);
     if (found >= 0) return end - bytes.length + found + lineFeed.length;
   }
   return end > lastLineBytesMax ? end : 0;
@@ -53,8 +57,9 @@ export async function* linesAbove(
       lines.push(chunk.subarray(0, remainingBytes));
       yield linesOfChunk();
       remainingBytes -= chunk.length;
-      if (remainingBytes <= 0) return;
+      if (remainingBytes <= 0) break;
     }
+    if (lines.settle()) yield linesOfChunk();
   } catch {
     // The reader reports a damaged file when it gets there.
   }

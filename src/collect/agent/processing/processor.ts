@@ -32,7 +32,7 @@ interface Output {
 
 const warnings: Readonly<Record<string, string>> = {
   'invalid-encoding': "the line is not valid in the source's encoding",
-  'cr-line-ends': 'the file seems to end its lines with CR alone; lines must end with LF or CRLF',
+  'cr-line-ends': 'the line has a CR within it, which may be a line end',
   'utf-16-without-mark': "the file seems to be UTF-16 without a byte order mark; set the source's encoding",
 };
 const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the line is not in the CRI format' };

@@ -45,3 +45,26 @@ test('refused archives are in the status until they are gone, also after a resta
   remove('app.log.1.xz');
   await until(problems).not.toContain('app.log.1.xz');
 });
+
+test.each([3, 4000])(
+  'a file of %i lines that end in CR alone gives a record a line, also after a restart',
+  async (count) => {
+    const { write, append, start, stop, stored, registry } = await scene();
+    const lines = numbered('x'.repeat(400), count);
+    write('app.log', `${lines.join('\r')}\r`);
+    await start();
+    await stored(...lines);
+    await stop();
+    append('app.log', 'later\rlast\r');
+    await start();
+    await stored(...lines, 'later', 'last');
+    expect(registry.losses).toEqual([]);
+  },
+);
+
+test('a progress bar in a file whose lines end in LF stays one record', async () => {
+  const { write, start, stored } = await scene();
+  write('app.log', '1%\r2%\r3%\ndone\n');
+  await start();
+  await stored('1%\r2%\r3%', 'done');
+});

@@ -19,11 +19,22 @@ describe('plain lines', () => {
   it('keep every byte but the line feeds', () => {
     const line = fc.array(fc.constantFrom(0, 13, 32, 97, 0xef, 0xbb, 0xbf, 0xc3)).map((bytes) => Buffer.from(bytes));
     const property = fc.property(fc.array(line), line, (lines, last) => {
+      fc.pre(lines.length > 0 || !last.includes(13));
       const body = Buffer.concat([...lines.flatMap((bytes) => [bytes, Buffer.from('\n')]), last]);
       const { records } = decodeRecords(linesFormat, body, { labels: [] });
       expect(records.map(({ value }) => value)).toEqual(last.length > 0 ? [...lines, last] : lines);
     });
     fc.assert(property, { numRuns: rounds(50, 10_000) });
+  });
+
+  it('end in CR in a body without LF, also when it comes in pieces', () => {
+    expect(texts(decodeRecords(linesFormat, 'a\rb\rc', { labels: [] }))).toEqual(['a', 'b', 'c']);
+    expect(texts(decodeRecords(linesFormat, 'a\rb', { labels: [] }))).toEqual(['a\rb']);
+    const line = 'x'.repeat(400_000);
+    const piece = { after: undefined, end: 'open' } as const;
+    const first = decodeRecords(linesFormat, `${line}\r`.repeat(3), { labels: [], piece });
+    const rest = decodeRecords(linesFormat, 'y\r', { labels: [], piece: { ...piece, after: first.report.progress } });
+    expect([...texts(first), ...texts(rest)]).toEqual([line, line, line, 'y']);
   });
 
   it('are converted from UTF-16 and from a declared charset', () => {

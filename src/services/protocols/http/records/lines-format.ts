@@ -17,7 +17,7 @@ export const linesFormat: TextFormat<TextOptions> = {
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
     // A reader that starts behind the beginning looks for no byte order mark.
     const start = { offset: after === undefined ? 0 : markBytesMax, head: noBytes };
-    const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary }, start);
+    const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds: after?.lineEnds }, start);
     const labelSet = out.labels(labels);
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
     const timeHint = new TimeHint(out, after === undefined);
@@ -37,7 +37,7 @@ export const linesFormat: TextFormat<TextOptions> = {
       }
       if (piece?.end === 'cut') out.mark('syntax', 'the request broke off within this line');
       if (warning === 'invalid-encoding') out.mark('syntax', `the line is not valid ${encoding}, and keeps its bytes`);
-      if (warning === 'cr-line-ends') hints.push('the lines seem to end with CR alone; only LF ends a record');
+      if (warning === 'cr-line-ends') hints.push('the only line has a CR within it; if that is a line end, send LF');
       timeHint.sample(buffer, start, end);
       out.end(labelSet, keyBytes);
     };
@@ -45,7 +45,8 @@ export const linesFormat: TextFormat<TextOptions> = {
       reader.push(chunk);
       while (reader.next()) take();
     }
-    const progress = { lines: out.line, encoding, times: out.times.finder.memory };
+    if (piece?.end !== 'open' && reader.settle()) while (reader.next()) take();
+    const progress = { lines: out.line, encoding, lineEnds: reader.lineEnds, times: out.times.finder.memory };
     if (piece?.end !== 'open' && reader.finish()) take();
     if (after === undefined && jsonDocument.test(body.toString('utf8', 0, 64)))
       hints.push('the body looks like JSON, but is stored line by line; format=json gives a record for each object');

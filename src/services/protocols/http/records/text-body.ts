@@ -2,6 +2,7 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { ContentError } from '../../../../lib/content/content-error.js';
 import { encodingOf } from '../../../../lib/content/encoding.js';
+import type { LineEnds } from '../../../../lib/content/line-ends.js';
 import { describeNotText } from '../../../../lib/content/not-text.js';
 import type { EventTimeFinder } from '../../../../lib/parsers/event-time/finder.js';
 import type { Format } from '../../../ingest/format.js';
@@ -31,6 +32,7 @@ export interface Progress {
   /** The count of whole lines. */
   readonly lines: number;
   readonly encoding: string;
+  readonly lineEnds?: LineEnds;
   readonly times: EventTimeFinder['memory'];
   /** Within a list of JSON records, it counts the objects around the list. */
   readonly listDepth?: number | undefined;
