@@ -59,6 +59,25 @@ it('stores what curl sends from a pipe, through a silence, and when curl is kill
   expect(JSON.stringify(half)).toContain('broke off');
 });
 
+it('stores a slow chunked POST whole or not at all', async () => {
+  const { records, holds, open } = await start();
+  const [broken, whole] = [open('broken', 'POST'), open('whole', 'POST')];
+  broken.sender.setHeader('expect', '100-continue');
+  for (const { sender } of [broken, whole]) sender.write('a\n');
+  await sleep(5500);
+  expect(await records('whole')).toEqual([]);
+  broken.sender.destroy();
+  whole.sender.end('b\n');
+  await holds('whole', ['a', 'b']);
+  expect(await records('broken')).toEqual([]);
+});
+
+it('stores a chunked POST as it comes once it has outlasted the time for a body', async () => {
+  const { holds, open } = await start('--ingest-receive-timeout-ms=1s');
+  open('endless', 'POST').sender.write('a\n');
+  await holds('endless', ['a']);
+});
+
 it('takes streams beyond every limit of memory, and says what is stored when one fails', async () => {
   const { url, records, holds, open, stop } = await start(
     '--ingest-body-bytes=200KiB',

@@ -41,9 +41,9 @@ const protocol = 'http';
 /** Each is looked for in every record. */
 const namedFieldsMax = 256;
 
-/** A chunked POST that ends within this time is stored whole or not at all. */
-const patience = { waitMs: 5000, mayExceedLimit: false };
-/** curl asks with `Expect` before it sends a pipe, which shippers of batches seldom do. */
+/** A chunked POST that ends within `ingest.receiveTimeoutMs` is stored whole or not at all, so that its sender can repeat it. */
+const patience = { waitMs: Infinity, mayExceedLimit: false };
+/** curl asks with `Expect` before it sends a pipe, which it cannot send again. */
 const patienceWithPipe = { waitMs: 1000, mayExceedLimit: true };
 
 export function appendRoutes(parts: ListenerParts): Route[] {
@@ -89,7 +89,7 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
   if (!isChunked || !canStream) return exchange.readBody();
   // The form type comes from `curl --data-binary`, which has its whole body and is held to the limit.
   const isPipe = exchange.header('expect') !== undefined && exchange.mediaType !== 'application/x-www-form-urlencoded';
-  if (isPipe) return exchange.readBodyStart(patienceWithPipe);
+  if (isPipe && exchange.header('user-agent')?.startsWith('curl/')) return exchange.readBodyStart(patienceWithPipe);
   return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(patience);
 }
 
