@@ -71,10 +71,10 @@ export class RecordTimes {
     return true;
   }
 
-  /** Reads an absurd date that is written out, and so may be meant. Unset clocks show 1970, in some zones the day before. */
+  /** Reads an absurd date that is written out, and so may be meant. A number is more likely in the wrong unit. */
   ofWrittenDate(text: string): bigint | undefined {
     const parser = new TimeParser(this.#zone);
-    return !/^[\d.e+]+$|^-|1970|1969-12-31/i.test(text) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
+    return !/^[\d.e+]+$|^-/i.test(text) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
   }
 
   /** Returns the nanoseconds of a count that should be nanoseconds, but that senders also give in larger units. */

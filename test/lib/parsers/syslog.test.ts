@@ -149,7 +149,16 @@ test('a damaged message never throws, and its text lies within it', () => {
 test('a host may be named like a selector that is not its priority, or like a half of the day', () => {
   const timeNanos = nanos('2026-05-06T08:00:00Z');
   expect(parse('<14>May  6 08:00:00 mail.info shop: x')).toMatchObject({ host: 'mail.info', app: 'shop', text: 'x' });
-  expect(parse('<22>May  6 08:00:00 mail.info shop: x')).toMatchObject({ host: undefined, app: 'shop' });
+  expect(parse('<19>May  6 08:00:00 mail.info shop: x')).toMatchObject({ host: 'mail.info', doubt: undefined });
+  expect(parse('<19>May  6 08:00:00 mail.err shop: x')).toMatchObject({ host: undefined, app: 'shop' });
+  const either = parse('<22>May  6 08:00:00 mail.info shop: x');
+  expect([either?.host, either?.app, either?.doubt]).toEqual([
+    'mail.info',
+    'shop',
+    expect.stringContaining('facility'),
+  ]);
+  expect(parse('<14>May  6 08:00:00 PM disk is full')).toMatchObject({ host: 'PM', timeNanos, text: 'disk is full' });
+  expect(parse('<14>May  6 14:00:00 PM shop: x')).toMatchObject({ host: 'PM', doubt: undefined });
   const doubted = parse('<14>May  6 08:00:00 PM shop: x');
   expect(doubted).toMatchObject({ host: 'PM', timeNanos });
   expect(doubted?.doubt).toContain('host');

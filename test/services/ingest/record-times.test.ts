@@ -88,7 +88,7 @@ it.each([
   ['2025-03-14T07:00:00+01:00[Europe/Paris]', six, undefined],
   ['03/04/2025 06:00:00', undefined, expect.stringContaining('ambiguous')],
   ['1971-01-01T00:00:00Z', 31_536_000n * 10n ** 9n, expect.stringContaining('before 1980')],
-  ['1970-01-01T00:00:12Z', undefined, expect.stringContaining('before 1980')],
+  ['1970-01-01T00:00:12Z', 12_000_000_000n, expect.stringContaining('before 1980')],
   [undefined, undefined, 'the time field at is missing'],
 ])('time_field reads or marks %s', (at, timestamp, mark) => {
   const [record] = decodeRecords(jsonFormat, JSON.stringify({ at }), named, timed()).records;
@@ -109,6 +109,14 @@ it.each(['1975-01-01T00:00:00Z', '2025-06-08T00:00:00Z'])('marks the stated time
     fromSyslog(`<14>1 ${date} till shop - - - paid`),
   ])
     expect(result).toMatchObject({ records: [{ timestamp }], marks: [{ kind: 'time' }] });
+});
+
+it.each([
+  '<14>1 1970-01-01T00:00:09Z till shop - - - paid',
+  '<14>1970-01-01T00:00:09Z till shop: paid',
+  '<14>Jan  1 1970 00:00:09 till shop: paid',
+])('marks the written date of %j, and still uses it', (message) => {
+  expect(fromSyslog(message)).toMatchObject({ records: [{ timestamp: 9_000_000_000n }], marks: [{ kind: 'time' }] });
 });
 
 it.each(['03/04/2025 06:00:00 paid', '<14>1 - till shop - - [x 03/04/2025 06:00:00', '<14>ts=soon'])(

@@ -1,11 +1,5 @@
 /** The event times of the records of one output: from the field that the pipeline names, or wherever they are found. */
-import {
-  absurdTime,
-  EventTimeFinder,
-  mayBeMeant,
-  timeKeys,
-  timeModes,
-} from '../../../lib/parsers/event-time/finder.js';
+import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
 import type { FieldKey, Fields } from '../../../lib/parsers/common/fields.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
@@ -176,7 +170,7 @@ function readIfPresent({ field, read }: CompiledTime, fields: Fields): Found {
 /** An absurd date that is written out is used beside its mark. A number is more likely in the wrong unit. */
 function ifMeant(nanos: bigint | undefined, problem: string | undefined, text: string): Found {
   if (nanos === undefined || problem === undefined) return undefined;
-  return mayBeMeant(nanos) && Number.isNaN(Number(text)) ? { nanos, problem } : undefined;
+  return Number.isNaN(Number(text)) ? { nanos, problem } : undefined;
 }
 
 function readText(finder: EventTimeFinder, text: string): bigint | undefined {

@@ -61,8 +61,8 @@ export function absurdTime(nanos: bigint, nowMs: number): string | undefined {
 }
 
 /**
- * Whether an absurd time that a protocol states stays the record's time, beside its mark. Unset clocks and counts in the wrong unit
- * end up in 1970 or before; any other time may be what the sender means.
+ * Whether an absurd count that a protocol states stays the record's time, beside its mark. Counts in the wrong unit end up in 1970 or
+ * before; any other may be what the sender means.
  */
 export function mayBeMeant(nanos: bigint): boolean {
   return nanos >= BigInt(Date.UTC(1971, 0)) * 1_000_000n && nanos < 2n ** 63n;

@@ -19,6 +19,7 @@ const month = `(?:${monthNames.map((name) => `${name.slice(0, 3)}(?:${name.slice
 const year = raw`(?:19|20)\d\d`;
 const dates = [
   raw`\d{1,4}[-/.]\d\d?[-/.]\d{1,4}`,
+  raw`${year}:[01]\d:[0-3]\d`,
   raw`\d\d?[-/.]\d\d?`,
   raw`(?:${year}[ /-])?${month}\.?(?: {1,2}|[/-])\d\d?(?:st|nd|rd|th)?(?:,?[ /-]\d{4})?`,
   raw`\d\d?\.?[ /-]?${month}\.?(?:,?[ /-]?\d{4}|[ /-]\d\d)?`,
@@ -34,6 +35,8 @@ const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])(?:\. ?)?m\b(?![-.]\w)\.?)
 /** A date within a name, a path or a version is not a timestamp. */
 const boundary = raw`(?<![\w/]|\w[.-])`;
 const separated = new RegExp(`${boundary}(${dates.join('|')})${separator}${clock}${fraction}${half}`, 'i');
+const weekdayName = '(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?,? ';
+const leading = new RegExp(`(?:${weekdayName})?(${dates.join('|')})${separator}${clock}${fraction}`, 'iy');
 const compact = new RegExp(
   raw`${boundary}(${year}[01]\d[0-3]\d|\d\d[01]\d[0-3]\d(?= ))[T _:-]?([0-2]\d)([0-5]\d)([0-6]\d)(?:[.,](\d+)|(\d{3}))?(?![\da-y])`,
 );
@@ -64,11 +67,35 @@ export function findStamp(text: string): Stamp | undefined {
   if (match === null) return undefined;
   // Two numbers before two more, as in "3/4 10:30", or a row of dotted numbers, may be anything.
   if (match[4] === undefined && !/\d{4}|[a-z]|\/.*\//i.test(match[1] as string)) return undefined;
-  let hour = Number(match[2]);
-  if (match[11] !== undefined && hour <= 12) hour = (hour % 12) + (match[11].toLowerCase() === 'p' ? 12 : 0);
-  const seconds = secondsOf(hour, match[3] ?? match[5] ?? match[7], match[4] ?? match[6]);
-  // Behind a colon stands a count of milliseconds, which some loggers do not pad.
-  return stampOf(match, seconds, match[8] ?? match[9] ?? match[10]?.padStart(3, '0'));
+  const seconds = secondsOf(Number(match[2]), match[3] ?? match[5] ?? match[7], match[4] ?? match[6]);
+  return stampOf(match, seconds === undefined ? undefined : inHalfOfDay(seconds, match[11]), fractionOf(match));
+}
+
+/**
+ * Returns the date and the time of day, with its seconds, that begin at `index`. It reads nothing behind them, because in a header
+ * the next word may be a host as well as a zone or a year.
+ */
+export function stampAt(text: string, index: number): Omit<Stamp, 'zone'> | undefined {
+  leading.lastIndex = index;
+  const match = leading.exec(text);
+  if (match?.[4] === undefined) return undefined;
+  const seconds = secondsOf(Number(match[2]), match[3], match[4]);
+  return { index, text: match[0], date: match[1] as string, seconds, nanos: nanosOf(fractionOf(match)) };
+}
+
+/** @param half the first letter of AM or PM */
+export function inHalfOfDay(seconds: number, half: string | undefined): number {
+  if (half === undefined || seconds >= 13 * 3600) return seconds;
+  return (seconds % (12 * 3600)) + (half.toLowerCase() === 'p' ? 12 * 3600 : 0);
+}
+
+/** Behind a colon stands a count of milliseconds, which some loggers do not pad. */
+function fractionOf(match: RegExpExecArray): string | undefined {
+  return match[8] ?? match[9] ?? match[10]?.padStart(3, '0');
+}
+
+function nanosOf(fractionDigits: string | undefined): number {
+  return fractionDigits === undefined ? 0 : Number(fractionDigits.slice(0, 9).padEnd(9, '0'));
 }
 
 function secondsOf(hour: number, minute = '0', second = '0'): number | undefined {
@@ -77,7 +104,7 @@ function secondsOf(hour: number, minute = '0', second = '0'): number | undefined
 }
 
 /** Adds the zone and the year, which follow the time of day in either order. */
-function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDigits = '0'): Stamp {
+function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDigits?: string): Stamp {
   const { index, input } = match;
   let date = match[1] as string;
   let end = index + match[0].length;
@@ -93,12 +120,12 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
     date += take(yearAt)?.[0] ?? '';
     zone ??= take(zoneAt);
   }
-  const nanos = Number(fractionDigits.slice(0, 9).padEnd(9, '0'));
+  const nanos = nanosOf(fractionDigits);
   const text = input.slice(index, end);
   return { index, text, date, seconds, nanos, zone: zone?.[1] ?? zone?.[2] ?? zone?.[3] ?? zone?.[4] };
 }
 
-const weekday = /\b(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?,? $/i;
+const weekday = new RegExp(raw`\b${weekdayName}$`, 'i');
 const prose = new RegExp(
   [
     raw`\b(?:[Aa]t|[Oo]n|[Ss]ince|[Uu]ntil|from|to|after|before|is|was|for|of|by|than|and|[Ee]xpire[sd]|due):? ["'([]?$`,

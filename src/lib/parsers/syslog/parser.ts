@@ -13,6 +13,8 @@ export interface SyslogMessage {
   readonly priority: number | undefined;
   /** Nanoseconds since the Unix epoch. */
   readonly timeNanos?: bigint | undefined;
+  /** The header of an RFC gives the year, so even an absurd time may be meant. */
+  readonly statesYear?: boolean;
   readonly host?: string | undefined;
   readonly app?: string | undefined;
   readonly procId?: string | undefined;
@@ -51,6 +53,8 @@ const hostBeforeIdPattern = / +([\w.-]*[a-z.][\w.-]*): (?=%(?:ASA|FTD|PIX|FWSM)-
 const levelWords = 'trace|debug|info|notice|warn|warning|err|error|crit|critical|alert|emerg|fatal|panic|severe';
 /** BusyBox, OpenWrt and AIX write facility and severity before the tag. */
 const selectorPattern = new RegExp(` *(${facilityNames.join('|')})(?:\\|\\w+)?[.:](?:${levelWords})(?:\\|\\w+)? `, 'y');
+/** These selectors are names of hosts too. */
+const domainPattern = /^(?:mail|news|ftp|auth|audit)\.info$/;
 const notHostPattern = new RegExp(` *(?:(?:${levelWords.toUpperCase()})[ :]|last message repeated)`, 'y');
 /** What shows that the word before it is a host, where no header is certain: a process id, or the id of a device's message. */
 const afterHostPattern = /[^ [\]]+\[\d+\]:|(?:: )?%%?\w+[-/]|(?:CEF|LEEF):/y;
@@ -117,6 +121,7 @@ function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext):
     header: 'rfc5424',
     priority,
     timeNanos,
+    statesYear: true,
     host: fieldOf(fields[1]),
     app: fieldOf(fields[2]),
     procId: fieldOf(fields[3]),
@@ -159,11 +164,13 @@ function parseRfc3164(
   cursor.at = time.end;
   // Behind a colon comes the text, unless a tag or a message id shows that a host stands before it.
   const host =
-    cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor, priority);
+    cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor, priority, context);
   const hostEnd = cursor.at;
   const hasSelector = cursor.take(selectorPattern) !== undefined;
   const tag = cursor.take(tagPattern);
   let { doubt } = time;
+  if (host !== undefined && !hasSelector && domainPattern.test(host) && isOwnSelector(host, priority))
+    doubt ??= `${host} is read as the host, but may be the facility and the severity`;
   if (tag === undefined || hasSelector) {
     cursor.at = hostEnd;
     if (host === undefined) cursor.skip(' ');
@@ -171,7 +178,6 @@ function parseRfc3164(
       doubt ??= 'the host may be the first word of the text: no tag follows it';
   } else if (host === undefined ? tag[2] === undefined && cursor.sees(/%[\w-]{1,64}-\d-/y) : isZoneName(host))
     doubt ??= 'the word behind the time may be its zone or the host';
-  else if (host === 'AM' || host === 'PM') doubt ??= `${host} is read as the host, but may be a part of the time`;
   else if (
     !context.isFromFile &&
     host !== undefined &&
@@ -188,21 +194,38 @@ function parseRfc3164(
   }
   if (isOther) return { header: 'device', priority, timeNanos, host, doubt, textStart: start };
   const [app, procId] = [fieldOf(tag?.[1]), fieldOf(tag?.[2])];
-  return { header: 'rfc3164', priority, timeNanos, host, app, procId, doubt, textStart: cursor.at };
+  return {
+    header: 'rfc3164',
+    priority,
+    timeNanos,
+    statesYear: time.hasYear,
+    host,
+    app,
+    procId,
+    doubt,
+    textStart: cursor.at,
+  };
 }
 
 const isZoneName = (word: string): boolean => /^[A-Z]{3,4}$/.test(word) && zoneOffsetsMs(word).length > 0;
 
 /** The C library's syslog(), BusyBox, HAProxy and Docker leave the host out. */
-function takeHost(cursor: Cursor, priority: number | undefined): string | undefined {
+function takeHost(cursor: Cursor, priority: number | undefined, { isFromFile }: SyslogContext): string | undefined {
   if (cursor.sees(tagPattern)) return cursor.take(hostBeforeIdPattern)?.[1];
-  if (cursor.sees(notHostPattern) || seesOwnSelector(cursor, priority)) return undefined;
+  if (cursor.sees(notHostPattern)) return undefined;
+  const selector = cursor.sees(selectorPattern)
+    ? new Cursor(cursor.text, cursor.at).take(selectorPattern)?.[0].trim()
+    : undefined;
+  if (selector !== undefined && isOwnSelector(selector, priority) && (isFromFile || !domainPattern.test(selector)))
+    return undefined;
   return fieldOf((cursor.take(forwardedPattern) ?? cursor.take(hostPattern))?.[1]);
 }
 
-/** `mail.info` is a host in a message of another facility. */
-function seesOwnSelector(cursor: Cursor, priority: number | undefined): boolean {
-  if (!cursor.sees(selectorPattern)) return false;
-  const facility = new Cursor(cursor.text, cursor.at).take(selectorPattern)?.[1];
-  return priority === undefined || facility === facilityNames[priority >> 3];
+/** `mail.info` can only be a host in a message of another facility or severity. */
+function isOwnSelector(word: string, priority: number | undefined): boolean {
+  if (priority === undefined) return true;
+  const [facility] = word.split(/[|.:]/);
+  return (
+    facility === facilityNames[priority >> 3] && (!word.endsWith('.info') || severityNames[priority & 7] === 'info')
+  );
 }

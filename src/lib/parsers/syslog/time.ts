@@ -1,8 +1,10 @@
-/** The time in a syslog header, in the forms that devices write. */
-import { monthNames, zoneOffsetsMs } from '../../base/calendar-time.js';
+/** The time in a syslog header. Its forms are those of event-time/; this file tells the words behind it from a host. */
+import { zoneOffsetsMs } from '../../base/calendar-time.js';
+import { readDate } from '../event-time/dates.js';
 import { absurdTime, latestDateMs } from '../event-time/finder.js';
+import { inHalfOfDay, stampAt } from '../event-time/stamps.js';
 import { Cursor } from './cursor.js';
-import { daysIn } from '../time/time.js';
+import { secondsMax } from '../time/time.js';
 import type { TimeZone } from '../time/time-zone.js';
 
 /** What RFC 3164 leaves out of a timestamp. */
@@ -20,6 +22,7 @@ export interface SyslogTime {
   readonly nanos: bigint;
   /** `other`: applications begin their own text with this form too, so it is no sign of a header. */
   readonly form: 'bsd' | 'rfc3339' | 'other';
+  readonly hasYear: boolean;
   readonly end: number;
   /** Why the time may be wrong. */
   readonly doubt: string | undefined;
@@ -28,17 +31,12 @@ export interface SyslogTime {
 /** Which word behind the time is its zone: none, a known abbreviation, or also any word before a colon. */
 type ZoneNames = 'none' | 'known' | 'any';
 
-const months = monthNames.map((name) => name.slice(0, 3));
 const hourMs = 3_600_000;
 const dayMs = 86_400_000;
 /** Zones differ by more, so a time that is this close to the present was read in the right one. */
 const presentMs = 600_000;
 
-const bsdDatePattern =
-  /([*.])?(?:(?:mon|tue|wed|thu|fri|sat|sun) )?(?:(\d{4}) )?([a-z]{3}) {1,2}(\d\d?),? +(?:(\d{4}) )?/iy;
-const numericDatePattern = /(\d{4})[-/:](\d\d?)[-/:](\d\d?)([Tt -])/y;
-/** Right before a tag, AM or PM stands in the place of the host, and is read as one. */
-const clockPattern = /(\d\d?):(\d\d):(\d\d)(?:[.,](\d+)|:(\d{3}))?(?: ([AP])M(?=[ :]|$)(?! [^ %]+: ))?/y;
+const halfPattern = / ([AP])M(?=[ :]|$)/y;
 const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?=[ :]|$)/y;
 const yearPattern = / ((?:19[7-9]|20\d)\d)(?=:? |$)(?! [a-z][^ ]*: | [^ ]+\]: )/y;
 const zoneNamePattern = / ([A-Za-z][\w+/-]{0,31})(?=(: %)|(:)| |$)/y;
@@ -50,22 +48,29 @@ export function readSyslogTime(
   context: SyslogContext,
   names: ZoneNames,
 ): SyslogTime | undefined {
-  const cursor = new Cursor(text, start);
-  const numeric = cursor.take(numericDatePattern);
-  const bsd = numeric === undefined ? cursor.take(bsdDatePattern) : undefined;
-  const clock = (numeric ?? bsd) && cursor.take(clockPattern);
-  if (clock === undefined) return undefined;
-  let year = numeric?.[1] ?? bsd?.[2] ?? bsd?.[5] ?? cursor.take(yearPattern)?.[1];
+  // Cisco says with these signs that its clock is not set, or no longer synchronized.
+  const stamp = stampAt(text, text[start] === '*' || text[start] === '.' ? start + 1 : start);
+  if (stamp?.seconds === undefined) return undefined;
+  const cursor = new Cursor(text, stamp.index + stamp.text.length);
+  let day = dayOf(stamp.date, context);
+  if (day === undefined) return undefined;
+  const form = day.isNamed
+    ? 'bsd'
+    : /t/i.test(stamp.text.charAt(stamp.date.length)) && stamp.date[4] === '-'
+      ? 'rfc3339'
+      : 'other';
+  const half = takeHalf(cursor, day.midnightMs, stamp.seconds, context);
+  let { doubt } = half;
+  let year = day.hasYear ? undefined : cursor.take(yearPattern)?.[1];
   const offset = cursor.take(offsetPattern);
   const name = names === 'none' ? undefined : takeZoneName(cursor, names);
-  if ((offset ?? name) !== undefined) year ??= cursor.take(yearPattern)?.[1];
+  if ((offset ?? name) !== undefined && !day.hasYear) year ??= cursor.take(yearPattern)?.[1];
   if (cursor.at < text.length && text[cursor.at] !== ' ' && text[cursor.at] !== ':') return undefined;
 
-  const month = numeric ? Number(numeric[2]) : months.indexOf((bsd?.[3] ?? '').toLowerCase()) + 1;
-  const wallMs = midnightMs(year, month, Number(numeric?.[3] ?? bsd?.[4]), context) + clockMs(clock);
-  if (Number.isNaN(wallMs)) return undefined;
+  if (year !== undefined) day = dayOf(`${stamp.date} ${year}`, context);
+  if (day === undefined) return undefined;
+  const wallMs = day.midnightMs + half.seconds * 1000;
   let atMs = offset === undefined ? localMs(wallMs, context) : wallMs - offsetMs(offset);
-  let doubt: string | undefined;
   // Huawei writes DST behind the offset, which may or may not include the hour.
   if (name !== undefined && (offset === undefined || name === 'DST')) {
     // Of a name with several meanings, such as CST, the configured zone or the present picks one.
@@ -75,34 +80,52 @@ export function readSyslogTime(
     if (!meanings.includes(atMs) && !isPresent(atMs))
       doubt = `the time may be wrong: the zone ${name} is ${meanings.length === 0 ? 'unknown' : 'ambiguous'}; let the sender log in UTC`;
   }
-  if (bsd?.[1] === '*' && Math.abs(atMs - context.nowMs) > dayMs)
+  if (text[start] === '*' && Math.abs(atMs - context.nowMs) > dayMs)
     doubt = 'the time may be wrong: the sender says with * that its clock is not set';
-  const fraction = clock[4] ?? clock[5];
-  const nanos = BigInt(atMs) * 1_000_000n + (fraction === undefined ? 0n : BigInt(fraction.slice(0, 9).padEnd(9, '0')));
-  const form = bsd ? 'bsd' : numeric?.[4] === 'T' || numeric?.[4] === 't' ? 'rfc3339' : 'other';
-  return { nanos, form, end: cursor.at, doubt };
+  const nanos = BigInt(atMs) * 1_000_000n + BigInt(stamp.nanos);
+  return { nanos, form, hasYear: day.hasYear, end: cursor.at, doubt };
 }
 
-/** NaN for an impossible date. */
-function midnightMs(year: string | undefined, month: number, day: number, context: SyslogContext): number {
-  if (year !== undefined) return dateMs(Number(year), month, day);
+interface Day {
+  readonly midnightMs: number;
+  readonly hasYear: boolean;
+  /** The name of the month comes before the day. */
+  readonly isNamed: boolean;
+}
+
+/** Most messages are of the same day as the one before. */
+let last = { date: '', latestDays: 0, day: undefined as Day | undefined };
+
+/** Undefined for an impossible date, and for numbers that may be counters or have several orders. */
+function dayOf(date: string, { nowMs, isFromFile, writtenMs }: SyslogContext): Day | undefined {
   // A message that arrives with a date some weeks ahead has a wrong clock, and is not from last year.
-  const latestMs = context.isFromFile ? latestDateMs(context.nowMs, context.writtenMs) : context.nowMs + 31 * dayMs;
-  const latestYear = new Date(latestMs).getUTCFullYear();
-  const atMs = dateMs(latestYear, month, day);
-  return atMs <= latestMs ? atMs : dateMs(latestYear - 1, month, day);
+  const latestDays = Math.floor((isFromFile ? latestDateMs(nowMs, writtenMs) : nowMs + 31 * dayMs) / dayMs);
+  if (last.date === date && last.latestDays === latestDays) return last.day;
+  const [hasYear, isNamed] = [/\b\d{4}\b/.test(date), /^(?:\d{4} )?[a-z]{3}/i.test(date)];
+  const [reading] = hasYear || isNamed ? readDate(date, latestDays) : [];
+  const isRead =
+    reading !== undefined && reading.order === undefined && (Math.abs(reading.days) + 2) * 86_400 < secondsMax;
+  last = { date, latestDays, day: isRead ? { midnightMs: reading.days * dayMs, hasYear, isNamed } : undefined };
+  return last.day;
 }
 
-function dateMs(year: number, month: number, day: number): number {
-  const exists = year >= 1678 && year <= 2261 && month >= 1 && month <= 12 && day >= 1 && day <= daysIn(year, month);
-  return exists ? Date.UTC(year, month - 1, day) : NaN;
-}
-
-function clockMs(clock: RegExpExecArray): number {
-  const [hour, minute, second, half] = [Number(clock[1]), Number(clock[2]), Number(clock[3]), clock[6]];
-  if (hour > 23 || minute > 59 || second > 60) return NaN;
-  const hours = half === undefined || hour > 12 ? hour : (hour % 12) + (half === 'P' ? 12 : 0);
-  return ((hours * 60 + minute) * 60 + second) * 1000;
+/** A host may be called AM or PM. The hour, the present or a host and a tag behind the word tell which it is. */
+function takeHalf(
+  cursor: Cursor,
+  midnightMs: number,
+  seconds: number,
+  { zone, nowMs }: SyslogContext,
+): { seconds: number; doubt?: string } {
+  const { at } = cursor;
+  const half = cursor.take(halfPattern)?.[1];
+  if (half === undefined) return { seconds };
+  const shifted = inHalfOfDay(seconds, half);
+  const isPresent = (tried: number): boolean => Math.abs(zone(midnightMs + tried * 1000) - nowMs) <= presentMs;
+  const isBeforeHost = cursor.sees(/:| [^ :]+ (?:%|[^ ]*: )| (?:[A-Z]{2,3}T|UTC|[+-]\d\d[\d:]*)(?:[ :]|$)/y);
+  if (isBeforeHost || (shifted !== seconds && isPresent(shifted))) return { seconds: shifted };
+  cursor.at = at;
+  const isHost = seconds < 3600 || seconds >= 13 * 3600 || (shifted !== seconds && isPresent(seconds));
+  return isHost ? { seconds } : { seconds, doubt: `${half}M is read as the host, but may be a part of the time` };
 }
 
 const offsetMs = (offset: RegExpExecArray): number =>

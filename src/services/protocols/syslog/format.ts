@@ -5,7 +5,6 @@
  */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { assert } from '../../../lib/base/assert.js';
-import { mayBeMeant } from '../../../lib/parsers/event-time/finder.js';
 import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
@@ -103,11 +102,7 @@ class MessageWriter {
     // Without a priority the message may be any program's line, so nothing is taken out of it.
     const text = parsed.priority === undefined ? entry.message : entry.message.subarray(parsed.textStart);
     writeFittingValue(out, text, fieldBytes, entry.missingBytes);
-    if (
-      parsed.timeNanos !== undefined &&
-      (absurd === undefined || (parsed.header === 'rfc5424' && mayBeMeant(parsed.timeNanos)))
-    )
-      out.timestamp(parsed.timeNanos);
+    if (parsed.timeNanos !== undefined && (absurd === undefined || parsed.statesYear)) out.timestamp(parsed.timeNanos);
     for (const [key, value] of attributes) out.attribute(key, value);
     // A mere doubt stays out of an agent's ledger: all of the message was read.
     const unread = unparsed ?? absurd;

@@ -69,7 +69,7 @@ test.each<[object, string, unknown[], TopicTime?]>([
 test.each([
   ['1975-03-04T06:00:00Z', true],
   ['2130-03-04T06:00:00Z', true],
-  ['1970-01-01T00:00:09Z', false],
+  ['1970-01-01T00:00:09Z', true],
   ['163144800', false],
 ])('the named time %s is marked, and used: %s', async (at, isUsed) => {
   const pipeline = parsePipeline({ name: 'a', topic: 'a', files: '/a', parser: 'json', time: 'at' });

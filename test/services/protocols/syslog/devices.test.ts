@@ -81,7 +81,7 @@ test.each([
   ['<187>41: gw1: May  6 08:00:00 CST: %LINK-3-UPDOWN: x', 'gw1', six, /CST is ambiguous/],
   ['<14>May  6 08:00:00 XYT gw1 job: x', 'gw1', six, /XYT is unknown/],
   ['<187>5: *Mar  1 02:00:09: %SYS-5-RESTART: x', peer, nanos('2026-03-01T00:00:09Z'), /clock is not set/],
-  ['<14>1 1970-01-01T00:00:09Z gw1 a - - - x', 'gw1', undefined, /1970-01-01T00:00:09.* before/],
+  ['<14>1 1970-01-01T00:00:09Z gw1 a - - - x', 'gw1', 9_000_000_000n, /1970-01-01T00:00:09.* before/],
   ['<14>May  6 08:00:00 MSK sshd[1]: x', 'MSK', six, /its zone or the host/],
   ['<14>May 20 08:00:00 gw1 a: x', 'gw1', undefined, /2026-05-20.* ahead/],
   ['<14>May  6 08:00:00 Connection closed', 'Connection', six, /first word/],
@@ -101,6 +101,13 @@ test.each([
   ['May  6 14:00:00 CST', '2026-06-01T00:00:00Z', 'Asia/Shanghai', '2026-05-06T06:00:00Z'],
 ])('%s, received at %s in %s, is %s', (time, now, zone, expected) => {
   expect(decode(`<14>${time} gw1 a: x`, now, zone)).toMatchObject({ timestamp: nanos(expected), mark: undefined });
+});
+
+test.each([
+  ['2026-05-06T06:00:01Z', 'PM', six],
+  ['2026-05-06T18:00:01Z', peer, nanos('2026-05-06T18:00:00Z')],
+])('at %s the present tells whether PM is a host', (now, host, timestamp) => {
+  expect(decode('<14>May  6 08:00:00 PM job: x', now)).toMatchObject({ host, timestamp, mark: undefined });
 });
 
 test("a maker's own header stays in the value, where a line filter finds the message id", () => {
