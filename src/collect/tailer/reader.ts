@@ -23,7 +23,7 @@ export interface ReaderOptions extends LineReaderOptions {
 }
 
 /** A file without LF that has rested so long is not waiting for the end of a progress bar. */
-const carriageReturnWaitMs = 5000;
+const carriageReturnWaitMs = 10_000;
 
 /** `stale`: the file has changed under the reader, which is of no more use. */
 export type ReadOutcome = 'end' | 'full' | 'stale';

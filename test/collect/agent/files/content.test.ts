@@ -49,7 +49,7 @@ test('refused archives are in the status until they are gone, also after a resta
 test.each([3, 4000])(
   'a file of %i lines that end in CR alone gives a record a line, also after a restart',
   async (count) => {
-    const { write, append, start, stop, stored, registry } = await scene();
+    const { write, append, start, stop, stored, registry } = await scene({ timings: { lastLineMs: 30 } });
     const lines = numbered('x'.repeat(400), count);
     write('app.log', `${lines.join('\r')}\r`);
     await start();
