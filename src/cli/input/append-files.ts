@@ -104,6 +104,8 @@ function eventText(event: TailerEvent): string {
       return event.keptLines === undefined
         ? `${event.file} seems to have been edited or written anew; reading it from its beginning, so lines may be appended again`
         : `${event.file} was edited; continuing after line ${event.keptLines}, the last one that was read before`;
+    case 'doubted':
+      return `${event.file} got a new time and no new bytes, as on a full disk; if its lines were written anew, they are not appended again`;
     case 'unreadable':
       return describeFileProblem(event.error) ?? `${event.file} cannot be read: ${event.error.message}`;
     case 'loss':

@@ -26,6 +26,8 @@ export type TailerEvent =
   | Loss
   | { readonly type: 'absent' | 'replaced' | 'truncated'; readonly file: string }
   | Edit
+  /** The file got a new time and has the same bytes. Its lines were not sent again, though they may have been written again. */
+  | { readonly type: 'doubted'; readonly file: string; readonly keptLines: number }
   | { readonly type: 'unreadable'; readonly file: string; readonly error: Error };
 
 /** The files are not the ones that the producer has appended, or that cannot be proved. Nothing of them was appended. */

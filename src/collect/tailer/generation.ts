@@ -62,6 +62,8 @@ export interface Generation {
   file: LogFile | undefined;
   /** When it was last seen to grow or to be rotated. */
   activeAtMs: number;
+  /** When the user was last told that it may have been written anew. */
+  doubtedAtMs?: number;
 }
 
 /** The attribute of a record whose line may be stored twice. */

@@ -8,6 +8,7 @@ import {
   distinctiveBytes,
   hasBirthTimes,
   hasReadBytes,
+  hasUnexplainedWrite,
   isSameFile,
   latestWriteNs,
   mayBeWrittenAnew,
@@ -26,6 +27,8 @@ export interface Placement extends Place {
   readonly isWhole: boolean;
   /** The file was written anew with the bytes that were read, and has too many of them to be read again. */
   readonly isRewritten: boolean;
+  /** It may have been, but its new time may as well have another cause. */
+  readonly isDoubted: boolean;
 }
 
 /** A generation may be in any file that has this fingerprint. */
@@ -53,10 +56,12 @@ export async function placeGenerations(
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
-    const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, place.entry?.isLive === true, generation));
+    const isLive = place.entry?.isLive === true;
+    const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, isLive, generation));
     if (isRewritten && record.position.offset <= repeatedBytesMax) return;
     if (!(await hasReadBytes(place.file, record))) return;
-    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset, isRewritten });
+    const isDoubted = !isImport && !isRewritten && isLive && (await hasUnexplainedWrite(place.file, generation));
+    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset, isRewritten, isDoubted });
     free.delete(place);
   };
   const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));

@@ -1,4 +1,4 @@
-import { fstatSync, readSync } from 'node:fs';
+import { fstatSync, readSync, watch } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { crc32 } from '@node-rs/crc32';
 import { compressionOf, decompressed, headBytes, isSupported } from '../../lib/content/compression.js';
@@ -121,9 +121,14 @@ export class LogFile {
     return this.#options.padding !== undefined && this.#fileBytes > 0 && this.facts.bytes < this.#fileBytes;
   }
 
-  /** Whether its time of modification is that of a write. A file server sets it again when cached writes reach it. */
-  get isTimeOfWrite(): boolean {
-    return this.#options.isLocal !== false && !this.#time.isTouched;
+  /** Whether `touch` has set its time of modification. */
+  get isTouched(): boolean {
+    return this.#time.isTouched;
+  }
+
+  /** A file server sets the time of modification again when cached writes reach it. */
+  get isRemote(): boolean {
+    return this.#options.isLocal === false;
   }
 
   /**
@@ -233,6 +238,28 @@ export class LogFile {
 
   close(): Promise<void> {
     return this.#handle.close();
+  }
+
+  /**
+   * Closes a deleted file, and calls back once if somebody still writes to it. Linux reports that also of processes which it hides.
+   * The watch keeps no space in use, and ends when the last process closes the file.
+   */
+  async abandon(onWrite: () => void): Promise<void> {
+    let isOver = false;
+    try {
+      const end = (isWritten: boolean): void => {
+        if (isWritten && !isOver) onWrite();
+        isOver = true;
+        watcher.close();
+      };
+      const link = `/proc/self/fd/${this.#handle.fd}`;
+      const watcher = watch(link, { persistent: false }, (event) => end(event === 'change'));
+      watcher.on('error', () => end(false));
+      if (await this.hasChanged()) end(true);
+    } catch {
+      // Other systems have no such link, and the watches of this user may be used up.
+    }
+    await this.close();
   }
 
   async #stat(mayBeTouched = true): Promise<FileFacts> {

@@ -25,6 +25,8 @@ const compareRates = { bytesPerMs: 64, sharedBytesPerMs: 2048, savedMsMax: 60_00
 const writeMsMax = 250;
 /** `copytruncate` has truncated the original by then. */
 const truncationMsMax = 10_000;
+/** Cached writes have reached a file server by then, and a writer on a full disk has tried again. */
+const settleMs = 60_000;
 
 /** Without the system call `statx`, Node gives the time of the last change as the time of birth. */
 export const hasBirthTimes = ((): boolean => {
@@ -86,6 +88,16 @@ export async function mayBeWrittenAnew(
 }
 
 /**
+ * For a live file in which `mayBeWrittenAnew` has found nothing: whether its time shows a write that has added no bytes. The user is
+ * told of that, at most once in `settleMs`.
+ */
+export async function hasUnexplainedWrite(file: LogFile, { record, doubtedAtMs }: Generation): Promise<boolean> {
+  if (record.position.sum === undefined || record.position.offset === 0 || record.owner) return false;
+  if (doubtedAtMs !== undefined && performance.now() - doubtedAtMs < settleMs) return false;
+  return isWrittenInPlace(file, record) && hasNotGrown(file);
+}
+
+/**
  * rsync and editors make the new version before they remove the old one, which sets its time of change. A job that starts afresh
  * removes the old file first. Within one tick of the clock the order is unknown.
  */
@@ -140,12 +152,29 @@ function isWrittenSince({ modifiedNs }: FileFacts, { modified }: GenerationRecor
   return modified !== undefined && modifiedNs > BigInt(modified);
 }
 
-/** Whether the file of a generation was written, and has the length that it had before. */
 async function isOverwritten(file: LogFile, record: GenerationRecord): Promise<boolean> {
+  return isWrittenInPlace(file, record) && !hasOtherCause(file, record) && hasNotGrown(file);
+}
+
+/** Whether the file of a generation was written, and has the length that it had before. */
+function isWrittenInPlace(file: LogFile, record: GenerationRecord): boolean {
   const { facts } = file;
   if (facts.bytes !== record.seen.offset || !isWrittenSince(facts, record) || !isSameFile(facts, record)) return false;
   // A change of the padding sets the time too.
-  if (!file.isTimeOfWrite || file.isPadded || record.isPadded || facts.bytes % diskBlockBytes === 0) return false;
+  return !file.isTouched && !file.isPadded && !record.isPadded;
+}
+
+/** Whether the new time is more likely that of a late or a failed write. These recur, and must not repeat the file each time. */
+function hasOtherCause({ facts, isRemote }: LogFile, record: GenerationRecord): boolean {
+  const isSoonAfter = Number(facts.modifiedNs - BigInt(record.modified ?? 0)) / 1e6 < settleMs;
+  if (isRemote && isSoonAfter) return true;
+  if (facts.bytes % diskBlockBytes !== 0) return false;
+  // A full disk usually stops its writer in the middle of a line.
+  if (record.position.offset < facts.bytes || record.lacksLineFeed) return true;
+  return isSoonAfter && record.repeatsUntil === facts.bytes;
+}
+
+async function hasNotGrown(file: LogFile): Promise<boolean> {
   if (file.quietMs < writeMsMax) await sleep(writeMsMax - file.quietMs);
-  return file.endsAt(facts.bytes);
+  return file.endsAt(file.facts.bytes);
 }

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { MismatchError } from './events.js';
-import type { TailerEvent } from './events.js';
+import type { Loss, TailerEvent } from './events.js';
 import { hostFiles } from './file-system.js';
 import { fingerprintOf, noEdges } from './fingerprint.js';
 import type { Fingerprint } from './fingerprint.js';
@@ -14,7 +14,7 @@ import type { Entry, History, Listing, Obstacle } from './paths.js';
 import { hasReadBytes, mayBeNoCopy, withSum } from './proof.js';
 import { findSuccessions } from './succession.js';
 import type { Successions } from './succession.js';
-import { hasWriter } from './writers.js';
+import { DeletedFile } from './writers.js';
 
 /** What a checkpoint keeps of the files. */
 export interface TrackedFiles {
@@ -46,6 +46,8 @@ export interface TrackerOptions {
   readonly lingerMs: number;
   /** A loss comes with the record of its generation. */
   readonly onEvent: (event: TailerEvent, record?: GenerationRecord) => void;
+  /** A deleted file was written after it was closed. This may come at any time, also after `close`. Default: `onEvent`. */
+  readonly onLateWrite?: (loss: Loss) => void;
   readonly access?: FileAccess;
   /** How many generations are remembered in case their files come back. Default: 100. */
   readonly missingMax?: number;
@@ -73,6 +75,8 @@ export class Tracker {
   readonly #access: FileAccess;
   /** Open files that had lost their names before `restore`, with the last ones. */
   readonly #held = new Map<LogFile, Entry>();
+  /** The open files that were deleted, as far as a generation has had them. */
+  #deleted: Map<LogFile, DeletedFile> | undefined;
   #told = new Set<string>();
   #abandoned = new Set<Generation>();
   #nextId = 0;
@@ -182,9 +186,19 @@ export class Tracker {
     await this.#closeUnused();
   }
 
-  async close(): Promise<void> {
-    for (const file of this.#files.values()) await file.close();
+  /** @param isLogGone the caller runs on, and wants to hear of late writes */
+  async close(isLogGone = false): Promise<void> {
+    for (const file of this.#files.values()) await (isLogGone ? this.#letGo(file) : file.close());
     this.#files.clear();
+  }
+
+  #letGo(file: LogFile): Promise<void> {
+    const lastPath = this.#deleted?.get(file)?.path;
+    if (lastPath === undefined) return file.close();
+    this.#deleted?.delete(file);
+    const { onEvent, onLateWrite = onEvent } = this.#options;
+    const loss: Loss = { type: 'loss', file: lastPath, cause: 'deleted', bytes: 0, offset: file.facts.bytes };
+    return file.abandon(() => onLateWrite(loss));
   }
 
   async #closeUnused(): Promise<void> {
@@ -192,7 +206,7 @@ export class Tracker {
     for (const [inode, file] of this.#files)
       if (!needed.has(file) && !this.#held.has(file)) {
         this.#files.delete(inode);
-        await file.close();
+        await this.#letGo(file);
       }
   }
 
@@ -453,7 +467,8 @@ export class Tracker {
     if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
   }
 
-  #move(generation: Generation, { file, entry, isWhole, isRewritten }: Placement, hasSuccessor: boolean): void {
+  #move(generation: Generation, placement: Placement, hasSuccessor: boolean): void {
+    const { file, entry, isWhole, isRewritten, isDoubted } = placement;
     const { record } = generation;
     const { inode, bornNs } = file.facts;
     if (record.state === 'live' && !entry?.isLive && generation.file && !hasSuccessor) {
@@ -467,6 +482,10 @@ export class Tracker {
         keptLines: record.lines,
         isOldGone: true,
       });
+    if (isDoubted) {
+      generation.doubtedAtMs = performance.now();
+      this.#options.onEvent({ type: 'doubted', file: entry?.path ?? record.path, keptLines: record.lines });
+    }
     if (!isWhole) {
       // A shorter copy lacks what was written between the copy and the truncation.
       const isShortCopy = inode !== record.inode && !file.isCompressed && file.seen.offset < record.seen.offset;
@@ -529,10 +548,15 @@ export class Tracker {
   async #noteWriters(): Promise<void> {
     const abandoned = new Set<Generation>();
     for (const generation of this.generations) {
-      const { file, activeAtMs } = generation;
-      if (!file?.facts.isDeleted || performance.now() - activeAtMs < this.#options.lingerMs) continue;
-      if (this.isSuperseded(generation)) continue;
-      if (await hasWriter(file.facts.inode, activeAtMs)) generation.activeAtMs = performance.now();
+      const { file, record, activeAtMs } = generation;
+      if (!file?.facts.isDeleted) continue;
+      const deleted =
+        (this.#deleted ??= new Map<LogFile, DeletedFile>()).get(file) ?? new DeletedFile(file, record.path);
+      this.#deleted.set(file, deleted);
+      await deleted.noteGrowth();
+      if (performance.now() - activeAtMs < this.#options.lingerMs) continue;
+      if (this.isSuperseded(generation) && !deleted.hasGrown) continue;
+      if (await deleted.hasWriter(activeAtMs)) generation.activeAtMs = performance.now();
       // The writer may have added its last lines during the search.
       else if (!(await file.hasChanged())) abandoned.add(generation);
     }

@@ -109,6 +109,7 @@ export class FileSource implements AgentSource {
       isStored: ({ id, position }) =>
         ((this.#storedOffsets ??= rotatedOffsetsOf(this.#stored)).get(id) ?? -1) >= position.offset,
       wake: () => this.#handle?.wake(),
+      lose: (loss) => this.#registry?.loss({ ...loss, labels: options.labels }),
     };
     const notesEnd = startsAtEnd !== undefined;
     this.#follower =
@@ -346,14 +347,14 @@ export class FileSource implements AgentSource {
   async #reportAbandoned(): Promise<void> {
     // Until then nobody knows what earlier runs have stored.
     if (!this.#isReady || !this.#run) return;
-    const { path, labels } = this.#options;
+    const { path } = this.#options;
     const follower = this.#follower;
     // A file may have been deleted because it was compressed, which only a complete look shows.
     const { holdsDeletedFiles } = follower.tracker;
     if (holdsDeletedFiles) follower.doubt();
     const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
     const { generations } = this.#startOf(filesOf(this.#stored, path));
-    for (const loss of follower.losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
+    for (const loss of follower.losses.abandon(generations, deleted)) this.#user.lose(loss);
   }
 
   /** False while it must wait for room. */

@@ -11,7 +11,8 @@ import type { TrackedFiles } from '../../tailer/tracker.js';
 import { mayBeArchiveOf, openAllowed } from './access.js';
 import type { Holder } from './descriptors.js';
 import { LookAlikes, ParentUndecided } from './look-alikes.js';
-import { Losses } from './losses.js';
+import { lateWriteOf, Losses } from './losses.js';
+import type { FileLoss } from './losses.js';
 import { OwnerUndecided } from './owners.js';
 import type { Owners } from './owners.js';
 import type { FileResources, Polled } from './resources.js';
@@ -35,6 +36,8 @@ export interface FollowerUser {
   mayRead(realPath: string): boolean;
   isStored(record: GenerationRecord): boolean;
   wake(): void;
+  /** For a loss that cannot wait for a turn, since the source may have ended. */
+  lose(loss: FileLoss): void;
 }
 
 /** After a change that no event announced, as on a network file system, a log is polled often for this long. */
@@ -90,6 +93,7 @@ export class Follower implements Holder, Polled {
       missingMax: 4,
       acceptsMismatch: true,
       onEvent: (event, record) => this.#onEvent(event, record),
+      onLateWrite: (loss) => this.user.lose(lateWriteOf(loss)),
       isStored: (record) => this.user.isStored(record),
       knownElsewhere: async (file) =>
         this.#isRestored ? this.#lookAlikes?.judge(file, this.#listing.entries) : undefined,
@@ -234,7 +238,7 @@ export class Follower implements Holder, Polled {
     clearTimeout(this.#timer);
     this.#options.resources.stopPolling(this);
     for (const watch of this.#watches.values()) watch?.close();
-    await this.use(() => this.tracker.close());
+    await this.use(() => this.tracker.close(isForgotten));
     this.#options.owners?.leave(this.#options.path, isForgotten);
   }
 
@@ -370,6 +374,7 @@ export class Follower implements Holder, Polled {
   #onEvent(event: TailerEvent, record: GenerationRecord | undefined): void {
     const { logger } = this.#options;
     if (event.type === 'edited') this.losses.noteEdit(event);
+    if (event.type === 'doubted') this.losses.noteDoubt(event.file, event.keptLines);
     if (event.type === 'loss') this.losses.add(event, record);
     else if (event.type === 'unreadable')
       logger.warn('A file cannot be read', { file: event.file, cause: event.error.message });

@@ -23,6 +23,11 @@ const explanations = {
 
 const unstoredDetail = 'the agent had seen these bytes, and the file lost them before they could be stored';
 
+export function lateWriteOf({ file, cause, bytes, offset }: TailerLoss): FileLoss {
+  const detail = 'a program wrote to the deleted file after the agent had closed it; make that program reopen its log';
+  return { file, cause, bytes, offset, detail };
+}
+
 /** The losses of one log, from the scan that finds them to the turn that reports them. */
 export class Losses {
   #pending: Pending[] = [];
@@ -55,6 +60,12 @@ export class Losses {
   noteEdit({ file, keptLines, isOldGone }: Edit): void {
     if (keptLines === undefined || !isOldGone || this.#pending.length >= pendingMax) return;
     const detail = `the file was rewritten; its first ${keptLines} lines equal stored ones and were not sent again; anything written after the last poll is lost`;
+    this.#pending.push({ loss: { file, cause: 'truncated', bytes: 0, detail } });
+  }
+
+  noteDoubt(file: string, keptLines: number): void {
+    if (this.#pending.length >= pendingMax) return;
+    const detail = `the file got a new time and no new bytes; if its ${keptLines} lines were written anew, now or within the next minute, they were not sent again. A full disk or a file server also causes this`;
     this.#pending.push({ loss: { file, cause: 'truncated', bytes: 0, detail } });
   }
 

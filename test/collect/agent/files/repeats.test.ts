@@ -12,6 +12,8 @@ import { numbered, scene, textOf } from './scene.js';
 
 const report = numbered('mirrored photo', 1200);
 const changed = report.with(600, 'ERROR at photo 600');
+/** Together they fill one block of a disk. */
+const block = numbered('x'.repeat(509), 8);
 const overwrite = (log: string, text: string): void => fs.writeFileSync(log, text);
 const recreate = (log: string, text: string): void => {
   fs.rmSync(log);
@@ -28,6 +30,7 @@ describe.each(['runs', 'is down'])('while the agent %s', (state) => {
     ['another middle and more lines', overwrite, report, changed, ['more']],
     ['another middle, by a rename', replace, report, changed, ['more']],
     ['the same content', overwrite, ['backup done'], ['backup done'], []],
+    ['the same content of 4,096 bytes', overwrite, block, block, []],
     ['the same content, after it was deleted', recreate, report, report, []],
     ['the same banner, after it was deleted', recreate, ['started'], ['started'], ['more']],
   ])('a file that is written anew with %s is stored and marked', async (_, rewrite, first, again, more) => {
@@ -87,6 +90,63 @@ describe.each(['runs', 'is down'])('while the agent %s', (state) => {
     await start();
     expect([await drained(), registry.losses]).toEqual([['one'], []]);
   });
+});
+
+/** Leaves the times of a write that has added nothing. */
+function advanceTime(log: string, seconds: number): void {
+  const { mtimeMs } = fs.statSync(log);
+  fs.utimesSync(log, 0, mtimeMs / 1000 + seconds);
+}
+const doubts = ({ losses }: MemoryRegistry): unknown[] =>
+  losses.filter(({ detail }) => detail?.includes('a new time and no new bytes'));
+
+test.each([
+  ['at the end of a line', textOf(block), [...block, ...block]],
+  ['in the middle of a line', `${textOf(block).trimEnd()}x`, block.slice(0, -1)],
+])('writes that fail %s repeat a file once at most, and get one entry', async (_, text, expected) => {
+  const { at, write, start, stored, registry, until } = await scene();
+  write('app.log', text);
+  await start();
+  await stored(...text.split('\n').slice(0, -1));
+  advanceTime(at('app.log'), 1);
+  await stored(...expected);
+  advanceTime(at('app.log'), 1);
+  await until(() => doubts(registry)).toHaveLength(1);
+  advanceTime(at('app.log'), 1);
+  await registry.idle();
+  expect([registry.texts(), doubts(registry).length]).toEqual([expected, 1]);
+});
+
+test('on a file server, a new time gets an entry soon after a write, and a marked repeat later', async () => {
+  const remote = vi.spyOn(LogFile.prototype, 'isRemote', 'get').mockReturnValue(true);
+  onTestFinished(() => remote.mockRestore());
+  const { at, write, start, stored, registry, until } = await scene();
+  write('app.log', 'backup done\n');
+  await start();
+  await stored('backup done');
+  advanceTime(at('app.log'), 30);
+  await until(() => doubts(registry)).toHaveLength(1);
+  await stored('backup done');
+  advanceTime(at('app.log'), 3600);
+  await stored('backup done', 'backup done');
+  expect(marked(registry)).toEqual(['backup done']);
+});
+
+test('a write to a deleted file that the agent has closed gets an entry', async (context) => {
+  needsLinux(context, 'inotify');
+  const { at, write, start, stored, registry, until, openFiles } = await scene({
+    timings: { pollMs: 5, lingerMs: 20 },
+  });
+  write('app.log', 'one\n');
+  const writer = fs.openSync(at('app.log'), 'a');
+  await start();
+  await stored('one');
+  recreate(at('app.log'), 'two\n');
+  await stored('one', 'two');
+  await until(() => openFiles().sort()).toEqual(['app.log', 'app.log (deleted)']);
+  fs.writeSync(writer, 'late\n');
+  fs.closeSync(writer);
+  await until(() => registry.losses).toMatchObject([{ cause: 'deleted', file: at('app.log'), offset: 4 }]);
 });
 
 test('a position without a sum is resumed, and gets one', async () => {
