@@ -6,10 +6,10 @@
  *     next    the record number that follows the position
  */
 import type { EventTimeMemory } from '../../lib/parsers/event-time/finder.js';
-import { decodeEntries, SourceEntries } from '../sending/checkpoint-entries.js';
-import type { Edits } from '../sending/checkpoint-entries.js';
+import { decodeEntries } from '../sending/checkpoint-entries.js';
+import type { StoredSource } from '../sending/checkpoint-entries.js';
 import type { GenerationRecord } from './generation.js';
-import type { Sink } from './sink.js';
+import type { Sink, SinkWriter } from './sink.js';
 import type { TrackedFiles } from './tracker.js';
 
 export interface FilesPosition extends TrackedFiles {
@@ -20,7 +20,7 @@ export interface FilesPosition extends TrackedFiles {
 export type PositionEntries = ReadonlyMap<string, Buffer>;
 
 /** Another layout gets another id. */
-const sourceId = 'append:1';
+export const sourceId = 'append:1';
 /** More than the server counts for the key of an entry. */
 const keyBytes = 64;
 
@@ -51,39 +51,29 @@ function hasSameFields(record: GenerationRecord, other: GenerationRecord | undef
   return keys.length === Object.keys(other ?? {}).length && keys.every((key) => record[key] === other?.[key]);
 }
 
-/** The position that the server has. */
-export class ServerPosition {
-  readonly #saved: PositionEntries | undefined;
-  readonly #entries: SourceEntries;
-  readonly #limits: Sink['checkpointLimits'];
+/** Undefined when the server has none, or when the producer has appended without it since, as a pipe or an older version does. */
+export function savedPosition({
+  saved,
+  nextNumber,
+}: Pick<SinkWriter, 'saved' | 'nextNumber'>): FilesPosition | undefined {
+  const entries = decodeEntries(saved).get(sourceId)?.checkpoint;
+  const read = (key: string): unknown => JSON.parse(String(entries?.get(key)));
+  if (entries === undefined || read('next') !== nextNumber) return undefined;
+  const { ids, ...rest } = read('files') as Omit<FilesPosition, 'generations'> & { ids: number[] };
+  return { ...rest, generations: ids.map((id) => read(`g${id}`) as GenerationRecord) };
+}
 
-  constructor(checkpoint: ReadonlyMap<string, Buffer>, limits: Sink['checkpointLimits']) {
-    const source = decodeEntries(checkpoint).get(sourceId);
-    this.#saved = source?.checkpoint;
-    this.#entries = source?.entries ?? new SourceEntries(sourceId);
-    this.#limits = limits;
-  }
-
-  /** Undefined when there was none, or when the producer has appended without it since, as a pipe or an older version does. */
-  savedAt(nextNumber: number): FilesPosition | undefined {
-    const read = (key: string): unknown => JSON.parse(String(this.#saved?.get(key)));
-    if (this.#saved === undefined || read('next') !== nextNumber) return undefined;
-    const { ids, ...rest } = read('files') as Omit<FilesPosition, 'generations'> & { ids: number[] };
-    return { ...rest, generations: ids.map((id) => read(`g${id}`) as GenerationRecord) };
-  }
-
-  /** The edits that move it, which the caller must send. Undefined when the server cannot take them. */
-  move(entries: PositionEntries, nextNumber: number, fits: (edits: Edits) => boolean): Edits | undefined {
-    const limits = this.#limits;
-    if (limits === undefined) return undefined;
-    const checkpoint = new Map(entries).set('next', json(nextNumber));
-    let bytes = 0;
-    for (const value of checkpoint.values()) bytes += keyBytes + value.length;
-    // The other half is left for the header, and for entries that are stored in several parts.
-    if (2 * checkpoint.size > limits.entries || 2 * bytes > limits.bytes) return undefined;
-    const { edits, apply } = this.#entries.change({ generation: 0, hasEnded: false, checkpoint });
-    if (!fits(edits)) return undefined;
-    apply();
-    return edits;
-  }
+/** Undefined when the server cannot keep it. */
+export function storedPosition(
+  entries: PositionEntries,
+  nextNumber: number,
+  limits: Sink['checkpointLimits'],
+): StoredSource | undefined {
+  if (limits === undefined) return undefined;
+  const checkpoint = new Map(entries).set('next', json(nextNumber));
+  let bytes = 0;
+  for (const value of checkpoint.values()) bytes += keyBytes + value.length;
+  // The other half is left for the header, and for entries that are stored in several parts.
+  if (2 * checkpoint.size > limits.entries || 2 * bytes > limits.bytes) return undefined;
+  return { generation: 0, hasEnded: false, checkpoint };
 }

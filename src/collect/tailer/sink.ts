@@ -1,8 +1,7 @@
 import type { LabelSet } from '../../client/append/labels.js';
-import type { BatchWriter } from '../sending/batcher.js';
+import type { LaneWriter } from '../sending/lane.js';
 
-/** One producer's writer, from the moment that it is opened until its first failure. */
-export interface SinkWriter extends BatchWriter {
+export interface SinkWriter extends LaneWriter {
   /** The record number that the server expected next; 0 also when it has forgotten the producer. */
   readonly nextNumber: number;
   /** The producer's checkpoint on the server. */

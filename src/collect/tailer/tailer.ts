@@ -7,7 +7,7 @@ import { writeAttributes, writeTimestampWords } from '../../lib/records/writer.j
 import type { Checkpoints } from './checkpoints.js';
 import type { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineReaderOptions } from '../../lib/content/line-reader.js';
-import { Delivery } from './delivery.js';
+import { Outbox } from './outbox.js';
 import type { TailerEvent } from './events.js';
 import { mayBeRepeat, repeatMark } from './generation.js';
 import type { Generation, GenerationRecord } from './generation.js';
@@ -15,7 +15,7 @@ import { lineBytesMaxWith, markRoomBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
-import { ServerPosition } from './position.js';
+import { savedPosition } from './position.js';
 import type { FilesPosition } from './position.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
 import { Reading } from './reading.js';
@@ -78,25 +78,25 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
   const onStop = (): void => void (grace = setTimeout(() => givingUp.abort(signal.reason), stopGraceMs));
   if (signal.aborted) return;
   signal.addEventListener('abort', onStop, { once: true });
-  const delivery = new Delivery(options.sink, options.checkpoints, givingUp.signal);
-  const run = new Run(options, delivery, totals);
+  const outbox = new Outbox(options.sink, options.checkpoints, givingUp.signal);
+  const run = new Run(options, outbox, totals);
   try {
-    await refuseOtherFiles(options, delivery, { ...totals }, givingUp.signal);
-    const { files, hasLocalCopy } = await delivery.resume();
-    if (await run.start(files, hasLocalCopy, delivery.nextNumber)) await run.toEnd();
+    await refuseOtherFiles(options, outbox, { ...totals }, givingUp.signal);
+    const { files, hasLocalCopy } = await outbox.resume();
+    if (await run.start(files, hasLocalCopy, outbox.nextNumber)) await run.toEnd();
   } catch (error) {
     if (!givingUp.signal.aborted || error instanceof InvariantViolation) {
-      await delivery.close().catch(() => {});
+      await outbox.close().catch(() => {});
       throw error;
     }
-    totals.unsentLines = delivery.pendingLines;
+    totals.unsentLines = outbox.pendingLines;
   } finally {
     signal.removeEventListener('abort', onStop);
     clearTimeout(grace);
     givingUp.abort();
     await run.close();
   }
-  await delivery.close();
+  await outbox.close();
 }
 
 /**
@@ -107,7 +107,7 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
  */
 async function refuseOtherFiles(
   options: TailerOptions,
-  delivery: Delivery,
+  outbox: Outbox,
   totals: TailerTotals,
   signal: AbortSignal,
 ): Promise<void> {
@@ -115,11 +115,11 @@ async function refuseOtherFiles(
   if (sink.checkpointLimits === undefined) return;
   const local = await checkpoints?.load();
   if (paths.some((given) => local?.files.sources.includes(path.resolve(given)))) return;
-  const { saved, nextNumber } = await sink.peek(signal);
-  const files = new ServerPosition(saved, sink.checkpointLimits).savedAt(nextNumber);
+  const found = await sink.peek(signal);
+  const files = savedPosition(found);
   if (files === undefined) return;
-  const trial = new Run({ ...options, onEvent: () => {} }, delivery, totals);
-  await trial.start(files, local !== undefined, nextNumber).finally(() => trial.close());
+  const trial = new Run({ ...options, onEvent: () => {} }, outbox, totals);
+  await trial.start(files, local !== undefined, found.nextNumber).finally(() => trial.close());
 }
 
 /** So many batches are read between two looks at the files. Two such rounds may wait for the server. */
@@ -129,7 +129,7 @@ class Run implements LineConsumer {
   readonly #options: TailerOptions;
   readonly #paths: readonly string[];
   readonly #lastLiveIndex: number;
-  readonly #delivery: Delivery;
+  readonly #outbox: Outbox;
   readonly #totals: TailerTotals;
   readonly #reading: Reading;
   #tracker: Tracker;
@@ -138,13 +138,13 @@ class Run implements LineConsumer {
   /** Events wait here until it is known that the saved position is about these files. */
   #heldEvents: TailerEvent[] | undefined;
 
-  constructor(options: TailerOptions, delivery: Delivery, totals: TailerTotals) {
+  constructor(options: TailerOptions, outbox: Outbox, totals: TailerTotals) {
     this.#options = options;
     this.#paths = options.paths.map((given) => path.resolve(given));
     // `app.log*` names the live file before its rotated ones.
     const sources = sourcesOf(this.#paths);
     this.#lastLiveIndex = this.#paths.findLastIndex((given) => sources.get(given) === given);
-    this.#delivery = delivery;
+    this.#outbox = outbox;
     this.#totals = totals;
     this.#tracker = this.#newTracker(undefined);
     const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
@@ -168,22 +168,22 @@ class Run implements LineConsumer {
   }
 
   get isFull(): boolean {
-    return this.#delivery.isFull || this.#options.signal.aborted;
+    return this.#outbox.isFull || this.#options.signal.aborted;
   }
 
   take(line: LineReader, record: GenerationRecord): void {
     if (!this.#accepts(line, record)) return;
     const { times, onLine } = this.#options;
-    const delivery = this.#delivery;
+    const outbox = this.#outbox;
     const time = this.#timeOf(line, record);
-    if (time !== undefined) writeTimestampWords(delivery.fields, time.low, time.high);
-    else if (times?.problem !== undefined) writeAttributes(delivery.fields, [[parseErrorKey, times.problem]]);
+    if (time !== undefined) writeTimestampWords(outbox.fields, time.low, time.high);
+    else if (times?.problem !== undefined) writeAttributes(outbox.fields, [[parseErrorKey, times.problem]]);
     if (
       mayBeRepeat(record, line.offset) &&
       line.end - line.start + 2 * markRoomBytes <= this.#options.sink.lineBytesMax
     )
-      writeAttributes(delivery.fields, [[repeatMark.key, repeatMark.value]]);
-    delivery.add(line.buffer, line.start, line.end);
+      writeAttributes(outbox.fields, [[repeatMark.key, repeatMark.value]]);
+    outbox.add(line.buffer, line.start, line.end);
     onLine?.(line, record.path, record.lines + 1, time !== undefined);
   }
 
@@ -202,17 +202,18 @@ class Run implements LineConsumer {
 
   async toEnd(): Promise<void> {
     const { follow, signal, pollMs = 200 } = this.#options;
-    const delivery = this.#delivery;
-    await delivery.begin(this.#position());
+    const outbox = this.#outbox;
+    await outbox.begin(this.#position());
     // The first round does not wait for the position at the start.
-    for (let before = 0; !signal.aborted; before = delivery.batchCount) {
+    for (let before = 0; !signal.aborted; before = outbox.batchCount) {
       const outcome = await this.#readRound();
+      if (outcome !== 'full') outbox.saveLines();
       if (outcome === 'end' && !follow) break;
       await this.#waitFor(before);
       if (outcome === 'full' || (outcome === 'stale' && !follow)) continue;
       await sleep(pollMs, undefined, { signal }).catch(() => {});
     }
-    await delivery.confirmed(delivery.batchCount);
+    await outbox.confirmed(outbox.batchCount);
     for (const generation of this.#tracker.readable())
       if (generation.entry) this.#totals.leftBytes += this.#reading.incompleteBytes(generation);
     // Rotated files that cannot be read may hold lines, which the exit code must not hide.
@@ -245,7 +246,7 @@ class Run implements LineConsumer {
       this.#totals.skipped += record.lines;
       this.#totals.readBytes += record.position.offset;
     }
-    this.#totals.skipped = Math.max(0, this.#totals.skipped - this.#delivery.resumedLines);
+    this.#totals.skipped = Math.max(0, this.#totals.skipped - this.#outbox.resumedLines);
     this.#options.times?.restore(saved.times ?? {}, sourcesOf(this.#paths).values());
     for (const event of events) this.#options.onEvent(event);
     return true;
@@ -320,20 +321,20 @@ class Run implements LineConsumer {
   }
 
   async #readRound(): Promise<ReadOutcome | 'waiting'> {
-    const delivery = this.#delivery;
+    const outbox = this.#outbox;
     try {
       await this.#scan();
       for (let batches = 1; ; batches += 1) {
         this.#timedFile = undefined;
         const outcome = await this.#reading.readAll(this.#tracker, this);
-        delivery.commit(this.#position());
+        outbox.commit(this.#position());
         if (outcome !== 'full' || batches === roundBatches || this.#options.signal.aborted) return outcome;
       }
     } catch (error) {
       // Positions that a bug may have moved must not reach a checkpoint.
       if (error instanceof InvariantViolation) throw error;
-      delivery.commit(this.#position());
-      await delivery.confirmed(delivery.batchCount);
+      outbox.commit(this.#position());
+      await outbox.confirmed(outbox.batchCount);
       throw error;
     }
   }
@@ -341,7 +342,7 @@ class Run implements LineConsumer {
   /** Files that come and go during an outage are opened, so that they can be read afterwards. */
   async #waitFor(batchCount: number): Promise<void> {
     const { pollMs = 200, signal } = this.#options;
-    const confirmed = this.#delivery.confirmed(batchCount).then(() => true);
+    const confirmed = this.#outbox.confirmed(batchCount).then(() => true);
     while (!(await Promise.race([confirmed, sleep(pollMs, false)]))) if (!signal.aborted) await this.#scan();
   }
 }

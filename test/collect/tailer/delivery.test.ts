@@ -2,7 +2,8 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { setImmediate as turn } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MismatchError } from '../../../src/collect/tailer/events.js';
 import { scene } from './scene.js';
 
@@ -80,11 +81,28 @@ test('lines that only a killed run had read are told as lost when their file is 
   fs.appendFileSync(log, 'b\n');
   await run.looked();
   await run.kill();
-  // On a slow machine the line has reached the checkpoint by now.
+  // The kill came before the line had reached the checkpoint.
   fs.writeFileSync(checkpoint, withoutLines);
   fs.rmSync(log);
   stream.isAway = false;
   expect((await once()).events).toContainEqual(expect.objectContaining({ type: 'loss', cause: 'deleted', offset: 2 }));
+});
+
+test('lines reach the local checkpoint without waiting for a timer, and outlive a kill and their file', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { log, state, stream, follow, once } = await scene('a\nb\n');
+  stream.isAway = true;
+  const run = follow();
+  await run.looked();
+  const saved = (): string => fs.readFileSync(path.join(state, fs.readdirSync(state).sort()[0] ?? ''), 'utf8');
+  while (!saved().endsWith('b')) await turn();
+  vi.useRealTimers();
+  await run.kill();
+  fs.rmSync(log);
+  stream.isAway = false;
+  await once();
+  expect(stream.lines).toEqual(['a', 'b']);
 });
 
 test('a run that was refused for its files stopped the follower with the same producer', async () => {

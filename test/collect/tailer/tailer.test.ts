@@ -327,7 +327,7 @@ test('several appends are under way at once, and a run that is killed between th
   stream.linesMax = 4;
   const run = follow();
   await stored('0', '1', '2', '3');
-  // Lines that wait for the server reach the local checkpoint after a second.
+  // Lines that wait for the server reach the local checkpoint.
   await expect
     .poll(() => fs.readFileSync(path.join(state, fs.readdirSync(state).sort()[0] ?? ''), 'utf8'))
     .toMatch(/6$/);

@@ -11,8 +11,8 @@ import { Caps } from './caps.js';
 import type { CapOptions } from './caps.js';
 import { Feed } from './feed.js';
 import type { FeedParts } from './feed.js';
-import { Lane } from './lane.js';
-import type { LaneParts } from './lane.js';
+import { TopicLane } from './topic-lane.js';
+import type { LaneParts } from './topic-lane.js';
 import { Positions } from './positions.js';
 import type { Position } from './positions.js';
 import { BufferPool } from '../../sending/buffer-pool.js';
@@ -52,13 +52,13 @@ export class Delivery implements SourceRegistry {
   readonly #scheduler: Scheduler;
   readonly #laneParts: LaneParts;
   readonly #feedParts: FeedParts;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new Map<string, TopicLane>();
   /** By id. The first of a list has the source's position; the others were added before it was done. */
   readonly #feeds = new Map<string, Feed[]>();
   /** Their claims were refused. */
   readonly #waitingFeeds = new Set<Feed>();
   /** The feeds of each lane that have not claimed a position yet. */
-  readonly #newFeeds = new Map<Lane, Set<Feed>>();
+  readonly #newFeeds = new Map<TopicLane, Set<Feed>>();
   /** Called at each change, until they are taken out. */
   readonly #watchers = new Set<() => void>();
   #closing: Promise<void> | undefined;
@@ -157,12 +157,13 @@ export class Delivery implements SourceRegistry {
 
   async #close(graceMs: number): Promise<void> {
     const scheduler = this.#scheduler;
-    const working = (): Lane[] => (this.#isStopped ? [] : [...this.#lanes.values()].filter(({ problem }) => !problem));
+    const working = (): TopicLane[] =>
+      this.#isStopped ? [] : [...this.#lanes.values()].filter(({ problem }) => !problem);
     const isAllStored = (): boolean => {
       for (const lane of working()) lane.hurry();
       return !scheduler.isRunning && working().every(({ pendingBytes }) => pendingBytes === 0);
     };
-    const wantsTurn = (lane: Lane): boolean =>
+    const wantsTurn = (lane: TopicLane): boolean =>
       scheduler.isWanted(lane) || [...this.#waitingFeeds].some((feed) => feed.lane === lane);
     await this.#until(() => !working().some(wantsTurn) && isAllStored(), graceMs / 2);
     scheduler.stop();
@@ -182,8 +183,8 @@ export class Delivery implements SourceRegistry {
     this.#tellWatchers();
   }
 
-  #laneOf(topic: string): Lane {
-    const lane = this.#lanes.get(topic) ?? new Lane(topic, this.#laneParts);
+  #laneOf(topic: string): TopicLane {
+    const lane = this.#lanes.get(topic) ?? new TopicLane(topic, this.#laneParts);
     this.#lanes.set(topic, lane);
     if (this.#isStopped) lane.close();
     return lane;
@@ -223,7 +224,7 @@ export class Delivery implements SourceRegistry {
   }
 
   /** All positions are written before a batch with a new one leaves. Thousands that came one by one would take quadratic time. */
-  #claimForNewSources(lane: Lane): void {
+  #claimForNewSources(lane: TopicLane): void {
     const feeds = this.#newFeeds.get(lane);
     if (feeds === undefined || feeds.size <= singleClaimsMax) return;
     for (const { source } of feeds) {
@@ -233,7 +234,7 @@ export class Delivery implements SourceRegistry {
     feeds.clear();
   }
 
-  #opened(lane: Lane): void {
+  #opened(lane: TopicLane): void {
     for (const feed of [...this.#feeds.values()].flat()) if (feed.lane === lane) feed.reopened();
   }
 
@@ -285,7 +286,7 @@ export class Delivery implements SourceRegistry {
   }
 }
 
-const isInUse = ({ users, pendingBytes }: Lane): boolean => users > 0 || pendingBytes > 0;
+const isInUse = ({ users, pendingBytes }: TopicLane): boolean => users > 0 || pendingBytes > 0;
 
 /** Also one that nobody uses any more, while sources that have moved on may wait for its checkpoint. */
-const isShown = (lane: Lane): boolean => isInUse(lane) || (lane.problem !== undefined && !lane.isRefused);
+const isShown = (lane: TopicLane): boolean => isInUse(lane) || (lane.problem !== undefined && !lane.isRefused);

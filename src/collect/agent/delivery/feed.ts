@@ -7,7 +7,7 @@ import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint, AgentSource, SourceHandle, TurnOutcome } from '../common/source.js';
 import { isMarked, withLosses } from '../ledger/ledger.js';
 import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
-import type { Lane } from './lane.js';
+import type { TopicLane } from './topic-lane.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
 import { noCheckpoint } from './positions.js';
 import type { Position, Positions } from './positions.js';
@@ -46,7 +46,7 @@ const retryLimits = { minMs: 200, maxMs: 10_000 };
 /** Drives one source: restores it, reads it in turns, and hands them to its lane. */
 export class Feed implements SourceHandle, Schedulable {
   readonly source: AgentSource;
-  readonly lane: Lane;
+  readonly lane: TopicLane;
   /** `ended`: it stays open until its last turn is acknowledged, because that may have to be read again. */
   state: 'running' | 'ended' | 'removed' | 'done' = 'running';
   /** The source's checkpoint is deleted when this feed is done. */
@@ -70,7 +70,7 @@ export class Feed implements SourceHandle, Schedulable {
   #removal: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(source: AgentSource, lane: Lane, parts: FeedParts) {
+  constructor(source: AgentSource, lane: TopicLane, parts: FeedParts) {
     this.source = source;
     this.lane = lane;
     this.#parts = parts;
@@ -183,20 +183,22 @@ export class Feed implements SourceHandle, Schedulable {
 
   #commit({ records, valueBytes, losses }: TurnOutput, outcome: TurnOutcome): number {
     const { source, lane } = this;
-    const { ledger } = this.#parts;
+    const { ledger, positions } = this.#parts;
     assert(this.#restored !== undefined, () => `${source.id} commits a turn before it is restored`);
     const hasEnded = outcome === 'ended';
     const checkpoint = hasEnded ? noCheckpoint : new Map(source.checkpoint());
+    const { position } = this.#restored;
     const bytes = lane.commit({
       id: source.id,
-      position: this.#restored.position,
       records,
       valueBytes,
-      checkpoint,
-      hasEnded,
-      recorded: this.#record(losses.splice(0)),
-      isUrgent: records !== undefined && source.stored !== undefined && source !== ledger,
-      onStored: (recordCount) => this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint),
+      position: { generation: position.generation, hasEnded, checkpoint },
+      after: this.#record(losses.splice(0)),
+      pace: records !== undefined && source.stored !== undefined && source !== ledger ? 'urgent' : 'gathered',
+      onStored: (recordCount) => {
+        positions.acknowledge(position, checkpoint);
+        this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint);
+      },
     });
     this.#failures = 0;
     this.#problem.clear();

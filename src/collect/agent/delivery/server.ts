@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { TopicTime } from '../common/source.js';
 import type { LogboomClient } from '../../../client/index.js';
-import type { BatchWriter } from '../../sending/batcher.js';
+import type { LaneWriter } from '../../sending/lane.js';
 import type { ServerLimits } from './limits.js';
 
 /** A restore changes the epoch alone; a topic that is deleted and created again differs in both. */
@@ -11,16 +11,14 @@ export interface TopicLife {
   readonly epoch: number;
 }
 
-/** One producer on one shard, from the moment that it has fenced its earlier runs. */
-export interface Writer extends BatchWriter {
+/** The writer of one shard. */
+export interface Writer extends LaneWriter {
   readonly stream: string;
   readonly life: TopicLife;
   readonly limits: ServerLimits;
   readonly topicTime?: TopicTime | undefined;
   /** Asks the server in the background. After a failure the last answer stays. */
   refreshTopicTime?(): void;
-  /** Undefined when the server has no checkpoint of this producer. */
-  readonly saved: ReadonlyMap<string, Buffer> | undefined;
   /** False when a `send` would fail for what has happened to the stream or the producer. */
   isCurrent(): Promise<boolean>;
 }

@@ -1,22 +1,21 @@
 /**
- * Brings lines to a sink. As in the agent, each batch is stored together with the position behind it, so the server says where the
- * next run goes on.
+ * The lines that `append` has read and the server has not confirmed. It hands them to a lane, and again after each failure: unlike
+ * the agent, which reads its files again, `append` delivers a line that it has read even if the file is gone.
  *
- * The local checkpoint is a copy that is written lazily, for a producer that the server forgets. It also holds lines in two cases:
- * while the server confirms nothing, since their file may be gone by the next run; and before a batch is sent whose position the
- * server cannot take, as at feature level 1. The next run then counts how many of them the server has.
+ * The local checkpoint is a copy of the position, for a producer that the server forgets. It also holds these lines: from the moment
+ * that the files are read to their ends or the server hesitates, for a run that is killed; and before a batch is sent whose position
+ * the server cannot take, as at feature level 1. The next run then counts how many of them the server has.
  */
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { RecordReader } from '../../lib/records/reader.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import { nodePorts } from '../../client/common/ports.js';
-import { Batcher } from '../sending/batcher.js';
 import { BufferPool } from '../sending/buffer-pool.js';
-import type { Edits } from '../sending/checkpoint-entries.js';
+import { Lane } from '../sending/lane.js';
 import { SavedLines } from './checkpoints.js';
 import type { Checkpoints, TailerCheckpoint } from './checkpoints.js';
 import { TakenOverError } from './events.js';
-import { PositionEncoder, ServerPosition } from './position.js';
+import { PositionEncoder, savedPosition, sourceId, storedPosition } from './position.js';
 import type { FilesPosition, PositionEntries } from './position.js';
 import type { Sink, SinkWriter } from './sink.js';
 
@@ -33,8 +32,10 @@ interface PendingBatch {
 }
 
 const saveAfterMs = 1000;
+/** In a backlog, lines are saved only when no batch is confirmed for this long. Saving them all would slow an import down. */
+const hesitationMs = 100;
 
-export class Delivery {
+export class Outbox {
   /** The number of the first line that is not confirmed. */
   nextNumber = 0;
   /** Lines that an earlier run has read and `resume` has sent. */
@@ -47,14 +48,16 @@ export class Delivery {
   readonly fields = new ByteBuffer(256);
   readonly #sink: Sink;
   readonly #checkpoints: Checkpoints | undefined;
-  readonly #signal: AbortSignal;
   readonly #pool: BufferPool;
   readonly #encoder = new PositionEncoder();
   /** Labels that are written as attributes stay at the start of `fields`. */
   readonly #labelBytes: number;
   readonly #pending: PendingBatch[] = [];
-  /** Undefined after a failure, until the sink is open again. */
-  #session: { readonly batcher: Batcher; readonly position: ServerPosition } | undefined;
+  readonly #lane: Lane<SinkWriter>;
+  /** Why the last writer has ended. */
+  #interruption: { readonly error: unknown } | undefined;
+  /** Where the server stood when the run began. */
+  #filesOnServer: FilesPosition | undefined;
   #sentCount = 0;
   #batchLinesMax = 0;
   #records: RecordSetWriter | undefined;
@@ -63,7 +66,9 @@ export class Delivery {
   #lastEntries: PositionEntries | undefined;
   #confirmedFiles: FilesPosition | undefined;
   #saving: Promise<void> = Promise.resolve();
+  #isSaveQueued = false;
   #saveTimer: NodeJS.Timeout | undefined;
+  #hesitationTimer: NodeJS.Timeout | undefined;
   #failure: Error | undefined;
   #onChange = (): void => {};
 
@@ -74,11 +79,26 @@ export class Delivery {
   constructor(sink: Sink, checkpoints: Checkpoints | undefined, signal: AbortSignal) {
     this.#sink = sink;
     this.#checkpoints = checkpoints;
-    this.#signal = signal;
     this.#pool = new BufferPool(sink.batchBytes + 64 * 1024, { isShared: true });
     const labels = (sink.hasLabelSets ? undefined : sink.labels?.bytes) ?? Buffer.alloc(0);
     this.#labelBytes = labels.length;
     this.#addFields(labels);
+    this.#lane = new Lane({
+      pool: this.#pool,
+      clock: nodePorts.clock,
+      openWriter: (closing) => this.#openWriter(closing),
+      onOpened: ({ limits }) => {
+        this.#batchLinesMax = limits.batchRecords;
+        this.#sentCount = 0;
+        this.#send();
+      },
+      onStored: () => this.#send(),
+      onFailure: (error, wasOpen) => {
+        if (!wasOpen) return this.#fail(error);
+        this.#interruption = { error };
+        this.#lane.open();
+      },
+    });
     signal.addEventListener('abort', () => this.#fail(signal.reason), { once: true });
   }
 
@@ -92,9 +112,9 @@ export class Delivery {
    * is none, or when the producer has appended without it since.
    */
   async resume(): Promise<{ files: FilesPosition | undefined; hasLocalCopy: boolean }> {
-    const writer = await this.#sink.open(this.#signal);
-    this.nextNumber = writer.nextNumber;
-    const onServer = this.#beginSession(writer).savedAt(this.nextNumber);
+    this.#lane.open();
+    await this.#until(() => this.#batchLinesMax > 0);
+    const onServer = this.#filesOnServer;
     const local = await this.#checkpoints?.load();
     if (local === undefined) return { files: onServer, hasLocalCopy: false };
     const rest = await this.#unsentOf(local, onServer !== undefined);
@@ -136,24 +156,42 @@ export class Delivery {
    *
    * @throws why nothing more can be stored, or the reason of the signal
    */
-  async confirmed(batchCount: number): Promise<void> {
+  confirmed(batchCount: number): Promise<void> {
     let savedFor: PendingBatch | undefined;
-    for (;;) {
-      if (this.#failure !== undefined) throw this.#failure;
+    return this.#until(() => {
       const next = this.#pending[this.#sentCount];
       if (next?.needsSaving && !next.isSaved && next !== savedFor) {
         savedFor = next;
         this.#saveInBackground(false);
       }
-      if (this.batchCount - this.#pending.length >= batchCount) return;
-      await new Promise<void>((resolve) => (this.#onChange = resolve));
-    }
+      return this.batchCount - this.#pending.length >= batchCount;
+    });
+  }
+
+  /** Begins to write the unconfirmed lines to the local checkpoint, unless it has them. */
+  saveLines(): void {
+    const lacksLines = (): boolean => this.#pending.some(({ lineCount, isSaved }) => lineCount > 0 && !isSaved);
+    if (this.#isSaveQueued || this.#checkpoints === undefined || !lacksLines()) return;
+    this.#isSaveQueued = true;
+    this.#saving = this.#saving.then(async () => {
+      this.#isSaveQueued = false;
+      if (lacksLines()) await this.#writeCheckpoint(true);
+    });
+    this.#saving.catch((error: unknown) => this.#fail(error));
   }
 
   /** Sends nothing more, and leaves what is not confirmed to the next run. */
   close(): Promise<void> {
-    this.#fail(new Error('the delivery is closed'));
+    this.#fail(new Error('the outbox is closed'));
     return this.#save(true);
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    for (;;) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (condition()) return;
+      await new Promise<void>((resolve) => (this.#onChange = resolve));
+    }
   }
 
   /** Undefined when the local checkpoint does not fit the server's records, or adds nothing to the server's position. */
@@ -196,40 +234,27 @@ export class Delivery {
     this.#valueBytes = 0;
     this.isFull = false;
     this.#saveLater();
-  }
-
-  #beginSession(writer: SinkWriter): ServerPosition {
-    const batcher = new Batcher({
-      writer,
-      pool: this.#pool,
-      clock: nodePorts.clock,
-      onStored: () => {
-        this.#sentCount -= 1;
-        this.#confirmFirst();
-        this.#send();
-      },
-      onFailure: (failure) => void this.#recover(failure).catch((error: unknown) => this.#fail(error)),
-    });
-    this.#session = { batcher, position: new ServerPosition(writer.saved, this.#sink.checkpointLimits) };
-    this.#batchLinesMax = writer.limits.batchRecords;
-    this.#sentCount = 0;
-    return this.#session.position;
+    this.#hesitationTimer ??= this.#awaitHesitation();
   }
 
   #send(): void {
-    if (this.#session === undefined || this.#failure !== undefined) return;
-    const { batcher, position } = this.#session;
+    const lane = this.#lane;
+    if (lane.writer === undefined) return;
+    const onStored = (): void => {
+      this.#sentCount -= 1;
+      this.#confirmFirst();
+    };
     for (let batch; (batch = this.#pending[this.#sentCount]) !== undefined;) {
-      const { records, entries } = batch;
+      const { records, valueBytes, entries } = batch;
       const nextNumber = this.nextNumber + linesOf(this.#pending.slice(0, this.#sentCount + 1));
-      const fits = (edits: Edits): boolean => batcher.canHold({ records, edits });
-      const edits = entries && !batch.needsSaving ? position.move(entries, nextNumber, fits) : undefined;
-      batch.needsSaving = edits === undefined && this.#checkpoints !== undefined;
+      let position =
+        entries && !batch.needsSaving ? storedPosition(entries, nextNumber, this.#sink.checkpointLimits) : undefined;
+      if (position && !lane.canHold({ id: sourceId, records, position })) position = undefined;
+      batch.needsSaving = position === undefined && this.#checkpoints !== undefined;
       if (batch.needsSaving && !batch.isSaved) break;
-      if (records !== undefined || edits?.size) {
-        batcher.addAlone({ records, edits: edits ?? new Map<string, Buffer>() });
+      if (lane.commit({ id: sourceId, records, valueBytes, position, pace: 'alone', onStored }) !== undefined)
         this.#sentCount += 1;
-      } else if (this.#sentCount === 0) this.#confirmFirst();
+      else if (this.#sentCount === 0) this.#confirmFirst();
       else break;
     }
     this.#onChange();
@@ -240,33 +265,43 @@ export class Delivery {
     this.nextNumber += lineCount;
     this.#confirmedFiles = files;
     this.#sink.onStored(lineCount, valueBytes);
+    clearTimeout(this.#hesitationTimer);
+    this.#hesitationTimer = this.#awaitHesitation();
     this.#saveLater();
   }
 
-  /** The new writer says which of the pending batches are stored, and gets the others. */
-  async #recover(failure: unknown): Promise<void> {
-    this.#endSession();
-    const writer = await this.#sink.reopen(failure, this.#signal);
-    if (this.#failure !== undefined) return writer.close();
-    while (this.#pending.length > 0 && this.nextNumber < writer.nextNumber) this.#confirmFirst();
-    if (writer.nextNumber !== 0 && writer.nextNumber !== this.nextNumber) throw failure;
-    // A producer that the server has forgotten begins at 0 again, which the local checkpoint must know first.
-    this.nextNumber = writer.nextNumber;
-    await this.#save(true);
-    this.#beginSession(writer);
-    this.#send();
-  }
-
-  #endSession(): void {
-    this.#session?.batcher.close();
-    this.#session = undefined;
+  /** After a failure, the new writer says which of the pending batches are stored. It gets the others. */
+  async #openWriter(signal: AbortSignal): Promise<SinkWriter> {
+    const interruption = this.#interruption;
+    const writer = await (interruption ? this.#sink.reopen(interruption.error, signal) : this.#sink.open(signal));
+    if (signal.aborted) return writer;
+    try {
+      while (this.#pending.length > 0 && this.nextNumber < writer.nextNumber) this.#confirmFirst();
+      if (interruption && writer.nextNumber !== 0 && writer.nextNumber !== this.nextNumber) throw interruption.error;
+      this.nextNumber = writer.nextNumber;
+      // A producer that the server has forgotten begins at 0 again, which the local checkpoint must know first.
+      if (interruption) await this.#save(true);
+      else this.#filesOnServer = savedPosition(writer);
+      return writer;
+    } catch (error) {
+      writer.close();
+      throw error;
+    }
   }
 
   #fail(error: unknown): void {
     this.#failure ??= error as Error;
     clearTimeout(this.#saveTimer);
-    this.#endSession();
+    clearTimeout(this.#hesitationTimer);
+    this.#lane.close();
     this.#onChange();
+  }
+
+  #awaitHesitation(): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#hesitationTimer = undefined;
+      if (this.#failure === undefined) this.saveLines();
+    }, hesitationMs);
   }
 
   #saveLater(): void {
@@ -274,9 +309,7 @@ export class Delivery {
     const [oldest] = this.#pending;
     this.#saveTimer ??= setTimeout(() => {
       this.#saveTimer = undefined;
-      const isStalled = this.#pending[0] === oldest;
-      this.#saveInBackground(isStalled);
-      if (!isStalled) this.#saveLater();
+      this.#saveInBackground(this.#pending[0] === oldest);
     }, saveAfterMs);
   }
 

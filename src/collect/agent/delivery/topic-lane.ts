@@ -1,0 +1,205 @@
+import { InvariantViolation } from '../../../lib/base/assert.js';
+import { backoffMs, withJitter } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { ClientClock } from '../../../client/common/ports.js';
+import { Problem } from '../../../lib/base/problem.js';
+import { adviceOn } from './advice.js';
+import type { StoredSource } from '../../sending/checkpoint-entries.js';
+import { Lane } from '../../sending/lane.js';
+import type { Turn } from '../../sending/lane.js';
+import type { ServerLimits } from './limits.js';
+import type { Positions } from './positions.js';
+import type { BufferPool } from '../../sending/buffer-pool.js';
+import { RivalError } from './server.js';
+import type { Server, Writer } from './server.js';
+import { StoredCount } from './status.js';
+import type { LaneStatus } from './status.js';
+
+export interface LaneParts {
+  readonly server: Server;
+  readonly identity: string;
+  readonly positions: Positions;
+  readonly pool: BufferPool;
+  readonly clock: ClientClock;
+  readonly random: () => number;
+  readonly logger: Logger;
+  /** It has a new session, and its sources must be restored. */
+  readonly onOpened: (lane: TopicLane) => void;
+  /** It has opened or failed, or a batch was stored. */
+  readonly onChange: () => void;
+  /** Another agent has taken over, or an invariant is broken. */
+  readonly onFatal: (error: Error) => void;
+}
+
+const retryLimits = { minMs: 100, maxMs: 5000 };
+/** An idle lane asks so often whether its producer is as it was left: a restore of the cluster must not wait for the next line. */
+const checkEveryMs = 10_000;
+/** The server forgets a producer that is idle for long. */
+const idleChecksMax = (60 * 60_000) / checkEveryMs;
+
+/** The agent's lane to one shard of a topic. It keeps the positions in step, never gives up, and says what stands in its way. */
+export class TopicLane {
+  readonly topic: string;
+  /** Sources and callers that need the topic. Without any it is not created, and a refusal is final. */
+  users = 0;
+  /** The topic is gone, or closed to this agent: what it has stored cannot be learned by waiting. */
+  isRefused = false;
+  readonly #parts: LaneParts;
+  readonly #problem: Problem;
+  readonly #stored = new StoredCount();
+  readonly #lane: Lane<Writer>;
+  #stream: string | undefined;
+  #failures = 0;
+  #retryTimer: Timer | undefined;
+  #checkTimer: Timer | undefined;
+  #idleChecks = 0;
+
+  constructor(topic: string, parts: LaneParts) {
+    this.topic = topic;
+    this.#parts = parts;
+    const messages = { begins: 'records cannot be stored for now', ends: 'records are stored again' };
+    this.#problem = new Problem(parts.logger, messages, { topic });
+    const { server, identity, positions, pool, clock } = parts;
+    const onInterruption = (error: Error): void => this.#tell(error);
+    this.#lane = new Lane({
+      pool,
+      clock,
+      openWriter: (signal) => server.open(topic, identity, { mayCreate: this.users > 0, signal, onInterruption }),
+      onOpened: (writer, stored) => this.#opened(writer, stored),
+      prepare: () => positions.durable(),
+      onStored: () => this.#batchStored(),
+      onFailure: (error, wasOpen) => this.#failed(error, wasOpen),
+    });
+  }
+
+  /** Undefined while it is not open. Another object after each recovery. */
+  get session(): object | undefined {
+    return this.#lane.writer;
+  }
+
+  get topicTime(): Writer['topicTime'] {
+    return this.#lane.writer?.topicTime;
+  }
+
+  get limits(): ServerLimits | undefined {
+    return this.#lane.writer?.limits;
+  }
+
+  get pendingBytes(): number {
+    return this.#lane.pendingBytes;
+  }
+
+  get problem(): string | undefined {
+    return this.#problem.text;
+  }
+
+  pendingBytesOf(id: string): number {
+    return this.#lane.pendingBytesOf(id) ?? 0;
+  }
+
+  open(): void {
+    if (!this.#retryTimer) this.#lane.open();
+  }
+
+  /** Whether the acknowledged checkpoint of the source is all that the topic will ever have. If not, the lane works towards it. */
+  settle(id: string): boolean {
+    this.open();
+    if (this.session !== undefined && this.#lane.pendingBytesOf(id) === undefined) return true;
+    this.hurry();
+    return false;
+  }
+
+  hurry(): void {
+    this.#lane.hurry();
+  }
+
+  /** See `Lane.commit`. */
+  commit(turn: Turn): number {
+    const { valueBytes, onStored } = turn;
+    const count = (recordCount: number): void => {
+      this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
+      onStored(recordCount);
+    };
+    return this.#lane.commit({ ...turn, onStored: count }) ?? 0;
+  }
+
+  /** Removes what the topic has of a source, unless it is the source's topic. A lane that is not open does so when it opens. */
+  dropObsolete(id: string): void {
+    if (this.#parts.positions.get(id)?.topic !== this.topic) this.#lane.drop(id);
+  }
+
+  status(): LaneStatus {
+    const { topic, pendingBytes, problem } = this;
+    return { topic, stream: this.#stream, pendingBytes, problem, ...this.#stored.status() };
+  }
+
+  close(): void {
+    this.#lane.close();
+    this.#checkTimer?.cancel();
+    this.#retryTimer?.cancel();
+  }
+
+  #opened(writer: Writer, stored: ReadonlyMap<string, StoredSource> | undefined): void {
+    const { positions, onOpened, onChange } = this.#parts;
+    positions.reconcile(this.topic, writer.life, stored);
+    this.#stream = writer.stream;
+    this.isRefused = false;
+    for (const id of stored?.keys() ?? []) this.dropObsolete(id);
+    // A problem is over only when something is stored: a topic may let a lane open and refuse its batches.
+    if (this.problem !== undefined) this.#lane.probe(true);
+    this.#checkLater(writer);
+    onOpened(this);
+    onChange();
+  }
+
+  #batchStored(): void {
+    this.#failures = 0;
+    this.#idleChecks = 0;
+    this.#problem.clear();
+    this.#parts.onChange();
+  }
+
+  #checkLater(writer: Writer): void {
+    this.#checkTimer = this.#parts.clock.setTimer(checkEveryMs, () => void this.#check(writer));
+  }
+
+  async #check(writer: Writer): Promise<void> {
+    const lane = this.#lane;
+    this.#idleChecks += 1;
+    if (this.users > 0) writer.refreshTopicTime?.();
+    if (this.users > 0 && lane.pendingBytes === 0 && this.#idleChecks > 1) {
+      const answer = await writer.isCurrent().catch((error: Error) => error);
+      if (lane.writer !== writer) return;
+      if (answer === false) return lane.fail(new Error('the topic or the producer has changed on the server'));
+      if (answer !== true) this.#tell(answer);
+      else if (this.problem !== undefined || this.#idleChecks > idleChecksMax) lane.probe(false);
+    }
+    this.#checkLater(writer);
+  }
+
+  #failed(error: unknown, wasOpen: boolean): void {
+    const { clock, random, onChange, onFatal } = this.#parts;
+    this.#checkTimer?.cancel();
+    if (error instanceof RivalError || error instanceof InvariantViolation) {
+      this.#problem.text = error.message;
+      return onFatal(error);
+    }
+    // Only of an attempt to open: after a batch has failed, the checkpoint may still be readable.
+    this.isRefused =
+      !wasOpen && (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED'));
+    if (this.users > 0 || !isLogboomError(error, 'STREAM_NOT_FOUND')) this.#tell(error);
+    this.#failures += 1;
+    this.#retryTimer = clock.setAwaitedTimer(withJitter(backoffMs(retryLimits, this.#failures), random()), () => {
+      this.#retryTimer = undefined;
+      if (this.users > 0 || !this.isRefused) this.open();
+    });
+    onChange();
+  }
+
+  #tell(error: unknown): void {
+    const { text, kind } = adviceOn(error);
+    this.#problem.set(text, kind);
+  }
+}

@@ -1,0 +1,189 @@
+import { assert } from '../../lib/base/assert.js';
+import type { RecordSetWriter } from '../../lib/records/writer.js';
+import { Batcher } from './batcher.js';
+import type { BatcherOptions, BatchWriter } from './batcher.js';
+import { bytesOfEdits, decodeEntries, SourceEntries } from './checkpoint-entries.js';
+import type { Edits, StoredSource } from './checkpoint-entries.js';
+
+/** One producer on one stream, from the moment that it has fenced its earlier runs until its first failure. */
+export interface LaneWriter extends BatchWriter {
+  /** Undefined when the server has no checkpoint of this producer. */
+  readonly saved: ReadonlyMap<string, Buffer> | undefined;
+}
+
+export interface LaneOptions<Writer> extends Pick<BatcherOptions, 'pool' | 'clock' | 'prepare' | 'onStored'> {
+  /** @param signal aborts when the lane is closed */
+  readonly openWriter: (signal: AbortSignal) => Promise<Writer>;
+  /** The sources must go on from what the server has of them. That is undefined when it has no checkpoint. */
+  readonly onOpened: (writer: Writer, stored: ReadonlyMap<string, StoredSource> | undefined) => void;
+  /** All that was not acknowledged is dropped. The owner decides whether and when to open the lane again. */
+  readonly onFailure: (error: unknown, wasOpen: boolean) => void;
+}
+
+/** Records of one source and its position behind them. They are stored together or not at all. */
+export interface Turn {
+  readonly id: string;
+  readonly records: RecordSetWriter | undefined;
+  readonly valueBytes: number;
+  /** Undefined leaves the server's as it is. */
+  readonly position: StoredSource | undefined;
+  /** It is not sent before this has resolved. */
+  readonly after?: Promise<void> | undefined;
+  /** `urgent`: somebody waits for the acknowledgement. `alone`: its maker has cut it to be a batch, which leaves at once. */
+  readonly pace: 'gathered' | 'urgent' | 'alone';
+  readonly onStored: (recordCount: number) => void;
+}
+
+/** From a fence to the next failure. All that is not acknowledged belongs to it, and is dropped with it. */
+interface Session<Writer> {
+  readonly writer: Writer;
+  readonly batcher: Batcher;
+  /** By id. */
+  readonly entries: Map<string, SourceEntries>;
+  /** By id, of the sources that have turns in progress. */
+  readonly pending: Map<string, { turns: number; valueBytes: number }>;
+}
+
+/**
+ * The way to the server, for `append` and for the agent: one producer, for all sources that go to its stream. There is one way to
+ * start and to recover, whatever has happened: fence, read the checkpoint, restore the sources.
+ */
+export class Lane<Writer extends LaneWriter> {
+  readonly #options: LaneOptions<Writer>;
+  readonly #closing = new AbortController();
+  #session: Session<Writer> | undefined;
+  #isOpening = false;
+
+  constructor(options: LaneOptions<Writer>) {
+    this.#options = options;
+  }
+
+  /** Undefined while it is not open. Another object after each recovery. */
+  get writer(): Writer | undefined {
+    return this.#session?.writer;
+  }
+
+  get pendingBytes(): number {
+    return this.#session?.batcher.pendingBytes ?? 0;
+  }
+
+  /** The size of the values of a source that are not acknowledged. Undefined when none of its turns is in progress. */
+  pendingBytesOf(id: string): number | undefined {
+    return this.#session?.pending.get(id)?.valueBytes;
+  }
+
+  open(): void {
+    if (!this.#session && !this.#isOpening && !this.#closing.signal.aborted) void this.#open();
+  }
+
+  /** Only while it is open: whether one batch can hold both. */
+  canHold(turn: Pick<Turn, 'id' | 'records' | 'position'>): boolean {
+    return this.#sessionFor(turn.id).batcher.canHold({ records: turn.records, edits: this.#change(turn).edits });
+  }
+
+  /**
+   * Only while it is open.
+   *
+   * @returns the bytes to send; undefined when the turn changes nothing, and so gets no acknowledgement
+   * @throws when the turn is too large; nothing has changed then
+   */
+  commit(turn: Turn): number | undefined {
+    const { id, records, valueBytes, after, pace } = turn;
+    const { batcher, pending } = this.#sessionFor(id);
+    const { edits, apply } = this.#change(turn);
+    if (records === undefined && edits.size === 0) return undefined;
+    const recordCount = records?.recordCount ?? 0;
+    const bytes = (records?.payloadBytes ?? 0) + bytesOfEdits(edits);
+    const underWay = pending.get(id) ?? { turns: 0, valueBytes: 0 };
+    const onStored = (): void => {
+      assert(pending.get(id) === underWay, () => `${id} is acknowledged with no turn pending`);
+      underWay.turns -= 1;
+      underWay.valueBytes -= valueBytes;
+      if (underWay.turns === 0) pending.delete(id);
+      turn.onStored(recordCount);
+    };
+    const piece = { records, edits, after, isUrgent: pace === 'urgent', onStored };
+    if (pace === 'alone') batcher.addAlone(piece);
+    else batcher.add(piece);
+    apply();
+    underWay.turns += 1;
+    underWay.valueBytes += valueBytes;
+    pending.set(id, underWay);
+    return bytes;
+  }
+
+  /** Removes the position of a source from the server, if the lane is open. */
+  drop(id: string): void {
+    const held = this.#session?.entries.get(id);
+    if (held === undefined) return;
+    this.#session?.entries.delete(id);
+    this.#session?.batcher.add({ edits: held.change(undefined).edits });
+  }
+
+  /** Sends an empty batch, which shows whether the server takes batches, and keeps it from forgetting the producer. */
+  probe(isUrgent: boolean): void {
+    this.#session?.batcher.add({ edits: new Map(), isUrgent });
+  }
+
+  hurry(): void {
+    this.#session?.batcher.hurry();
+  }
+
+  /** Ends the session, as a failed batch does. */
+  fail(error: unknown): void {
+    if (this.#closing.signal.aborted) return;
+    const wasOpen = this.#session !== undefined;
+    this.#endSession();
+    this.#options.onFailure(error, wasOpen);
+  }
+
+  close(): void {
+    this.#endSession();
+    this.#closing.abort();
+  }
+
+  async #open(): Promise<void> {
+    const { signal } = this.#closing;
+    this.#isOpening = true;
+    try {
+      const writer = await this.#options.openWriter(signal);
+      this.#isOpening = false;
+      if (signal.aborted) writer.close();
+      else this.#beginSession(writer);
+    } catch (error) {
+      this.#isOpening = false;
+      this.fail(error);
+    }
+  }
+
+  #beginSession(writer: Writer): void {
+    assert(this.#session === undefined, () => 'a lane would have two writers');
+    const stored = writer.saved && decodeEntries(writer.saved);
+    const batcher = new Batcher({ ...this.#options, writer, onFailure: (error) => this.fail(error) });
+    const entries = new Map(Array.from(stored ?? [], ([id, source]) => [id, source.entries]));
+    this.#session = { writer, batcher, entries, pending: new Map() };
+    this.#options.onOpened(writer, stored);
+  }
+
+  #endSession(): void {
+    this.#session?.batcher.close();
+    this.#session = undefined;
+  }
+
+  #sessionFor(id: string): Session<Writer> {
+    assert(this.#session !== undefined, () => `${id} has a turn for a lane that is not open`);
+    return this.#session;
+  }
+
+  #change({ id, position }: Pick<Turn, 'id' | 'position'>): { edits: Edits; apply: () => void } {
+    if (position === undefined) return { edits: new Map(), apply: () => {} };
+    const { entries } = this.#sessionFor(id);
+    const held = entries.get(id) ?? new SourceEntries(id);
+    const change = held.change(position);
+    const apply = (): void => {
+      change.apply();
+      entries.set(id, held);
+    };
+    return { edits: change.edits, apply };
+  }
+}
