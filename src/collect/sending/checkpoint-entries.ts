@@ -7,6 +7,7 @@
  * ```
  */
 import { createHash } from 'node:crypto';
+import { lastingCopy } from './lasting-copy.js';
 
 type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
@@ -54,7 +55,8 @@ export class SourceEntries {
   #encode({ generation, hasEnded, checkpoint }: StoredSource): Map<string, Buffer> {
     if (this.#header?.generation !== generation || this.#header.hasEnded !== hasEnded) {
       const value = Buffer.from(JSON.stringify({ id: this.#id, generation, ended: hasEnded || undefined }));
-      this.#header = { generation, hasEnded, value };
+      const stored = this.#entries.get(this.#hash);
+      this.#header = { generation, hasEnded, value: stored?.equals(value) ? stored : lastingCopy(value) };
     }
     const entries = new Map([[this.#hash, this.#header.value]]);
     for (const [name, value] of checkpoint) {

@@ -61,7 +61,7 @@ export async function placeGenerations(
     if (isRewritten && record.position.offset <= repeatedBytesMax) return;
     if (!(await hasReadBytes(place.file, record))) return;
     const isDoubted = !isImport && !isRewritten && isLive && (await hasUnexplainedWrite(place.file, generation));
-    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset, isRewritten, isDoubted });
+    placed.set(generation, { isWhole: fingerprint.offset >= record.seen.offset, isRewritten, isDoubted, ...place });
     free.delete(place);
   };
   const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));

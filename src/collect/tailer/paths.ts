@@ -156,7 +156,8 @@ export async function listFiles(
     const real = await attempt(source, at, files.realpath(at));
     const stats = real === undefined ? undefined : await attempt(source, at, files.stat(real));
     if (real === undefined || stats === undefined) return undefined;
-    if (stats.isFile()) return { ...factsOf(stats), path: real, source, isLive: at === source, givenIndex };
+    // V8 makes a hidden class, of over a kilobyte, for each object that begins with a spread and gets more fields.
+    if (stats.isFile()) return { path: real, source, isLive: at === source, givenIndex, ...factsOf(stats) };
     if (givenIndex !== undefined) obstacles.push({ source, path: at, error: new Error('it is not a regular file') });
     return undefined;
   };

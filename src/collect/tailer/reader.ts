@@ -53,7 +53,13 @@ export class GenerationReader {
   ): Promise<GenerationReader | undefined> {
     const edges = await file.edgesAt(record.position.offset);
     if (!fits(edges, record.position)) return undefined;
-    return new GenerationReader(file, record, options, { ...edges, sum: edges.offset === 0 ? 0 : record.position.sum });
+    const { offset, head, tail } = edges;
+    return new GenerationReader(file, record, options, {
+      offset,
+      head,
+      tail,
+      sum: offset === 0 ? 0 : record.position.sum,
+    });
   }
 
   private constructor(file: LogFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {

@@ -77,8 +77,8 @@ export class Tracker {
   readonly #held = new Map<LogFile, Entry>();
   /** The open files that were deleted, as far as a generation has had them. */
   #deleted: Map<LogFile, DeletedFile> | undefined;
-  #told = new Set<string>();
-  #abandoned = new Set<Generation>();
+  #told: readonly string[] = [];
+  #abandoned: readonly Generation[] = [];
   #nextId = 0;
   #isFirstScan = true;
 
@@ -104,16 +104,17 @@ export class Tracker {
     for (const { file, record } of this.generations) {
       if (!file || record.copyOf !== undefined) continue;
       this.#held.set(file, {
-        ...file.facts,
         path: record.path,
         source: record.source,
         isLive: false,
         givenIndex: undefined,
+        ...file.facts,
       });
     }
     this.#seenSources = new Set(saved.sources);
     this.generations = saved.generations.map((record) => ({
-      record: { ...record },
+      // The record gets more fields later, which would give a spread copy a hidden class of its own.
+      record: Object.assign({}, record),
       entry: undefined,
       file: undefined,
       activeAtMs: -Infinity,
@@ -146,7 +147,7 @@ export class Tracker {
 
   /** Whether its file was deleted and nobody writes to it, so that it is closed once it is read. */
   isAbandoned(generation: Generation): boolean {
-    return this.#abandoned.has(generation);
+    return this.#abandoned.includes(generation);
   }
 
   /**
@@ -384,7 +385,7 @@ export class Tracker {
   ): Promise<Generation[]> {
     const { knownElsewhere } = this.#options;
     const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
-    const anew = (file: LogFile): NewRecord => ({ ...fromStart, repeatsUntil: doubts.get(file)?.repeatsUntil });
+    const anew = (file: LogFile): NewRecord => ({ repeatsUntil: doubts.get(file)?.repeatsUntil, ...fromStart });
     const live: Generation[] = [];
     const rotated: Generation[] = [];
     for (const { entry, file } of unknown)
@@ -541,12 +542,12 @@ export class Tracker {
       if (!isThere && !this.obstacles.some(({ source }) => source === file)) events.push({ type: 'absent', file });
     }
     const keyOf = ({ type, file }: TailerEvent): string => `${type} ${file}`;
-    for (const event of events) if (!this.#told.has(keyOf(event))) this.#options.onEvent(event);
-    this.#told = new Set(events.map(keyOf));
+    for (const event of events) if (!this.#told.includes(keyOf(event))) this.#options.onEvent(event);
+    this.#told = events.map(keyOf);
   }
 
   async #noteWriters(): Promise<void> {
-    const abandoned = new Set<Generation>();
+    const abandoned: Generation[] = [];
     for (const generation of this.generations) {
       const { file, record, activeAtMs } = generation;
       if (!file?.facts.isDeleted) continue;
@@ -558,7 +559,7 @@ export class Tracker {
       if (this.isSuperseded(generation) && !deleted.hasGrown) continue;
       if (await deleted.hasWriter(activeAtMs)) generation.activeAtMs = performance.now();
       // The writer may have added its last lines during the search.
-      else if (!(await file.hasChanged())) abandoned.add(generation);
+      else if (!(await file.hasChanged())) abandoned.push(generation);
     }
     this.#abandoned = abandoned;
   }

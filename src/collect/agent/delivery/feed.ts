@@ -52,9 +52,10 @@ export class Feed implements SourceHandle, Schedulable {
   /** The source's checkpoint is deleted when this feed is done. */
   isForgotten = false;
   readonly #parts: FeedParts;
-  readonly #problem: Problem;
+  /** Most sources never have one. */
+  #problem: Problem | undefined;
   readonly #stored = new StoredCount();
-  readonly #localCopyTimer: Timer;
+  #localCopyTimer: Timer | undefined;
   #losses: LossTotals = {};
   /** What the source was last restored for. It may be read only while this is the lane's session. */
   #restored: { readonly session: object; readonly position: Position } | undefined;
@@ -74,8 +75,6 @@ export class Feed implements SourceHandle, Schedulable {
     this.source = source;
     this.lane = lane;
     this.#parts = parts;
-    const messages = { begins: 'source failed; retrying', ends: 'source recovered' };
-    this.#problem = new Problem(parts.logger, messages, { source: source.id });
     this.#localCopyTimer = parts.clock.setTimer(localCopyAfterMs, () => parts.scheduler.request(this, undefined));
   }
 
@@ -143,7 +142,7 @@ export class Feed implements SourceHandle, Schedulable {
       topic: this.lane.topic,
       labels,
       lagBytes: unreadBytes + this.lane.pendingBytesOf(id),
-      problem: this.#problem.text ?? hanging ?? problem,
+      problem: this.#problem?.text ?? hanging ?? problem,
       losses: this.#losses,
       ...this.#stored.status(),
     };
@@ -172,7 +171,8 @@ export class Feed implements SourceHandle, Schedulable {
     const position = claim(this);
     this.#isAwake = position !== undefined;
     if (position === undefined && this.#given !== undefined) return;
-    this.#localCopyTimer.cancel();
+    this.#localCopyTimer?.cancel();
+    this.#localCopyTimer = undefined;
     scheduler.withdraw(this, undefined);
     const saved = (position ?? positions.get(this.source.id))?.acknowledged ?? noCheckpoint;
     await this.source.restore(saved, recordLimitsOf(this.lane.limits ?? defaultLimits));
@@ -201,7 +201,7 @@ export class Feed implements SourceHandle, Schedulable {
       },
     });
     this.#failures = 0;
-    this.#problem.clear();
+    this.#problem?.clear();
     if (outcome === 'more') this.#isAwake = true;
     if (hasEnded) {
       this.state = 'ended';
@@ -243,6 +243,8 @@ export class Feed implements SourceHandle, Schedulable {
       return 0;
     }
     if (this.state !== 'running') return 0;
+    const messages = { begins: 'source failed; retrying', ends: 'source recovered' };
+    this.#problem ??= new Problem(this.#parts.logger, messages, { source: this.source.id });
     this.#problem.set(messageOf(error));
     this.#failures += 1;
     this.#retryTimer = this.#parts.clock.setTimer(backoffMs(retryLimits, this.#failures), () => {
@@ -258,7 +260,7 @@ export class Feed implements SourceHandle, Schedulable {
     const acknowledged = positions.get(this.source.id)?.acknowledged;
     this.state = 'done';
     this.#restored = undefined;
-    this.#localCopyTimer.cancel();
+    this.#localCopyTimer?.cancel();
     this.#retryTimer?.cancel();
     scheduler.withdraw(this, this.lane);
     this.#closing = Promise.resolve(this.#turn)

@@ -9,6 +9,7 @@ import type { CountedLoss } from '../ledger/ledger.js';
 import { recordFramingBytes } from './limits.js';
 import type { ServerLimits } from './limits.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
+import { lastingCopy } from '../../sending/lasting-copy.js';
 
 /** Beyond so many in one turn, gaps too are summed up. */
 const lossesMax = 100;
@@ -105,7 +106,7 @@ export class TurnOutput implements RecordOutput {
   }
 
   #labelSetOf(labels: Labels): LabelSet | undefined {
-    if (!labelSets.has(labels)) labelSets.set(labels, encodeLabels(labels));
+    if (!labelSets.has(labels)) labelSets.set(labels, lastingSetOf(labels));
     const set = labelSets.get(labels);
     const { labels: countMax, labelBytes: bytesMax } = this.#limits;
     if (set === undefined || (set.count <= countMax && set.textBytes <= bytesMax)) return set;
@@ -120,6 +121,11 @@ export class TurnOutput implements RecordOutput {
     this.loss({ labels: kept, cause: 'cut', bytes: set.textBytes - (keptSet?.textBytes ?? 0), detail });
     return keptSet;
   }
+}
+
+function lastingSetOf(labels: Labels): LabelSet | undefined {
+  const set = encodeLabels(labels);
+  return set && { ...set, bytes: lastingCopy(set.bytes) };
 }
 
 const textBytesOf = ([key, value]: [string, string]): number => Buffer.byteLength(key) + Buffer.byteLength(value);

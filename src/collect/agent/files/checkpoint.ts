@@ -8,6 +8,7 @@
  *     p      the state of the line processor
  */
 import { Packr } from 'msgpackr';
+import { lastingCopy } from '../../sending/lasting-copy.js';
 import type { Trail } from '../../tailer/edits.js';
 import type { Fingerprint } from '../../tailer/fingerprint.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
@@ -44,13 +45,7 @@ const flags = ['isQuiet', 'lacksLineFeed', 'isHistory', 'mayHaveHole', 'isPadded
 const groupSize = 64;
 const packr = new Packr({ useRecords: false });
 
-/** A copy, because the packer's buffers are slices of a large one. */
-function pack(value: unknown): Buffer {
-  const packed = packr.pack(value);
-  const copy = Buffer.allocUnsafeSlow(packed.length);
-  packed.copy(copy);
-  return copy;
-}
+const pack = (value: unknown): Buffer => lastingCopy(packr.pack(value));
 
 export function processorStateOf(checkpoint: SourceCheckpoint): Buffer | undefined {
   return checkpoint.get('p');

@@ -298,7 +298,8 @@ export class FileSet {
       id: idPrefix + live,
       path: live,
       pipeline,
-      labels: { ...rule.labels, file: printablePath(live) },
+      // After a spread, each of these objects would get a hidden class of its own.
+      labels: Object.assign({}, rule.labels, { file: printablePath(live) }),
       format: 'plain',
       encoding,
       resources,

@@ -32,12 +32,12 @@ export function lateWriteOf({ file, cause, bytes, offset }: TailerLoss): FileLos
 export class Losses {
   #pending: Pending[] = [];
   /** After a restore the tracker finds a loss again, and a damaged live file is damaged at every look. */
-  readonly #reported = new Set<string>();
-  #restoredIds = new Set<number>();
+  #reported: readonly string[] = [];
+  #restoredIds: readonly number[] = [];
   /** Reported losses of whole generations. They begin behind what was read, which may yet turn out not to be stored. */
   #passed: Pending[] = [];
   /** By inode. */
-  #unreadable = new Map<string, Obstacle>();
+  #unreadable: Map<string, Obstacle> | undefined;
 
   get isEmpty(): boolean {
     return this.#pending.length === 0;
@@ -71,13 +71,13 @@ export class Losses {
 
   /** After a scan. A file that could never be opened has no generation, so the tracker does not miss it. */
   noteUnreadable(obstacles: readonly Obstacle[], { entries }: Listing, isHistory: (entry: Entry) => boolean): void {
-    for (const [inode, { entry, path: file, error }] of this.#unreadable)
+    for (const [inode, { entry, path: file, error }] of this.#unreadable ?? [])
       if (entry && !entries.some((other) => other.inode === inode))
         this.#pending.push({ loss: { file, cause: 'unreadable', bytes: entry.bytes, detail: error.message } });
-    this.#unreadable = new Map();
+    this.#unreadable = undefined;
     for (const obstacle of obstacles)
       if (obstacle.entry && obstacle.entry.bytes > 0 && !isHistory(obstacle.entry))
-        this.#unreadable.set(obstacle.entry.inode, obstacle);
+        (this.#unreadable ??= new Map<string, Obstacle>()).set(obstacle.entry.inode, obstacle);
   }
 
   /**
@@ -91,12 +91,12 @@ export class Losses {
       const saved =
         [...unmatched].find(({ inode, born }) => inode === record.inode && born === record.born) ??
         [...unmatched].find((other) => isArchiveOf(record, other));
-      if (!saved) return !this.#restoredIds.has(record.id) && loss.cause !== 'damaged';
+      if (!saved) return !this.#restoredIds.includes(record.id) && loss.cause !== 'damaged';
       unmatched.delete(saved);
       if (record.seen.offset > saved.seen.offset) saved.seen = record.seen;
       return false;
     });
-    this.#restoredIds = new Set(records.map(({ id }) => id));
+    this.#restoredIds = records.map(({ id }) => id);
     const unstored = [...this.#passed.splice(0), ...this.#pending].flatMap(({ loss, record }) =>
       record?.state === 'missing' ? unknownTo(records, record, record.position.offset, loss.cause) : [],
     );
@@ -126,9 +126,8 @@ export class Losses {
       if (!record) return [loss];
       if (record.state === 'missing') this.#passed = [...this.#passed.slice(1 - rememberedMax), { loss, record }];
       const key = `${record.id} ${record.inode} ${record.born} ${loss.cause} ${loss.offset} ${record.position.tail}`;
-      if (this.#reported.has(key)) return [];
-      const [oldest = ''] = this.#reported.add(key);
-      if (this.#reported.size > rememberedMax) this.#reported.delete(oldest);
+      if (this.#reported.includes(key)) return [];
+      this.#reported = [...this.#reported.slice(1 - rememberedMax), key];
       return [loss];
     });
   }

@@ -31,6 +31,23 @@ interface Watched {
  */
 const flood = { events: 50, periodMs: 100, namesMax: 16 };
 
+/** A class, since an object literal with a getter takes several times the memory, for each of thousands of logs. */
+class DirectoryWatch implements Watch {
+  readonly renew: () => void;
+  readonly close: () => void;
+  readonly #watched: Watched;
+
+  constructor(watched: Watched, renew: () => void, close: () => void) {
+    this.#watched = watched;
+    this.renew = renew;
+    this.close = close;
+  }
+
+  get isActive(): boolean {
+    return this.#watched.watcher !== undefined || this.#watched.pause !== undefined;
+  }
+}
+
 /** One watch for each directory, however many listen to it. Events can get lost, so listeners also poll now and then. */
 export class DirectoryWatcher {
   readonly #watched = new Map<string, Watched>();
@@ -58,17 +75,15 @@ export class DirectoryWatcher {
     const own: WatchListener = (name, isWrite) => listener(name, isWrite);
     watched.listeners.set(liveName, listeners.add(own));
     if (!watched.watcher) this.#start(watched);
-    return {
-      get isActive() {
-        return watched.watcher !== undefined || watched.pause !== undefined;
-      },
-      renew: () => void (listeners.has(own) && this.#start(watched)),
-      close: () => {
+    return new DirectoryWatch(
+      watched,
+      () => void (listeners.has(own) && this.#start(watched)),
+      () => {
         if (!listeners.delete(own)) return;
         if (listeners.size === 0) watched.listeners.delete(liveName);
         if (watched.listeners.size === 0) this.#drop(watched);
       },
-    };
+    );
   }
 
   close(): void {
