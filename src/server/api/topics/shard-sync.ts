@@ -21,6 +21,9 @@ export const isOvertaken = (error: unknown): boolean =>
   isLogboomError(error, 'STREAM_NOT_FOUND') ||
   isLogboomError(error, 'STREAM_IS_SHARD');
 
+const hasRestoredRecords = ({ forks, firstSeq, nextSeq }: StreamView): boolean =>
+  forks.length > 0 && firstSeq < nextSeq;
+
 export class ShardSync {
   readonly #streams: StreamMethods;
   readonly #forwarding: Forwarding;
@@ -45,6 +48,9 @@ export class ShardSync {
    * therefore belongs to a deleted topic, never to a newer one, and a change that is conditional on the shard as read
    * cannot undo a newer plan. Both are read again after every change, which removes a shard that was created while its
    * topic was being deleted.
+   *
+   * A restore breaks that order, because each partition goes back to another moment. So a restored shard that has records is
+   * never replaced: the topic that plans a shard of its name takes it in.
    */
   async sync(name: string, context: CallContext): Promise<void> {
     if (shardIndexOf(name) === 0) {
@@ -90,12 +96,13 @@ export class ShardSync {
     if (shard === undefined) {
       if (shardIndexOf(name) >= plannedShards) return false;
       await this.#streams.createShard(name, config, () => sharding);
-    } else if (shard.sharding?.topicId !== topicId) {
+    } else if (shard.sharding?.topicId !== topicId && !(plannedShards > 0 && hasRestoredRecords(shard))) {
       await this.#streams.remove(name, { type: 'delete-shard', streamId: shard.id });
     } else {
-      const expectedRevision = shard.sharding.revision;
+      const expectedRevision = shard.sharding?.revision ?? 0;
       // After a restore, equal revisions need not mean equal configuration.
-      if (expectedRevision === revision && isSameConfig(shard.config, config)) return false;
+      const isSame = expectedRevision === revision && isSameConfig(shard.config, config);
+      if (shard.sharding?.topicId === topicId ? isSame : shardIndexOf(name) >= plannedShards) return false;
       await this.#streams.update(name, {
         type: 'update-shard',
         streamId: shard.id,
