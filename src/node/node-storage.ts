@@ -199,6 +199,9 @@ export class NodeStorage {
       limits: streamsLimitsOf(configuration),
       featureLevel: () => this.#member?.view.featureLevel ?? firstFeatureLevel,
       holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
+      // A restore forms a new cluster, so that is when its streams were restored.
+      restoredKeptUntilMs: () =>
+        (this.#member?.enrollment.record?.formedUnixMs ?? 0) + configuration.retention.afterRestoreMs,
     });
     return this.#retention.add(retention);
   }

@@ -7,6 +7,7 @@ import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import {
+  batchHolding,
   encodeCommand,
   expiredProducers,
   firstSeqHeld,
@@ -35,12 +36,17 @@ export interface RetentionOptions {
   readonly featureLevel?: () => number;
   /** What consumer groups keep of a stream; undefined while that is not known. Asked only when something is due. */
   readonly holdsOf?: (stream: StreamView) => Promise<readonly Hold[] | undefined>;
+  /** Until this wall time, the records that a restore has brought back are kept. */
+  readonly restoredKeptUntilMs?: () => number;
+  readonly restoredHoldBytes?: number;
   /** Between two steps of physical deletion. */
   readonly stepPauseMs?: number;
   /** Batches of one step. */
   readonly stepBatchesMax?: number;
 }
 
+/** Like every hold, that of restored records is bounded, or a busy stream would fill the disk. It ends after so many new bytes. */
+export const restoredHoldBytes = 2 ** 30;
 const stepPauseMsDefault = 20;
 const stepBatchesMaxDefault = 1000;
 /** Streams looked at in one go: without a pause a round over thousands of them would hold up the event loop. */
@@ -84,6 +90,7 @@ export class RetentionTask {
   #clockOffsetMs: number;
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
+  #hasToldOfRestore = false;
   #underWay: Promise<void> | undefined;
 
   constructor(environment: Environment, replica: RetainedReplica, options: RetentionOptions) {
@@ -214,7 +221,7 @@ export class RetentionTask {
         const stream = this.#replica.machine.streamById(streamId);
         if (!stream) return;
         const command = await retentionCommand(this.#replica.store, stream, nowMs, this.#oldest);
-        if (!command) return;
+        if (!command || (await this.#keepsRestored(stream))) return;
         const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
         // As far as is known by now, it may be kept for longer.
         const isAsBefore = this.#replica.machine.streamById(streamId)?.config === stream.config;
@@ -223,6 +230,24 @@ export class RetentionTask {
         if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
       });
     }
+  }
+
+  /** A hold or a longer retention may have been lost with the old cluster, and the operator needs time to set it again. */
+  async #keepsRestored(stream: StreamView): Promise<boolean> {
+    const { clock, logger } = this.#environment;
+    const forkSeq = stream.forks.at(-1)?.seq ?? 0;
+    const untilUnixMs = this.#options.restoredKeptUntilMs?.() ?? 0;
+    if (stream.firstSeq >= forkSeq || clock.wallMs() >= untilUnixMs) return false;
+    const restored = await batchHolding(this.#replica.store, stream, forkSeq - 1);
+    const newest = await batchHolding(this.#replica.store, stream, stream.nextSeq - 1);
+    const newBytes = (newest?.bytesThrough ?? 0) - (restored?.bytesThrough ?? 0);
+    if (newBytes >= (this.#options.restoredHoldBytes ?? restoredHoldBytes)) return false;
+    if (!this.#hasToldOfRestore) {
+      const facts = { partition: this.#replica.partitionId, untilUnixMs };
+      logger.info('retention keeps restored records for now (retention.afterRestoreMs)', facts);
+    }
+    this.#hasToldOfRestore = true;
+    return true;
   }
 
   async #firstSeqHeld(stream: StreamView): Promise<number> {

@@ -464,6 +464,13 @@ export const settings = {
       max: dayMs,
       description: 'Interval between checks for records that retention should delete.',
     }),
+    afterRestoreMs: durationMs({
+      default: dayMs,
+      min: 0,
+      max: 365 * dayMs,
+      description:
+        'How long after a restore retention keeps the restored records, so that lost holds can be set again. It ends earlier for a shard that has received 1 GiB.',
+    }),
   },
   producers: {
     expiryMs: durationMs({

@@ -8,9 +8,10 @@ import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import type { Environment } from '../../../src/lib/base/ports/environment.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import { RetentionTask } from '../../../src/core/retention/retention-task.js';
-import type { RetainedReplica } from '../../../src/core/retention/retention-task.js';
+import type { RetainedReplica, RetentionOptions } from '../../../src/core/retention/retention-task.js';
 import { getProducer } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
+import { MemoryTransaction } from '../streams/support/memory-store.js';
 import { TestPartition } from '../streams/support/partition.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -35,7 +36,7 @@ beforeEach(() => {
   faults = [];
 });
 
-function makeTask(producerIdleMs = 1000): RetentionTask {
+function makeTask(producerIdleMs = 1000, more: Partial<RetentionOptions> = {}): RetentionTask {
   const { store } = partition;
   const replica: RetainedReplica = {
     partitionId: asPartitionId(1),
@@ -74,6 +75,7 @@ function makeTask(producerIdleMs = 1000): RetentionTask {
     limits: { producerIdleMs },
     stepPauseMs: 0,
     stepBatchesMax: 2,
+    ...more,
   });
 }
 
@@ -128,6 +130,30 @@ test('the leader moves first seqs; what is gone is given back in steps', async (
   expect(partition.view('s')).toMatchObject({ firstSeq: 5, nextSeq: 10 });
   expect(partition.view('kept')).toMatchObject({ firstSeq: 0, nextSeq: 3 });
   expect(partition.store.records.size).toBe(5 + 3);
+});
+
+test('restored records are kept until their time is over, or their stream has grown by the limit', async () => {
+  const names = ['quiet', 'busy'];
+  const ids = names.map((name) => partition.create(name, { retentionBytes: 5 }).id);
+  for (const name of names) await fill(name, 3);
+  const transaction = new MemoryTransaction(partition.store);
+  // A fork takes the place of one entry.
+  transaction.lsn = asLsn(partition.log.push(new Uint8Array()));
+  partition.machine.fork(transaction.lsn, ids, 1, transaction);
+  transaction.commit();
+  await partition.restart();
+  const untilMs = clock.wallMs() + 10_000;
+  const task = makeTask(1000, { restoredKeptUntilMs: () => untilMs, restoredHoldBytes: 10 });
+  const firstSeqsAfterRound = async (): Promise<number[]> => {
+    await round(task);
+    return names.map((name) => partition.view(name).firstSeq);
+  };
+  await fill('busy', 1);
+  expect(await firstSeqsAfterRound()).toEqual([0, 0]);
+  await fill('busy', 1);
+  expect(await firstSeqsAfterRound()).toEqual([0, 4]);
+  await clock.advance(10_000);
+  expect(await firstSeqsAfterRound()).toEqual([2, 4]);
 });
 
 test('a follower proposes nothing, and gives back what the log says', async () => {
