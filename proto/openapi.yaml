@@ -180,6 +180,9 @@ paths:
                       type: boolean,
                       description: 'With archive: the export holds only the records that matched its filter.',
                     }
+                  has_earlier_topic:
+                    type: boolean
+                    description: 'With archive: the export also has files of an earlier topic of this name, which only SQL reads.'
             text/plain:
               schema:
                 type: string
@@ -1124,6 +1127,7 @@ components:
         objects: { type: integer, format: int64 }
         object_bytes: { type: integer, format: int64 }
         lost_records: { type: integer, format: int64 }
+        undone_records: { type: integer, format: int64 }
         error: { type: string }
         shards:
           { type: array, description: Only from describeExport., items: { $ref: '#/components/schemas/ExportShard' } }
@@ -1143,6 +1147,15 @@ components:
         lost_records: { type: integer, format: int64 }
         error: { type: string }
         gaps:
+          type: array
+          items:
+            type: object
+            properties:
+              stream_epoch: { type: integer, format: int64 }
+              first_seq: { type: integer, format: int64 }
+              end_seq: { type: integer, format: int64 }
+              time_unix_ms: { type: integer, format: int64 }
+        undone:
           type: array
           items:
             type: object

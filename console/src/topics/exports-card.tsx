@@ -14,6 +14,7 @@ interface Export extends Lagging {
   readonly objects: number;
   readonly object_bytes: number;
   readonly lost_records: number;
+  readonly undone_records: number;
   readonly error: string;
 }
 
@@ -22,13 +23,14 @@ const tones = { running: 'good', paused: 'warn', failing: 'bad' } as const;
 const columns: Column<Export>[] = [
   {
     title: 'Export',
-    cell: ({ definition: { name, format, location }, error, lost_records: lost }) => (
+    cell: ({ definition: { name, format, location }, error, lost_records: lost, undone_records: undone }) => (
       <>
         <Text value={name} />
         <small>
           <Text value={`${format} files in ${location}`} />
         </small>
         {lost > 0 && <small class="bad">retention deleted {counted(lost, 'record')} before they were exported</small>}
+        {undone > 0 && <small>the files have {counted(undone, 'record')} that a restore undid</small>}
         {error !== '' && (
           <small class="bad">
             <Text value={error} />

@@ -183,6 +183,10 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
         if (options.to !== undefined && page.shardCount > 1) throw needsOneShard('--to', name, page.shardCount);
         if (end === undefined && page.filter !== undefined)
           context.note(`the archive has only the records that passed its filter: ${escapeControls(page.filter)}`);
+        if (page.hasEarlierTopic)
+          context.note(
+            `this leaves out the files of an earlier topic ${named}; SQL reads all: SELECT * FROM archive."${archive}"`,
+          );
         const records = isBeyond === undefined ? undefined : [...page];
         beyond = isBeyond && records?.find(isBeyond);
         await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page, page);

@@ -51,10 +51,12 @@ export function exportDescription(found: ExportDescription, columns: number | un
   const parts = [
     formatFields(shown).map((line) => `${line}\n`),
     shards.length === 0 ? [] : [shardTable(shards, columns)],
-    shards.flatMap(({ shard, error, gaps }) =>
-      [...gaps.map(gapText), ...(error === '' ? [] : [escapeControls(error)])].map(
-        (text) => `shard ${shard}: ${text}\n`,
-      ),
+    shards.flatMap(({ shard, error, gaps, undone }) =>
+      [
+        ...gaps.map(gapText),
+        ...undone.map((range) => undoneText(shard, range)),
+        ...(error === '' ? [] : [escapeControls(error)]),
+      ].map((text) => `shard ${shard}: ${text}\n`),
     ),
   ];
   return parts
@@ -75,6 +77,14 @@ function gapText({ firstSeq, endSeq, timeUnixMs }: ExportGap): string {
       ? `the topic was deleted, with any records from seq ${firstSeq} on`
       : `records ${firstSeq} to ${endSeq - 1} were deleted before they were exported`;
   return `${what} (noticed ${formatTime(timeUnixMs)})`;
+}
+
+function undoneText(shard: number, { streamEpoch, firstSeq, endSeq }: ExportShard['undone'][number]): string {
+  const files = `${String(shard).padStart(3, '0')}-${streamEpoch.toString(16).padStart(14, '0')}-*`;
+  return (
+    `a restore undid records ${firstSeq} to ${endSeq - 1}, which stay in the files ${files}. Those that were sent again are in ` +
+    `the export twice: leave out the rows of these files from seq ${firstSeq} on, as the archive does`
+  );
 }
 
 function shardTable(shards: readonly ExportShard[], columns: number | undefined): string {

@@ -43,7 +43,11 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
-type ReadResponse = ResponseOf<'Read'> & { readonly shardCount?: number; readonly filter?: string };
+type ReadResponse = ResponseOf<'Read'> & {
+  readonly shardCount?: number;
+  readonly filter?: string;
+  readonly hasEarlierTopic?: boolean;
+};
 
 /** What is read: one stream, or all shards of a topic. */
 export interface ReadTarget {
@@ -72,6 +76,8 @@ export class Page implements Iterable<LogRecord> {
   readonly appliedLsn: number;
   /** The filter of an archive's export. The archive has only the records that passed, as the filter wrote them. */
   readonly filter: string | undefined;
+  /** On the first page of an archive: its export also has files of an earlier topic of this name, which only SQL reads. */
+  readonly hasEarlierTopic?: true | undefined;
 
   constructor(response: ReadResponse, batches: readonly BatchRecords[], backward: boolean) {
     this.batches = batches;
@@ -87,6 +93,7 @@ export class Page implements Iterable<LogRecord> {
     this.streamEpoch = response.streamEpoch;
     this.appliedLsn = response.appliedLsn;
     this.filter = response.filter || undefined;
+    this.hasEarlierTopic = response.hasEarlierTopic || undefined;
   }
 
   *[Symbol.iterator](): Generator<LogRecord> {

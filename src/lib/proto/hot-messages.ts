@@ -140,7 +140,11 @@ export const readTopicResponse = message({ ...readResponse.fields, shardCount: f
 const { bound: _bound, ...archiveFields } = readTopicRequest.fields;
 const { appliedLsn: _lsn, ...archivePageFields } = readTopicResponse.fields;
 export const readArchiveRequest = message({ ...archiveFields, archive: field.string(11), oneShard: field.bool(12) });
-export const readArchiveResponse = message({ ...archivePageFields, filter: field.string(9) });
+export const readArchiveResponse = message({
+  ...archivePageFields,
+  filter: field.string(9),
+  hasEarlierTopic: field.bool(10),
+});
 export const tailTopicRequest = message({ topic, ...tailFields });
 export const tailTopicResponse = message({ ...tailResponse.fields, shardCount: field.uint32(8) });
 

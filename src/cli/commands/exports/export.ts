@@ -201,7 +201,7 @@ const flush: Action = async (client, context, name, command) => {
     if (isLogboomError(error) || !context.io.interrupted.aborted) throw error;
     throw new CommandError('INTERRUPTED', 'interrupted: some records may not be exported yet');
   });
-  const { objects, objectBytes, lostRecords } = flushed;
+  const { objects, objectBytes, lostRecords, undoneRecords } = flushed;
   await print(
     context,
     flushed,
@@ -209,6 +209,10 @@ const flush: Action = async (client, context, name, command) => {
   );
   if (lostRecords > 0)
     context.note(`it lacks ${plural(lostRecords, 'deleted record')}: see \`logboom export describe ${name}\``);
+  if (undoneRecords > 0)
+    context.note(
+      `it has ${plural(undoneRecords, 'record')} that a restore undid: see \`logboom export describe ${name}\``,
+    );
 };
 
 const deleteHelp = `

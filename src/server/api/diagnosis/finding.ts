@@ -35,6 +35,7 @@ export type FindingCode =
   | 'EXPORT_FAILING'
   | 'EXPORT_LAGGING'
   | 'EXPORT_GAP'
+  | 'EXPORT_ROLLED_BACK'
   | 'EXPORT_PAUSED';
 
 const severities = ['blocked', 'degraded', 'note'] as const;

@@ -14,12 +14,13 @@ import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { readArchiveResponse } from '../../../lib/proto/hot-messages.js';
-import { forkSeqOf, pageBytes, pageLimit } from '../../../core/streams/index.js';
+import { forkSeqOf, pageBytes, pageLimit, type ReadStart } from '../../../core/streams/index.js';
 import { readArchivePage } from './archive-pages.js';
+import { earlierHistories, earlierShards } from './earlier-topics.js';
 import { storeFailure } from './errors.js';
 import { LruCache } from './lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
-import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedTopic } from './types.js';
+import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, ExportedTopic } from './types.js';
 
 export interface ArchiveServiceParts {
   readonly catalog: ExportCatalog;
@@ -70,7 +71,10 @@ export class ArchiveService implements ArchiveMethods, Archives {
       const { filter } = exported.spec;
       const source = { environment, shardCount, shard, isFiltered: filter !== '' };
       const page = await readArchivePage(source, { ...request, limit }, oneShard);
-      const answer = readArchiveResponse.encode({ ...page, shardCount, filter });
+      const hasEarlierTopic =
+        (await mayReachEarlier(request.start, shard)) &&
+        (await earlierHistories(await exported.store(), exported.shards, signal)).length > 0;
+      const answer = readArchiveResponse.encode({ ...page, shardCount, filter, hasEarlierTopic });
       context.onFinished(await readBudget.acquire(answer.length, signal, { alwaysWaits: true }));
       return answer;
     } catch (error) {
@@ -83,8 +87,9 @@ export class ArchiveService implements ArchiveMethods, Archives {
   async open(name: string, context: CallContext): Promise<Archive> {
     const exported = await this.#parts.catalog.get(name, context);
     context.caller.require({ on: 'stream', anyOf: ['read'] }, exported.topic);
-    const open = async (shard: number): Promise<ArchivedShard> => {
-      const archive = await this.#shard(exported, shard, context.signal);
+    const { signal } = context;
+    const open = async ({ shard, ...end }: ExportedShard & { readonly shard: number }): Promise<ArchivedShard> => {
+      const archive = await this.#shard(exported, shard, signal, { ...end, gaps: exported.shards[shard]?.gaps });
       const { epoch, firstSeq: fromSeq, nextSeq: toSeq } = archive.stream;
       return {
         shard,
@@ -100,12 +105,15 @@ export class ArchiveService implements ArchiveMethods, Archives {
         },
       };
     };
-    const shards = await inParallel([...exported.shards.keys()], { width: shardsAtOnce }, open).catch(
-      (error: unknown) => {
-        throw storeFailure(name, error);
-      },
-    );
-    return { topic: exported.topic, filter: exported.spec.filter, shards };
+    try {
+      const store = await exported.store();
+      const earlier = await earlierShards(store, await earlierHistories(store, exported.shards, signal), signal);
+      const present = exported.shards.map((end, shard) => ({ ...end, shard }));
+      const shards = await inParallel([...earlier, ...present], { width: shardsAtOnce }, open);
+      return { topic: exported.topic, filter: exported.spec.filter, shards };
+    } catch (error) {
+      throw storeFailure(name, error);
+    }
   }
 
   async pointToExport(trimmed: LogboomError, stream: string, context: CallContext): Promise<LogboomError> {
@@ -151,10 +159,14 @@ export class ArchiveService implements ArchiveMethods, Archives {
     return undefined;
   }
 
-  async #shard(exported: ExportedTopic, shard: number, signal: AbortSignal): Promise<ShardArchive> {
+  async #shard(
+    exported: ExportedTopic,
+    shard: number,
+    signal: AbortSignal,
+    end = exported.shards[shard],
+  ): Promise<ShardArchive> {
     const { name: archive, topic, spec, shards } = exported;
     const stream = shardName(topic, shard);
-    const end = shards[shard];
     if (end === undefined) {
       const message = `Export ${JSON.stringify(archive)} has ${shards.length} shards, and no stream ${JSON.stringify(stream)}.`;
       throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream, archive } });
@@ -162,6 +174,12 @@ export class ArchiveService implements ArchiveMethods, Archives {
     const store = await exported.store();
     return ShardArchive.open({ ...this.#shared, store, spec, signal, place: { archive, stream } }, shard, end);
   }
+}
+
+/** Whether a read would include the records of an earlier topic, if pages could. Seqs and tokens belong to the present one. */
+async function mayReachEarlier(start: ReadStart, shard: (index: number) => Promise<ShardArchive>): Promise<boolean> {
+  if (start.type === 'since') return !(await (await shard(0)).hasFileBefore(start.timeMs));
+  return start.type === 'edge' || start.type === 'last';
 }
 
 /** The caller's right was checked for the topic that the request names. */

@@ -59,11 +59,11 @@ export class ShardArchive {
   ) {
     this.#parts = parts;
     this.#histories = histories;
-    const firstSeq = asSeq(histories[0]?.fromSeq ?? end.nextSeq);
+    const firstSeq = asSeq(startOfGapBefore(histories[0]?.fromSeq ?? end.nextSeq, { ...end, forks }));
     this.stream = { name: parts.place.stream, epoch: end.epoch, forks, firstSeq, nextSeq: asSeq(end.nextSeq) };
   }
 
-  /** The archive begins with its oldest index entry, so that old objects can be deleted with their entries. */
+  /** The archive begins with its oldest index entry, so that old objects can be deleted with their entries, or with a gap before it. */
   static async open(parts: ShardArchiveParts, shard: number, end: ExportedShard): Promise<ShardArchive> {
     const histories: History[] = [];
     const add = async (epoch: number, toSeq: number): Promise<void> => {
@@ -77,6 +77,11 @@ export class ShardArchive {
       await add(epoch, Math.min(histories[0]?.fromSeq ?? end.nextSeq, forkSeqOf({ forks }, epoch) ?? 0));
     }
     return new ShardArchive(parts, end, forks, histories);
+  }
+
+  async hasFileBefore(timeMs: number): Promise<boolean> {
+    const [first] = (await this.#histories[0]?.index.from(0)) ?? [];
+    return first !== undefined && first.lastAppendMs < timeMs;
   }
 
   /** Whether the index has the record. Its object is not looked at. */
@@ -190,14 +195,25 @@ export class ShardArchive {
 
   /** The range around `seq` that the index does not have. */
   async #gapAt(seq: number): Promise<SeqRange> {
-    const before = this.#histories.findLast(({ fromSeq }) => fromSeq <= seq) as History;
+    const before = this.#histories.findLast(({ fromSeq }) => fromSeq <= seq);
     const endSeq = this.#histories.find(({ fromSeq }) => fromSeq > seq)?.fromSeq ?? this.stream.nextSeq;
+    if (before === undefined) return { fromSeq: this.stream.firstSeq, toSeq: endSeq };
     const last = Math.min(seq, before.toSeq);
     const fromSeq = await before.index.endOfLast(before.fromSeq, last, ({ toSeq }) => toSeq <= seq);
     const [next] = await before.index.from(seq);
     const isOfHistory = next !== undefined && next.fromSeq > seq && next.fromSeq < before.toSeq;
     return { fromSeq, toSeq: isOfHistory ? next.fromSeq : endSeq };
   }
+}
+
+/** `seq` itself if no gap reaches it. A gap that a restore has cut counts up to the fork. */
+function startOfGapBefore(seq: number, { epoch, forks = [], gaps = [] }: ExportedShard): number {
+  let start = seq;
+  for (const { fromSeq, toSeq = 0, ...gap } of gaps.toReversed()) {
+    const endSeq = gap.epoch === epoch ? toSeq : Math.min(toSeq, forkSeqOf({ forks }, gap.epoch) ?? 0);
+    if (fromSeq < start && endSeq >= start) start = fromSeq;
+  }
+  return start;
 }
 
 const overlap = (a: SeqRange, b: SeqRange): SeqRange => ({

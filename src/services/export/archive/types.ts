@@ -12,6 +12,9 @@ export interface ExportedShard {
   readonly nextSeq: number;
   /** Of the stream. Without any they are taken from the index, which outlives the stream. */
   readonly forks?: readonly StreamFork[] | undefined;
+  /** What was deleted before it was exported. The index cannot tell this from old objects that have expired. */
+  readonly gaps?:
+    readonly { readonly epoch: number; readonly fromSeq: number; readonly toSeq?: number | undefined }[] | undefined;
 }
 
 /** An export, as of one moment. */
@@ -56,6 +59,7 @@ export interface Archive {
   readonly topic: string;
   /** The export's; '' when the archive has every record as it was appended. */
   readonly filter: string;
+  /** Those of earlier topics of the same name come first, so a shard's number may repeat. */
   readonly shards: readonly ArchivedShard[];
 }
 

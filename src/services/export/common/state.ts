@@ -1,4 +1,5 @@
 /** The replicated state of an export. It is stored in `@groups`, and travels between nodes, as JSON. */
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { positionSchema } from '../../groups/shards/shard-probe.js';
 
@@ -31,7 +32,10 @@ export const definitionSchema = z.object({
 });
 
 /** Without `toSeq` the stream was deleted, and nobody knows where it ended. */
-const gapSchema = z.object({ epoch: z.int(), fromSeq: z.int(), toSeq: z.int().optional(), timeMs: z.int() });
+export const gapSchema = z.object({ epoch: z.int(), fromSeq: z.int(), toSeq: z.int().optional(), timeMs: z.int() });
+
+/** Records that are in objects of this epoch, and that a restore has taken out of the stream. */
+const undoneSchema = gapSchema.required();
 
 /** The next object of a shard. It begins at the shard's position. */
 const intentSchema = z.object({
@@ -53,6 +57,8 @@ export const progressSchema = z.object({
   lostRecords: z.int(),
   /** The newest, oldest first. */
   gaps: z.array(gapSchema).readonly(),
+  /** The newest, oldest first. From feature level 3 on. */
+  undone: z.array(undoneSchema).readonly().optional(),
 });
 
 export const shardStateSchema = z.object({
@@ -63,6 +69,7 @@ export const shardStateSchema = z.object({
 
 export type Definition = z.infer<typeof definitionSchema>;
 export type Gap = z.infer<typeof gapSchema>;
+export type Undone = z.infer<typeof undoneSchema>;
 export type Intent = z.infer<typeof intentSchema>;
 export type Progress = z.infer<typeof progressSchema>;
 export type ShardState = z.infer<typeof shardStateSchema>;
@@ -86,6 +93,17 @@ export function withGap(progress: Progress, gap: Gap): Progress {
   const gaps = isJoined ? [...progress.gaps.slice(0, -1), { ...gap, fromSeq: last.fromSeq }] : [...progress.gaps, gap];
   const lostRecords = progress.lostRecords + (gap.toSeq ?? gap.fromSeq) - gap.fromSeq;
   return { ...progress, gaps: gaps.slice(-gapsKept), lostRecords };
+}
+
+/** What is known of an epoch is replaced, unless it is the same. */
+export function withUndone(progress: Progress, found: readonly Undone[]): Progress {
+  const known = progress.undone ?? [];
+  const added = found.filter(
+    (range) => !known.some((each) => isDeepStrictEqual({ ...each, timeMs: range.timeMs }, range)),
+  );
+  if (added.length === 0) return progress;
+  const kept = known.filter(({ epoch }) => !added.some((range) => range.epoch === epoch));
+  return { ...progress, undone: [...kept, ...added].slice(-gapsKept) };
 }
 
 /** Whether the deletion of the stream that the position belongs to is reported already. */

@@ -8,7 +8,7 @@ import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../gr
 import type { GroupTable } from '../../groups/table/draft.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { ExportCatalog, ExportedTopic } from '../archive/types.js';
-import { definitionSchema } from '../common/state.js';
+import { definitionSchema, gapSchema } from '../common/state.js';
 import type { Places } from '../places/places.js';
 import { definitionsOf } from './export-table.js';
 import { exportNotFound } from './methods.js';
@@ -27,7 +27,9 @@ const questionSchema = z.object({ by: z.enum(['name', 'topic']), value: z.string
 const forksSchema = z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly();
 const entrySchema = z.object({
   definition: definitionSchema,
-  shards: z.array(z.object({ epoch: z.int(), forks: forksSchema, nextSeq: z.int() })),
+  shards: z.array(
+    z.object({ epoch: z.int(), forks: forksSchema, nextSeq: z.int(), gaps: z.array(gapSchema).readonly().optional() }),
+  ),
 });
 type Question = z.infer<typeof questionSchema>;
 type Entry = z.infer<typeof entrySchema>;
@@ -85,6 +87,7 @@ function entryOf({ definition, shards }: Survey): Entry {
       epoch: shard.facts?.epoch ?? shard.state.position?.epoch ?? 0,
       forks: shard.facts?.forks ?? [],
       nextSeq: nextSeqOf(shard),
+      gaps: shard.state.progress.gaps,
     })),
   };
 }

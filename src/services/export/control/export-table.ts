@@ -20,7 +20,7 @@ export function definitionOf({ entries }: GroupsState, name: string): Definition
 }
 
 /** Ascending by name. */
-export function definitionsOf({ entries }: GroupsState): Definition[] {
+export function definitionsOf({ entries }: Pick<GroupsState, 'entries'>): Definition[] {
   return [...entries.exportGroups].sort().flatMap((group) => [...entries.group(group).export.values()] as Definition[]);
 }
 

@@ -9,7 +9,7 @@ const gapShownMs = 24 * 3_600_000;
 
 export function findingsOf({ export: summary, shards }: Description, nowMs: number): Finding[] {
   const { name = '', topic = '', fileAgeMs = 0 } = summary.definition ?? {};
-  const { state, error, lagRecords, lagMs = 0, lostRecords } = summary;
+  const { state, error, lagRecords, lagMs = 0, lostRecords, undoneRecords } = summary;
   const lag = lagRecords === undefined ? {} : { lag_records: String(lagRecords), lag_ms: String(lagMs) };
   const waiting = lagRecords === undefined ? '' : `, with ${plural(lagRecords, 'record')} waiting`;
   const found: Finding[] = [];
@@ -33,6 +33,10 @@ export function findingsOf({ export: summary, shards }: Description, nowMs: numb
     add('EXPORT_GAP', 'degraded', what, showGaps);
   } else if (gaps.length > 0) {
     add('EXPORT_GAP', 'note', `may lack the last records of topic ${topic}, which was deleted`, showGaps);
+  }
+  if (shards.some(({ undone }) => undone.some(({ timeUnixMs }) => nowMs - timeUnixMs < gapShownMs))) {
+    const what = `has ${plural(undoneRecords, 'record')} that a restore undid; those that were sent again are in its files twice`;
+    add('EXPORT_ROLLED_BACK', 'note', what, `\`logboom export describe ${name}\` names the files and rows.`);
   }
   return found;
 }

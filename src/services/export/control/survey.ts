@@ -8,9 +8,9 @@ import type { LeaderCall } from '../../groups/shards/leader-call.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupsState } from '../../groups/table/draft.js';
 import type { Position } from '../../groups/table/group-entries.js';
-import type { Export, ExportShard } from '../../../lib/proto/generated/logboom/v1/exports.js';
+import type { Export, ExportGap, ExportShard } from '../../../lib/proto/generated/logboom/v1/exports.js';
 import type { Order, Report, ShardOrder } from '../common/calls.js';
-import { needsRecovery, withGap, type Definition, type Progress } from '../common/state.js';
+import { needsRecovery, withGap, type Definition, type Gap, type Progress } from '../common/state.js';
 import { definitionMessage } from './definition.js';
 import { definitionOf, knownShardCount, stateOf } from './export-table.js';
 
@@ -99,9 +99,15 @@ function progressOf(shard: SurveyedShard, tableEpoch: number, nowMs: number): Pr
   return withGap(state.progress, { epoch: facts.epoch, fromSeq, toSeq: facts.firstSeq, timeMs: Math.floor(nowMs) });
 }
 
+const rangeMessage = ({ epoch, fromSeq, timeMs }: Gap): Omit<ExportGap, 'endSeq'> => ({
+  streamEpoch: epoch,
+  firstSeq: fromSeq,
+  timeUnixMs: timeMs,
+});
+
 function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number): ExportShard {
   const { epoch = 0, firstSeq = 0, endSeq = 0, lagMs = 0 } = shard.facts ?? {};
-  const { objects, objectBytes, lastObject, lostRecords, gaps } = progressOf(shard, tableEpoch, nowMs);
+  const { objects, objectBytes, lastObject, lostRecords, gaps, undone = [] } = progressOf(shard, tableEpoch, nowMs);
   const nextSeq = nextSeqOf(shard);
   return {
     shard: shardIndexOf(shard.stream),
@@ -114,12 +120,8 @@ function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number):
     objectBytes,
     lastObject,
     lostRecords,
-    gaps: gaps.map((gap) => ({
-      streamEpoch: gap.epoch,
-      firstSeq: gap.fromSeq,
-      endSeq: gap.toSeq,
-      timeUnixMs: gap.timeMs,
-    })),
+    gaps: gaps.map((gap) => ({ ...rangeMessage(gap), endSeq: gap.toSeq })),
+    undone: undone.map((range) => ({ ...rangeMessage(range), endSeq: range.toSeq })),
     error: shard.silence ?? shard.failure?.message ?? '',
   };
 }
@@ -145,6 +147,9 @@ export function describe({ definition, tableEpoch, shards: surveyed }: Survey, n
     objects: sum('objects'),
     objectBytes: sum('objectBytes'),
     lostRecords: sum('lostRecords'),
+    undoneRecords: shards
+      .flatMap(({ undone }) => undone)
+      .reduce((total, range) => total + range.endSeq - range.firstSeq, 0),
     error: failure?.message ?? silence ?? '',
   };
   return { export: summary, shards };

@@ -42,7 +42,14 @@ export interface IndexedRange extends SeqRange {
   readonly checksum: number;
 }
 
-export const indexPrefix = (shard: History): string => `${ownPrefix}index/${historyText(shard)}/`;
+export const indexRoot = `${ownPrefix}index/`;
+export const indexPrefix = (shard: History): string => `${indexRoot}${historyText(shard)}/`;
+
+/** Undefined for a name that is not below the prefix of a history. */
+export function parseIndexPrefix(name: string): History | undefined {
+  const [, shard, epoch] = /^(\d{3})-([0-9a-f]{14})\//.exec(name.slice(indexRoot.length)) ?? [];
+  return epoch === undefined ? undefined : { shard: Number(shard), epoch: parseInt(epoch, 16) };
+}
 
 /** It begins with the range's last seq: a list after `indexBefore(seq)` starts at the entry that holds `seq`. */
 export function indexName(shard: History, { fromSeq, toSeq, lastAppendMs, checksum }: IndexedRange): string {

@@ -24,6 +24,7 @@ export interface ExporterParts {
   readonly places: Places;
   readonly writers: FileWriters;
   readonly concurrentFiles: number;
+  readonly featureLevel: () => number;
   readonly save: (step: Step) => Promise<boolean>;
   /** Aborts when the node stops. */
   readonly signal: AbortSignal;
@@ -176,11 +177,12 @@ export class Exporter {
   }
 
   #partsFor({ definition: { name, id }, stream }: Task): Omit<StepParts, 'replica' | 'stream' | 'store'> {
-    const { writers, signal, save, environment } = this.#parts;
+    const { writers, signal, save, environment, featureLevel } = this.#parts;
     const labels = { export: name };
     return {
       writers,
       signal,
+      featureLevel,
       nowMs: () => environment.clock.wallMs(),
       save: (state) =>
         save({ name, id, stream, state }).catch((error: unknown) => {

@@ -4,9 +4,10 @@
  */
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { Intent } from '../common/state.js';
+import type { Intent, Undone } from '../common/state.js';
 import { decodeIndexEntry, entryBytesMax } from '../files/index-entry.js';
-import { indexBefore, indexName, indexPrefix, objectName, parseIndexName, type IndexedRange } from '../files/names.js';
+import { indexName, objectName, type IndexedRange } from '../files/names.js';
+import { areRelated, entriesFrom, epochsOf, otherHistories } from '../files/stored-histories.js';
 import type { FileSpec } from '../files/types.js';
 import type { History } from './histories.js';
 
@@ -77,21 +78,30 @@ async function hasNoRows(
   return decodeIndexEntry(bytes, range.checksum)?.pieces.every(({ rows }) => rows === 0) ?? false;
 }
 
-/** Those that end above `seq`, ascending by their ends. */
-async function* entriesFrom(
+/**
+ * The records that are in objects, and that a restore has taken out of the stream: those beyond a fork, and all that another
+ * cluster exported which was restored from the same snapshots.
+ */
+export async function findUndone(
   store: ObjectStore,
-  history: History,
-  seq: number,
+  spec: FileSpec,
+  histories: readonly History[],
   signal: AbortSignal,
-): AsyncIterable<IndexedRange> {
-  const limit = store.pageObjects ?? 1000;
-  for (let after = indexBefore(history, seq); ;) {
-    const page = await store.list(indexPrefix(history), { after, limit, signal });
-    for (const { name } of page) {
-      const entry = parseIndexName(name);
-      if (entry !== undefined) yield entry;
-      after = name;
+): Promise<Omit<Undone, 'timeMs'>[]> {
+  const present = histories.at(-1) as History;
+  if (histories.length === 1) return [];
+  const shards = { fromShard: present.shard, toShard: present.shard + 1 };
+  const lineage = { epoch: present.epoch, forks: present.forks ?? [] };
+  const others = await otherHistories(store, shards, epochsOf(lineage), signal);
+  const abandoned = others.filter((other) => areRelated(other, lineage)).map((other) => ({ ...other, endSeq: 0 }));
+  const undone: Omit<Undone, 'timeMs'>[] = [];
+  for (const history of [...histories.slice(0, -1), ...abandoned]) {
+    let range: SeqRange | undefined;
+    for await (const entry of entriesFrom(store, history, history.endSeq, signal)) {
+      if (!(await hasObject(store, objectName(spec, history, entry, entry.lastAppendMs), signal))) continue;
+      range = { fromSeq: range?.fromSeq ?? Math.max(entry.fromSeq, history.endSeq), toSeq: entry.toSeq };
     }
-    if (page.length < limit) return;
+    if (range !== undefined) undone.push({ epoch: history.epoch, ...range });
   }
+  return undone;
 }

@@ -7,17 +7,18 @@
  * position passes a range only when the object is stored, or together with a gap that reports it.
  */
 import { assert } from '../../../lib/base/assert.js';
+import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { Position } from '../../groups/table/group-entries.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
-import { hasEnded, needsRecovery, withGap } from '../common/state.js';
+import { hasEnded, needsRecovery, withGap, withUndone } from '../common/state.js';
 import type { Gap, Intent, Progress, ShardState } from '../common/state.js';
 import type { FileWriters, FinishedFile } from '../files/types.js';
 import { buildFile, rebuildFile, type ExportInput, type Task } from './cutting.js';
 import { historiesOf } from './histories.js';
-import { hasObject, recover, startOfLastRange } from './recovery.js';
+import { findUndone, hasObject, recover, startOfLastRange } from './recovery.js';
 
 export interface StepParts {
   readonly replica: StreamsReplica;
@@ -26,6 +27,7 @@ export interface StepParts {
   readonly store: ObjectStore;
   readonly writers: FileWriters;
   readonly nowMs: () => number;
+  readonly featureLevel: () => number;
   /** Answers false if another writer was faster, or the export is paused or deleted. */
   readonly save: (state: ShardState) => Promise<boolean>;
   readonly onObject: (file: FinishedFile) => void;
@@ -132,7 +134,14 @@ export class ShardStep {
     const { seq, holes, intent } = await recover(store, definition.spec, histories, fromSeq, signal);
     assert(seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${seq}`);
     const gaps = holes.map((hole) => ({ epoch, ...hole }));
-    return this.#save({ epoch, seq }, { ...this.#state.progress, tableEpoch }, gaps, intent);
+    const mayTell = this.#parts.featureLevel() >= thirdFeatureLevel;
+    const undone = mayTell ? await findUndone(store, definition.spec, histories, signal) : [];
+    const timeMs = Math.floor(this.#parts.nowMs());
+    const progress = withUndone(
+      this.#state.progress,
+      undone.map((range) => ({ ...range, timeMs })),
+    );
+    return this.#save({ epoch, seq }, { ...progress, tableEpoch }, gaps, intent);
   }
 
   async #save(

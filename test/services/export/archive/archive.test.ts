@@ -184,6 +184,23 @@ test('after a restore the archive has the old epoch up to the fork, and tokens h
   await expect(bucket.read({ pageToken: tokenAt(31) })).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
 });
 
+test('a scan has each record once, of a topic that was restored twice and then deleted or created again', async () => {
+  const bucket = await bucketOf([0, 30]);
+  const forks = [{ epoch: 7, seq: asSeq(20) }];
+  await bucket.write(batchesOf(20, 30), { epoch: 8, forks });
+  await bucket.write(batchesOf(20, 40), { epoch: 9, forks });
+  const scanned = async (): Promise<number[][]> => {
+    const { shards } = await bucket.service.open(bucket.name, contextOf());
+    return shards.map(({ epoch, fromSeq, toSeq }) => [epoch, fromSeq, toSeq]);
+  };
+  expect(await scanned()).toEqual([[9, 0, 40]]);
+  await bucket.write(batchesOf(0, 10), { epoch: 3 });
+  expect(await scanned()).toEqual([
+    [9, 0, 40],
+    [3, 0, 10],
+  ]);
+});
+
 test('the archive of a filtered export has holes, and says so', async () => {
   const bucket = new Bucket({ filter: '|= "keep"' });
   const isKept = (seq: number): boolean => seq > 3 && seq < 70 && (seq < 30 || seq >= 60) && seq % 4 < 2;

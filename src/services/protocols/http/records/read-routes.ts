@@ -75,7 +75,8 @@ class HttpReads {
       const oneShard = source.shard !== undefined;
       if (archive !== undefined) {
         const page = await api.call('ReadArchive', { topic: source.name, archive, oneShard, ...request }, context);
-        return { batches: page.batches, facts: { ...factsOf(page), filtered: page.filter !== '' } };
+        const earlier = page.hasEarlierTopic && { has_earlier_topic: true };
+        return { batches: page.batches, facts: { ...factsOf(page), filtered: page.filter !== '', ...earlier } };
       }
       const page = await (oneShard
         ? api.call('Read', { stream: source.name, ...request }, context)

@@ -55,6 +55,8 @@ export interface Export {
   readonly lostRecords: number;
   /** The error of the first failing shard. */
   readonly error: string;
+  /** The sum over the shards' undone ranges. */
+  readonly undoneRecords: number;
 }
 
 /** Records that were deleted before they were exported. */
@@ -65,6 +67,20 @@ export interface ExportGap {
   readonly endSeq?:
     | number
     | undefined;
+  /** When the export noticed. */
+  readonly timeUnixMs: number;
+}
+
+/**
+ * Records that are in objects, and that a restore has taken out of the stream. Those that were sent again are in the objects twice.
+ * The archive leaves this range out.
+ */
+export interface UndoneRange {
+  /** The epoch in the names of the objects. */
+  readonly streamEpoch: number;
+  readonly firstSeq: number;
+  /** One above the last record. */
+  readonly endSeq: number;
   /** When the export noticed. */
   readonly timeUnixMs: number;
 }
@@ -90,6 +106,8 @@ export interface ExportShard {
   readonly gaps: readonly ExportGap[];
   /** Why the last attempt failed, or why the shard's leader did not answer. */
   readonly error: string;
+  /** The newest 8, oldest first. */
+  readonly undone: readonly UndoneRange[];
 }
 
 export interface CreateExportRequest {
@@ -372,6 +390,7 @@ function createBaseExport(): Export {
     objectBytes: 0,
     lostRecords: 0,
     error: "",
+    undoneRecords: 0,
   };
 }
 
@@ -403,6 +422,9 @@ export const Export: MessageFns<Export> = {
     }
     if (message.error !== "") {
       writer.uint32(74).string(message.error);
+    }
+    if (message.undoneRecords !== 0) {
+      writer.uint32(80).uint64(message.undoneRecords);
     }
     return writer;
   },
@@ -492,6 +514,14 @@ export const Export: MessageFns<Export> = {
             message.error = reader.string();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.undoneRecords = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -520,6 +550,7 @@ export const Export: MessageFns<Export> = {
     message.objectBytes = object.objectBytes ?? 0;
     message.lostRecords = object.lostRecords ?? 0;
     message.error = object.error ?? "";
+    message.undoneRecords = object.undoneRecords ?? 0;
     return message;
   },
 };
@@ -615,6 +646,97 @@ export const ExportGap: MessageFns<ExportGap> = {
   },
 };
 
+function createBaseUndoneRange(): UndoneRange {
+  return { streamEpoch: 0, firstSeq: 0, endSeq: 0, timeUnixMs: 0 };
+}
+
+export const UndoneRange: MessageFns<UndoneRange> = {
+  encode(message: UndoneRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.streamEpoch !== 0) {
+      writer.uint32(8).uint64(message.streamEpoch);
+    }
+    if (message.firstSeq !== 0) {
+      writer.uint32(16).uint64(message.firstSeq);
+    }
+    if (message.endSeq !== 0) {
+      writer.uint32(24).uint64(message.endSeq);
+    }
+    if (message.timeUnixMs !== 0) {
+      writer.uint32(32).int64(message.timeUnixMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UndoneRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUndoneRange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.firstSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.endSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.timeUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UndoneRange>): UndoneRange {
+    return UndoneRange.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UndoneRange>): UndoneRange {
+    const message = createBaseUndoneRange() as any;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    message.firstSeq = object.firstSeq ?? 0;
+    message.endSeq = object.endSeq ?? 0;
+    message.timeUnixMs = object.timeUnixMs ?? 0;
+    return message;
+  },
+};
+
 function createBaseExportShard(): ExportShard {
   return {
     shard: 0,
@@ -629,6 +751,7 @@ function createBaseExportShard(): ExportShard {
     lostRecords: 0,
     gaps: [],
     error: "",
+    undone: [],
   };
 }
 
@@ -669,6 +792,9 @@ export const ExportShard: MessageFns<ExportShard> = {
     }
     if (message.error !== "") {
       writer.uint32(98).string(message.error);
+    }
+    for (const v of message.undone) {
+      UndoneRange.encode(v!, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -782,6 +908,14 @@ export const ExportShard: MessageFns<ExportShard> = {
             message.error = reader.string();
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.undone.push(UndoneRange.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -811,6 +945,7 @@ export const ExportShard: MessageFns<ExportShard> = {
     message.lostRecords = object.lostRecords ?? 0;
     message.gaps = object.gaps?.map((e) => ExportGap.fromPartial(e)) || [];
     message.error = object.error ?? "";
+    message.undone = object.undone?.map((e) => UndoneRange.fromPartial(e)) || [];
     return message;
   },
 };

@@ -170,6 +170,8 @@ export interface ReadArchiveResponse {
   readonly shardCount: number;
   /** The export's filter, if it has one: records may be missing between slices, or be as the filter rewrote them. */
   readonly filter: string;
+  /** The export also has objects of an earlier topic of this name, which only SQL reads. Not set for a read from a seq or a page token. */
+  readonly hasEarlierTopic: boolean;
 }
 
 /** As TailRequest, with the limits of ReadTopicRequest. */
@@ -1751,6 +1753,7 @@ function createBaseReadArchiveResponse(): ReadArchiveResponse {
     streamEpoch: 0,
     shardCount: 0,
     filter: "",
+    hasEarlierTopic: false,
   };
 }
 
@@ -1782,6 +1785,9 @@ export const ReadArchiveResponse: MessageFns<ReadArchiveResponse> = {
     }
     if (message.filter !== "") {
       writer.uint32(74).string(message.filter);
+    }
+    if (message.hasEarlierTopic !== false) {
+      writer.uint32(80).bool(message.hasEarlierTopic);
     }
     return writer;
   },
@@ -1871,6 +1877,14 @@ export const ReadArchiveResponse: MessageFns<ReadArchiveResponse> = {
             message.filter = reader.string();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.hasEarlierTopic = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1897,6 +1911,7 @@ export const ReadArchiveResponse: MessageFns<ReadArchiveResponse> = {
     message.streamEpoch = object.streamEpoch ?? 0;
     message.shardCount = object.shardCount ?? 0;
     message.filter = object.filter ?? "";
+    message.hasEarlierTopic = object.hasEarlierTopic ?? false;
     return message;
   },
 };
