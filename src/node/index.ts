@@ -8,6 +8,8 @@ export { SwitchedLinks } from './link-switch.js';
 export { withRepository } from '../server/restore/offline.js';
 export { findRestoreRefusal } from '../server/restore/make-plan.js';
 export { planRestore, restoreNode } from '../server/restore/restore-node.js';
+export { reviewRestore } from './restore-review.js';
+export type { RestoreNotice } from './restore-notices.js';
 export type { RestoredPartition } from '../server/restore/restore-node.js';
 export type { RestorePlan } from '../server/restore/plan.js';
 export { removeDamaged, verifyArchive } from '../core/snapshot/index.js';

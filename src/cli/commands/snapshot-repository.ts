@@ -6,7 +6,7 @@ import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import { escapeControls, formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { Progress } from '../output/progress.js';
 import type { ProgressState } from '../output/progress.js';
@@ -14,6 +14,7 @@ import { readServerConfiguration } from '../common/server-configuration.js';
 import type {
   ArchiveVerification,
   RestoredPartition,
+  RestoreNotice,
   RestorePlan,
   SnapshotProgress,
   SnapshotRepository,
@@ -246,7 +247,8 @@ must not be running.
 
 The result is a new cluster with a new id. Each stream is restored to the newest
 confirmed snapshot of its partition. Later appends are lost, and page tokens
-that point past the snapshot are rejected.
+that point past the snapshot are rejected. The command lists the shards, groups
+and exports that need your attention, and what to do about each.
 
 For a cluster, restore one node first. Then restore each other node with --join
 and the id that the first printed, and start them all. If the command is
@@ -281,7 +283,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   if (url === '')
     throw new UsageError('no repository: give --repository, or a configuration with snapshots.repository');
   const target = { nodeId: configuration.nodeId, dataDirectory: path.resolve(configuration.dataDir) };
-  const { planRestore, restoreNode, withRepository } = await import('../../node/index.js');
+  const { planRestore, restoreNode, reviewRestore, withRepository } = await import('../../node/index.js');
   const work = withRepository(url, { signal, writes: options.dryRun !== true }, (repository, environment) =>
     withProgress(context, async (report, line) => {
       const show = async (text: string, json: object): Promise<void> => {
@@ -289,8 +291,16 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         line.interrupt(() => void (written = output.write(format === 'json' ? toJsonLine(json) : text)));
         await written;
       };
-      const onPlan = (plan: RestorePlan, isResumed: boolean): Promise<void> =>
-        show(planText(plan, target, url, isResumed) + lossText(plan), planFacts(plan, target, options.dryRun === true));
+      let notices: RestoreNotice[] = [];
+      const onPlan = async (plan: RestorePlan, isResumed: boolean): Promise<void> => {
+        notices = await reviewRestore(repository, plan, configuration, signal);
+        const facts = { ...planFacts(plan, target, options.dryRun === true), notices };
+        await show(planText(plan, target, url, isResumed) + lossText(plan), facts);
+      };
+      // In text they come last, where the lines of the partitions do not push them out of sight.
+      const showNotices = async (): Promise<void> => {
+        if (format === 'text' && notices.length > 0) await show(noticesText(notices), {});
+      };
       const onRestored = (partition: RestoredPartition): Promise<void> => show(partitionText(partition), partition);
       const request = {
         sourceClusterId: options.cluster,
@@ -307,10 +317,12 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         // The restore itself draws another id, so this one would only mislead into a --join that fails.
         await onPlan(options.join === undefined ? { ...plan, clusterId: '' } : plan, false);
         for (const partition of plan.partitions) await onRestored({ ...partition, streams: undefined });
+        await showNotices();
         context.note('nothing was written: this was a dry run');
         return;
       }
       const plan = await restoreNode(environment, repository, configuration, request);
+      await showNotices();
       context.note(nextSteps(plan, target, options));
     }),
   );
@@ -370,6 +382,23 @@ function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): s
   }
   for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
   return `${lines.join('\n')}\n`;
+}
+
+const noticesShownMax = 10;
+
+/** Notices that follow each other with the same action share it. */
+function noticesText(notices: readonly RestoreNotice[]): string {
+  const kinds = [...new Set(notices.map(({ code }) => code))].map((code) => {
+    const all = notices.filter((notice) => notice.code === code);
+    const shown = all.slice(0, noticesShownMax);
+    const lines = shown.flatMap(({ what, action }, at) =>
+      action === shown[at + 1]?.action ? [`  ${what}`] : [`  ${what}`, `    ${action}`],
+    );
+    const more = all.length - shown.length;
+    if (more > 0) lines.push(`  and ${formatCount(more)} more, which --dry-run --output json lists`);
+    return `\n${[code, ...lines].map(escapeControls).join('\n')}\n`;
+  });
+  return `${kinds.join('')}\n`;
 }
 
 function nextSteps(

@@ -7,7 +7,7 @@ export { manifestChecksum as manifestSha256, parseManifest } from './format/mani
 export { PinnedSnapshot } from './write/pinned-snapshot.js';
 export { readProgress, removeProgress } from './restore/restore-progress.js';
 export { SnapshotRepository } from './repository.js';
-export { readIndexEntries } from './read/index-reader.js';
+export { readIndexEntries, readRecordsEntries } from './read/index-reader.js';
 export { restoreSnapshot, type RestoreSnapshotParts } from './restore/restorer.js';
 export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';

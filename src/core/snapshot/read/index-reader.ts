@@ -1,11 +1,12 @@
 import type { IndexEntry } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
+import type { RecordsEntry } from '../../state-store/index.js';
 import type { ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { indexEntriesOf } from '../format/chunk-check.js';
+import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk } from './chunk-source.js';
 import { indexChunksOf } from '../format/manifest.js';
-import type { Manifest } from '../common/types.js';
+import type { Manifest, RecordsChunk } from '../common/types.js';
 
 /**
  * The live index entries of a snapshot, by key, without restoring it. For small states.
@@ -24,4 +25,14 @@ export async function readIndexEntries(
     entries.push(...indexEntriesOf(object, chunk, await fetchChunk(archive, chunk, bandwidth, signal)));
   }
   return entries;
+}
+
+/** @throws LogboomError as {@link readIndexEntries} does */
+export async function readRecordsEntries(
+  archive: ArchivedObjects,
+  chunk: RecordsChunk,
+  signal: AbortSignal,
+): Promise<RecordsEntry[]> {
+  const content = await fetchChunk(archive, chunk, new Bandwidth(archive.tools.clock, undefined), signal);
+  return recordsEntriesOf(archive.objectOf(chunk), chunk, content);
 }

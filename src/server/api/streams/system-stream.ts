@@ -54,9 +54,7 @@ export class SystemRecords<Value> {
     for (let next = seq; ;) {
       const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: chunkBytes } as const;
       const page = await pages.readPage(replica.reader, this.#name, request);
-      for (const { payload } of page.slices) {
-        for (const records = new ProtobufReader(payload); records.next();) visit(decodeRecord(records.message()));
-      }
+      for (const { payload } of page.slices) for (const edit of editsOf<Value>(payload)) visit(edit);
       next += page.recordCount;
       if (page.end === 'stream') return next;
     }
@@ -113,6 +111,11 @@ export class SystemRecords<Value> {
 /** A RecordSet of one Record, which has only a value. Joined, they are a RecordSet of several. */
 export function encodeRecord([key, value]: Edit<unknown>): Uint8Array {
   return new ProtobufWriter().message(1, new ProtobufWriter().string(1, JSON.stringify({ key, value }))).finish();
+}
+
+/** @param payload of a batch of a system stream, which is never compressed */
+export function* editsOf<Value>(payload: Uint8Array): Iterable<Edit<Value>> {
+  for (const records = new ProtobufReader(payload); records.next();) yield decodeRecord(records.message());
 }
 
 function decodeRecord<Value>(record: ProtobufReader): Edit<Value> {

@@ -1,0 +1,211 @@
+/**
+ * Each partition is restored as of its own snapshot, and the world outside is not restored at all. These are the cases in which
+ * somebody would skip, repeat or lose records because of that. docs/operate/recovery.md describes the codes.
+ */
+import { formatBytes, plural } from '../lib/base/format.js';
+import { shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
+import { restoredHoldBytes } from '../core/retention/retention-task.js';
+import type { StreamView } from '../core/streams/index.js';
+import { definitionsOf } from '../services/export/control/export-table.js';
+import { seqIn } from '../services/groups/shards/positions.js';
+import { topicsOf, type GroupEntries } from '../services/groups/table/group-entries.js';
+
+export interface RestoreNotice {
+  readonly code:
+    | 'SHARD_ORPHANED'
+    | 'SHARD_MISSING'
+    | 'TOPIC_LOST'
+    | 'RETENTION_DELAYED'
+    | 'GROUP_AHEAD_OF_TOPIC'
+    | 'GROUP_AHEAD_OF_OUTPUT'
+    | 'GROUP_ROLLED_BACK'
+    | 'EXPORT_ROLLED_BACK'
+    | 'NOT_EXAMINED';
+  /** The name of the stream, topic, group or export, or the number of the partition. */
+  readonly subject: string;
+  readonly what: string;
+  readonly action: string;
+}
+
+export interface RestoredStream extends StreamView {
+  readonly partition: number;
+}
+
+export interface RestoredState {
+  /** By name. */
+  readonly streams: ReadonlyMap<string, RestoredStream>;
+  readonly groups: GroupEntries;
+  readonly partitions: readonly number[];
+  /** Undefined if retention does not wait. */
+  readonly retentionResumesMs: number | undefined;
+}
+
+export function noticesOf(state: RestoredState): RestoreNotice[] {
+  const kinds = [
+    orphanedShards,
+    missingShards,
+    lostTopics,
+    delayedRetention,
+    groupsAheadOfTopics,
+    groupsAheadOfOutput,
+    groupsThatRepeat,
+    exportsThatRepeat,
+  ];
+  return kinds.flatMap((kind) => kind(state).sort((one, other) => (one.subject < other.subject ? -1 : 1)));
+}
+
+export const unexamined = (partition: number, problem: string): RestoreNotice => ({
+  code: 'NOT_EXAMINED',
+  subject: String(partition),
+  what: `topics, groups and exports were not examined, because the snapshot of partition ${partition} cannot be read: ${problem}`,
+  action: 'Check the repository with `logboom snapshot verify`, and run this command again with --dry-run.',
+});
+
+const timeText = (timeMs: number): string => new Date(timeMs).toISOString();
+/** A group's name may hold anything, and the commands are meant to be pasted into a shell. */
+const shellWord = (name: string): string => (/^\w[\w./:@-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`);
+const recordsIn = ({ firstSeq, nextSeq }: StreamView): number => nextSeq - firstSeq;
+
+function orphanedShards({ streams }: RestoredState): RestoreNotice[] {
+  return [...streams.values()].flatMap((shard): RestoreNotice[] => {
+    const [topic, index] = [topicOfStream(shard.name), shardIndexOf(shard.name)];
+    const first = streams.get(topic);
+    const isCounted = index < (first?.sharding?.shardCount ?? 1);
+    const isOwn = first?.sharding?.topicId === shard.sharding?.topicId;
+    if (index === 0 || recordsIn(shard) === 0 || (isOwn && (isCounted || first?.sharding?.isDeleting === true)))
+      return [];
+    const has = `shard ${shard.name} has ${plural(recordsIn(shard), 'record')}`;
+    const notice = { code: 'SHARD_ORPHANED', subject: shard.name } as const;
+    if (first?.sharding?.isDeleting === true) {
+      const action =
+        'Read them now: creating or deleting the topic finishes that deletion, which may include this shard.';
+      return [{ ...notice, what: `${has}, and an earlier or later topic ${topic} was being deleted`, action }];
+    }
+    if (isCounted) {
+      const action = `They stay, and are read as part of the topic. \`logboom topic delete ${topic}\` deletes all of its shards.`;
+      return [{ ...notice, what: `${has} from before or after topic ${topic} was deleted and created again`, action }];
+    }
+    const command = `logboom topic ${first === undefined ? 'create' : 'update'} ${topic} --shards N`;
+    const action =
+      `\`${command}\`, with N at least ${index + 1}, takes the shard in with its records, under the topic's retention. ` +
+      `\`logboom stream delete '${shard.name}'\` discards them.`;
+    return [{ ...notice, what: `${has}, and belongs to no topic`, action }];
+  });
+}
+
+function missingShards({ streams }: RestoredState): RestoreNotice[] {
+  return [...streams.values()].flatMap(({ name, sharding }) => {
+    const count = sharding === undefined || sharding.isDeleting ? 0 : sharding.shardCount;
+    return Array.from({ length: count }, (_, index) => shardName(name, index))
+      .filter((shard) => !streams.has(shard))
+      .map((shard): RestoreNotice => ({
+        code: 'SHARD_MISSING',
+        subject: shard,
+        what: `topic ${name} lacks shard ${shard}, whose records are lost`,
+        action: `\`logboom topic update ${name} --shards ${count}\` creates it again, empty.`,
+      }));
+  });
+}
+
+function lostTopics({ streams, groups }: RestoredState): RestoreNotice[] {
+  const used = [...groups.groupNames(), ...groups.exportGroups].flatMap((name) => topicsOf(groups.group(name)));
+  return [...new Set(used)]
+    .filter((topic) => !streams.has(topic))
+    .map((topic) => ({
+      code: 'TOPIC_LOST',
+      subject: topic,
+      what: `topic ${topic}, which a group or an export reads, is not in its snapshot: it was created later, or deleted`,
+      action: `If it is still needed, run \`logboom topic create ${topic}\` with its settings before its senders start. Agents send it again what their files hold.`,
+    }));
+}
+
+/** No snapshot shows a hold or a longer retention that was set after it, so every topic with a limit is concerned. */
+function delayedRetention({ streams, retentionResumesMs }: RestoredState): RestoreNotice[] {
+  const limited = [...streams.values()].filter(
+    (stream) => recordsIn(stream) > 0 && stream.config.retentionAgeMs + stream.config.retentionBytes > 0,
+  );
+  const when =
+    retentionResumesMs === undefined
+      ? 'as soon as the nodes start, because retention.afterRestoreMs is 0'
+      : `from ${timeText(retentionResumesMs)} on, or when a shard has received ${formatBytes(restoredHoldBytes)}`;
+  return [...new Set(limited.map(({ name }) => topicOfStream(name)))].map((topic) => ({
+    code: 'RETENTION_DELAYED',
+    subject: topic,
+    what: `retention deletes restored records of topic ${topic} ${when}`,
+    action:
+      'Holds, exports and changes of retention that were newer than the snapshots are lost. Make them again before then, ' +
+      'with `logboom group hold`, `export create --adopt` and `topic update`.',
+  }));
+}
+
+function groupsAheadOfTopics({ streams, groups }: RestoredState): RestoreNotice[] {
+  return groups.groupNames().flatMap((group): RestoreNotice[] => {
+    const ahead = [...groups.group(group).checkpoint].flatMap(([name, checkpoint]) => {
+      const stream = streams.get(name);
+      const seq = stream && seqIn(stream, checkpoint);
+      if (stream === undefined || seq === undefined)
+        return checkpoint.seq === 0 ? [] : [`records of ${name} that are lost or deleted with their stream`];
+      return seq > stream.nextSeq ? [`${plural(seq - stream.nextSeq, 'record')} of ${name} that are lost`] : [];
+    });
+    if (ahead.length === 0) return [];
+    const action =
+      'It goes on with the next record that is appended, so it gets those that are sent again a second time. A Kafka consumer ' +
+      'begins a stream that is created anew where auto.offset.reset says: set that to earliest.';
+    return [
+      {
+        code: 'GROUP_AHEAD_OF_TOPIC',
+        subject: group,
+        what: `group ${group} had processed ${ahead.join(', ')}`,
+        action,
+      },
+    ];
+  });
+}
+
+/** A manifest's time is when its upload ended, so the last append is what tells up to when a snapshot is complete. */
+function groupsAheadOfOutput({ streams, groups, partitions }: RestoredState): RestoreNotice[] {
+  const completeMs = new Map(partitions.map((partition) => [partition, 0]));
+  for (const { name, partition, createdMs, lastAppendMs } of streams.values()) {
+    // The checkpoints are in this snapshot, and so is all that its partition got before them.
+    const timeMs = name === systemStreams.groups ? Infinity : Math.max(createdMs, lastAppendMs);
+    completeMs.set(partition, Math.max(completeMs.get(partition) ?? 0, timeMs));
+  }
+  return groups.groupNames().flatMap((group): RestoreNotice[] => {
+    const commits = [...groups.group(group).checkpoint.values()].filter(({ seq }) => seq > 0);
+    const committedMs = commits.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
+    const older = partitions.filter((partition) => (completeMs.get(partition) ?? 0) < committedMs);
+    if (older.length === 0) return [];
+    const what =
+      `group ${group} committed at ${timeText(committedMs)}, after the last append in the snapshot of partition ${older.join(', ')}: ` +
+      'what it wrote to a topic there may be lost, and would not be written again';
+    const action =
+      'If it writes to topics, find their last records with `logboom read TOPIC --last 1`. Before it starts, move it back to the ' +
+      `input that they came from: \`logboom group reset ${shellWord(group)} --to-time TIME\`.`;
+    return [{ code: 'GROUP_AHEAD_OF_OUTPUT', subject: group, what, action }];
+  });
+}
+
+function groupsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] {
+  return groups.groupNames().flatMap((group): RestoreNotice[] => {
+    let waiting = 0;
+    for (const [name, checkpoint] of groups.group(group).checkpoint) {
+      const stream = streams.get(name);
+      if (stream === undefined) continue;
+      waiting += Math.max(0, stream.nextSeq - Math.max(stream.firstSeq, seqIn(stream, checkpoint) ?? 0));
+    }
+    if (waiting === 0) return [];
+    const what = `group ${group} goes on with ${plural(waiting, 'restored record')}, which it may have processed after its snapshot`;
+    const action = `If it must not repeat them, move it before it starts: \`logboom group reset ${shellWord(group)} --to-time TIME\`.`;
+    return [{ code: 'GROUP_ROLLED_BACK', subject: group, what, action }];
+  });
+}
+
+/** The files are newer than any snapshot, so only the running export can tell which of them are concerned. */
+function exportsThatRepeat({ groups }: RestoredState): RestoreNotice[] {
+  return definitionsOf({ entries: groups }).map(({ name, topic, location }) => ({
+    code: 'EXPORT_ROLLED_BACK',
+    subject: name,
+    what: `export ${name} keeps in ${location} the records of topic ${topic} that are lost now; those that are sent again will be there twice`,
+    action: `When the cluster runs, \`logboom export describe ${name}\` names their files and rows.`,
+  }));
+}

@@ -1,0 +1,45 @@
+/** Reads the streams, groups and exports that a restore's snapshots hold, and says where they do not fit together. */
+import { isLogboomError } from '../lib/base/errors.js';
+import { systemStreams } from '../lib/base/shards.js';
+import type { SnapshotRepository } from '../core/snapshot/index.js';
+import { editsOf } from '../server/api/streams/system-stream.js';
+import type { Configuration } from '../server/config/index.js';
+import type { RestorePlan } from '../server/restore/plan.js';
+import { readSnapshotStreams } from '../server/restore/snapshot-reader.js';
+import { GroupEntries, type Value } from '../services/groups/table/group-entries.js';
+import { noticesOf, unexamined, type RestoredStream, type RestoreNotice } from './restore-notices.js';
+
+/** A snapshot that cannot be read is a notice too: it must not keep a node from restoring the others. */
+export async function reviewRestore(
+  repository: SnapshotRepository,
+  plan: RestorePlan,
+  { retention }: Configuration,
+  signal: AbortSignal,
+): Promise<RestoreNotice[]> {
+  const streams = new Map<string, RestoredStream>();
+  const groups = new GroupEntries();
+  for (const { id: partition, snapshot } of plan.partitions) {
+    if (snapshot === undefined) continue;
+    try {
+      const archive = repository.partition(plan.sourceClusterId, partition);
+      const found = await readSnapshotStreams(archive, await archive.read(snapshot.manifest, { signal }), signal);
+      for (const stream of found.streams) streams.set(stream.name, { ...stream, partition });
+      const table = found.streams.find(({ name }) => name === systemStreams.groups);
+      if (table !== undefined) await replay(found.payloadsOf(table), groups);
+    } catch (error) {
+      if (!isLogboomError(error) || signal.aborted) throw error;
+      return [unexamined(partition, error.message)];
+    }
+  }
+  const retentionResumesMs = retention.afterRestoreMs === 0 ? undefined : plan.createdUnixMs + retention.afterRestoreMs;
+  return noticesOf({ streams, groups, partitions: plan.partitions.map(({ id }) => id), retentionResumesMs });
+}
+
+async function replay(payloads: AsyncIterable<Uint8Array>, groups: GroupEntries): Promise<void> {
+  for await (const payload of payloads) {
+    for (const [key, value] of editsOf<Value>(payload)) {
+      if (value === undefined) groups.delete(key);
+      else groups.set(key, value);
+    }
+  }
+}

@@ -1,0 +1,99 @@
+/** Reads a partition's streams from its snapshot in the repository, without restoring it. Only the chunks that are asked for are fetched. */
+import { Semaphore } from '../../lib/async/semaphore.js';
+import type { Lsn } from '../../lib/base/ids.js';
+import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
+import { readIndexEntries, readRecordsEntries } from '../../core/snapshot/index.js';
+import type { Manifest, PartitionArchive } from '../../core/snapshot/index.js';
+import { readBatches, StreamsStateMachine, type StreamView } from '../../core/streams/index.js';
+
+export interface SnapshotStreams {
+  readonly streams: readonly StreamView[];
+  /** The batches of one of the streams, as they are stored. */
+  payloadsOf(stream: StreamView): AsyncIterable<Uint8Array>;
+}
+
+const readBytesMax = 8 * 1024 * 1024;
+
+/** @throws LogboomError SNAPSHOT_CORRUPT, DATA_CORRUPT, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED */
+export async function readSnapshotStreams(
+  archive: PartitionArchive,
+  manifest: Manifest,
+  signal: AbortSignal,
+): Promise<SnapshotStreams> {
+  const reader = await readerOf(archive, manifest, signal);
+  const machine = new StreamsStateMachine();
+  await machine.load(reader);
+  return {
+    streams: [...machine.streams()],
+    async *payloadsOf({ id, firstSeq, nextSeq }) {
+      for (let fromSeq: number = firstSeq; fromSeq < nextSeq;) {
+        const range = { fromSeq, toSeq: nextSeq, storedBytesMax: readBytesMax };
+        for (const batch of await readBatches(machine, reader, id, range)) {
+          fromSeq = batch.firstSeq + batch.recordCount;
+          yield batch.payload;
+        }
+      }
+    },
+  };
+}
+
+type Chunk = Manifest['chunks'][number];
+
+/** Fetches one chunk at a time, and keeps the last: reads mostly go on where the one before has ended. */
+function keepingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: Chunk) => Promise<Entry[]> {
+  const turn = new Semaphore(1);
+  let last: { readonly chunk: Chunk; readonly entries: Entry[] } | undefined;
+  return async (chunk) => {
+    const release = await turn.acquire(1);
+    try {
+      if (last?.chunk !== chunk) last = { chunk, entries: await fetch(chunk) };
+      return last.entries;
+    } finally {
+      release();
+    }
+  };
+}
+
+const hexOf = (key: Uint8Array): string => Buffer.from(key).toString('hex');
+
+/** `getIndex` cannot wait for a chunk. It knows the first, which has the one key that loading the streams gets. */
+async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSignal): Promise<StateReader> {
+  const indexOf = keepingLast((chunk) => readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }));
+  const recordsOf = keepingLast(async (chunk) =>
+    chunk.kind === 'records' ? readRecordsEntries(archive, chunk, signal) : [],
+  );
+  const indexChunks = manifest.chunks.filter((chunk) => chunk.kind === 'index');
+  const recordsChunks = manifest.chunks.filter((chunk) => chunk.kind === 'records');
+  const first = indexChunks[0] === undefined ? [] : await indexOf(indexChunks[0]);
+  const valueAt = async (lsn: Lsn): Promise<Uint8Array | undefined> => {
+    const chunk = recordsChunks.find(({ firstLsn, lastLsn }) => firstLsn <= lsn && lsn <= lastLsn);
+    return chunk && (await recordsOf(chunk)).find((entry) => entry.lsn === lsn)?.value;
+  };
+  return {
+    appliedLsn: manifest.lsn,
+    getIndex: (key) => first.find((entry) => Buffer.compare(entry.key, key) === 0)?.value,
+    async scanIndex({ from, to, reverse = false, limit }) {
+      const [fromHex, toHex] = [hexOf(from), hexOf(to)];
+      const chunks = indexChunks.filter(({ firstKeyHex, lastKeyHex }) => firstKeyHex < toHex && lastKeyHex >= fromHex);
+      let found: IndexEntry[] = [];
+      for (const chunk of reverse ? chunks.reverse() : chunks) {
+        if (found.length >= limit) break;
+        const entries = await indexOf(chunk);
+        const within = entries.slice(countBelow(entries, from), countBelow(entries, to));
+        found = found.concat(reverse ? within.reverse() : within);
+      }
+      return found.slice(0, limit);
+    },
+    getRecords: (lsns) => Promise.all(lsns.map(valueAt)),
+  };
+}
+
+function countBelow(entries: readonly IndexEntry[], key: Uint8Array): number {
+  let [low, high] = [0, entries.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (Buffer.compare((entries[middle] as IndexEntry).key, key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
