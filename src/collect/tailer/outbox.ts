@@ -266,7 +266,7 @@ export class Outbox {
     this.#confirmedFiles = files;
     this.#sink.onStored(lineCount, valueBytes);
     clearTimeout(this.#hesitationTimer);
-    this.#hesitationTimer = this.#awaitHesitation();
+    this.#hesitationTimer = this.#pending.length > 0 ? this.#awaitHesitation() : undefined;
     this.#saveLater();
   }
 
@@ -300,7 +300,9 @@ export class Outbox {
   #awaitHesitation(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#hesitationTimer = undefined;
-      if (this.#failure === undefined) this.saveLines();
+      // Each write has all pending lines again, so a slow server must not cause one for every batch.
+      const savedCount = this.#pending.filter(({ isSaved }) => isSaved).length;
+      if (this.#failure === undefined && 2 * savedCount <= this.#pending.length) this.saveLines();
     }, hesitationMs);
   }
 
