@@ -31,7 +31,7 @@ test('any node serves offsets, only the coordinator members, and generations ris
     cluster.hosts.map((_, index) => KafkaClient.connect(`127.0.0.1:${firstPort + index}`)),
   );
   const coordinatorOf = async (client: KafkaClient): Promise<KafkaClient> =>
-    clients[(await client.call(findCoordinator, { key: 'g' })).port - firstPort] ?? expect.fail('no coordinator');
+    clients[(await client.call(findCoordinator, { key: 'g' }, 3)).port - firstPort] ?? expect.fail('no coordinator');
 
   for (const [index, client] of clients.entries()) {
     await expect.poll(() => commit(client, { groupId: 'flink' }, [['web', 0, 0, `by ${index}`]])).toEqual([0]);
@@ -52,10 +52,14 @@ test('any node serves offsets, only the coordinator members, and generations ris
 
   await cluster.hosts[clients.indexOf(first)]!.process.kill();
   const fetched = await eventually(async () => {
-    const answer = await others[0]!.call(offsetFetch, {
-      groupId: 'g',
-      topics: [{ name: 'web', partitionIndexes: [0] }],
-    });
+    const answer = await others[0]!.call(
+      offsetFetch,
+      {
+        groupId: 'g',
+        topics: [{ name: 'web', partitionIndexes: [0] }],
+      },
+      7,
+    );
     expect(answer.errorCode).not.toBe(ErrorCode.notCoordinator);
     return answer.topics[0]?.partitions;
   });

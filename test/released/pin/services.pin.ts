@@ -111,7 +111,7 @@ test('the services of one node, an agent and `append`', async () => {
   await node.start();
   const client = await release.client({ address: node.address });
   await create(client);
-  const { producerId } = await (await kafkaOf(node)).call(initProducerIdApi, { transactionalId: null });
+  const { producerId } = await (await kafkaOf(node)).call(initProducerIdApi, { transactionalId: null }, 1);
   const consumed: string[] = [];
 
   const writeRound = async (round: number, name: string): Promise<void> => {
@@ -121,7 +121,7 @@ test('the services of one node, an agent and `append`', async () => {
     const kafka = await kafkaOf(node);
     await produceRound(kafka, producerId, round);
     const member = await joinAlone(kafka, 'flink', [{ topic: 'orders', shard: 0 }]);
-    expect(await commit(kafka, member, [['orders', 0, round + 1, `round ${round}`]])).toEqual([0]);
+    expect(await commit(kafka, member, [['orders', 0, round + 1, `round ${round}`]], 8)).toEqual([0]);
     await applyPipelines(client, round);
     await collectFiles(node, client, round);
     await indexCatchesUp(node);

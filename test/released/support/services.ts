@@ -55,6 +55,9 @@ export const runAppend = (build: Build, { address }: ServerHost): Promise<string
     env: { LOGBOOM_ADDRESS: address, XDG_STATE_HOME: inFixture('append-state') },
   });
 
+/** The newest that release 0.2.0 serves. */
+const versions = { produce: 8, offsetFetch: 7 };
+
 export const kafkaOf = ({ port }: ServerHost): Promise<KafkaClient> => KafkaClient.connect(`127.0.0.1:${port + 4}`);
 
 export const kafkaRecords = (round: number): KafkaRecord[] => [
@@ -72,7 +75,13 @@ export const kafkaRecords = (round: number): KafkaRecord[] => [
 export async function produceRound(kafka: KafkaClient, id: number, round: number): Promise<void> {
   const records = kafkaRecords(round);
   const sequence = round * records.length;
-  const answer = await produce(kafka, 'orders', encodeBatch(records, { producer: { id, epoch: 0, sequence } }));
+  const answer = await produce(
+    kafka,
+    'orders',
+    encodeBatch(records, { producer: { id, epoch: 0, sequence } }),
+    0,
+    versions.produce,
+  );
   expect(answer).toMatchObject({ errorCode: 0, baseOffset: sequence });
 }
 
@@ -111,7 +120,7 @@ export async function readServices(client: LogboomClient, kafka: KafkaClient): P
   }
   for (const info of await client.exports.list()) state[`export ${info.name}`] = info;
   for (const name of ['app', 'deleted']) state[`pipeline ${name}`] = await client.pipelines.history(name);
-  state['kafka offsets'] = await committed(kafka, 'flink');
+  state['kafka offsets'] = await committed(kafka, 'flink', undefined, versions.offsetFetch);
   state['kafka end'] = (await fetchOne(kafka, 'orders', 0)).highWatermark;
   state['names'] = Object.keys(state);
   const json = JSON.stringify(state, (key, value: unknown) => (/epoch$|^lagMs$/i.test(key) ? undefined : value));

@@ -122,7 +122,7 @@ test('a client sees and changes only the topics that its token allows', async ()
       expect(codesOf((await client.call(createTopics, { topics, validateOnly })).topics)).toEqual(denied);
       expect(codesOf((await client.call(createPartitions, { topics, validateOnly })).results)).toEqual(denied);
     }
-    expect(codesOf((await client.call(deleteTopics, { topicNames: names })).responses)).toEqual(denied);
+    expect(codesOf((await client.call(deleteTopics, { topicNames: names }, 5)).responses)).toEqual(denied);
   }
   expect((await ops.call(metadata, { topics: null })).topics).toMatchObject([{ name: 'payroll' }, { name: 'web' }]);
 });

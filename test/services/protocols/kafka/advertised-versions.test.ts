@@ -6,8 +6,16 @@ test('the versions that librdkafka depends on are advertised, and transactions a
   const { connect } = await startKafkaNode();
   const { apiKeys } = await (await connect()).call(apiVersions, {});
   const ranges = new Map(apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]));
-  expect(ranges.get(0), 'Produce from 0, or it does not compress').toEqual([0, 8]);
+  expect(ranges.get(0), 'Produce from 0, or it does not compress').toEqual([0, 11]);
   expect(ranges.get(11)?.[0], 'JoinGroup from 0, or it joins no group').toBe(0);
   expect(ranges.get(1)?.[1], 'Fetch 12, which 2.6.0 sends in any case').toBe(12);
   expect([24, 25, 26, 28, 68].filter((key) => ranges.has(key))).toEqual([]);
+});
+
+test('a client that is pinned to Kafka 3.9 finds the newest version of each request, up to those with topic ids', async () => {
+  const { connect } = await startKafkaNode();
+  const { apiKeys } = await (await connect()).call(apiVersions, {});
+  const newest = Object.fromEntries(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]));
+  expect(newest).toMatchObject({ 0: 11, 2: 9, 3: 12, 8: 9, 9: 9, 10: 6, 11: 9, 12: 4, 13: 5, 14: 5, 15: 5, 16: 5 });
+  expect(newest).toMatchObject({ 19: 7, 20: 6, 22: 5, 32: 4, 36: 2, 37: 3, 42: 2 });
 });

@@ -12,7 +12,10 @@ async function topicsOf(client: KafkaClient, names: string[] | null, create = fa
   const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: create };
   const { topics } = await client.call(metadata, request, version);
   return Object.fromEntries(
-    topics.map(({ name, errorCode, partitions }) => [name, errorCode === 0 ? partitions.length : `error ${errorCode}`]),
+    topics.map(({ name, errorCode, partitions }) => [
+      name ?? '',
+      errorCode === 0 ? partitions.length : `error ${errorCode}`,
+    ]),
   );
 }
 
@@ -112,7 +115,12 @@ test('a topic is created, described, grown and deleted', async () => {
   expect([await grow(2), await grow(257), await grow(9, true), await grow(4)]).toEqual([37, 37, 0, 0]);
   expect(await topicsOf(client, null)).toEqual({ web: 4 });
 
-  const { responses } = await client.call(deleteTopics, { topicNames: ['web#1', 'web', 'missing'] });
+  const byId = { name: null, topicId: '01'.repeat(16) };
+  const unknownId = { ...byId, errorCode: ErrorCode.unknownTopicId };
+  expect((await client.call(metadata, { topics: [byId] })).topics).toMatchObject([unknownId]);
+  const newest = await client.call(deleteTopics, { topics: [{ name: 'missing' }, byId] });
+  expect(newest.responses).toMatchObject([{ name: 'missing', errorCode: 3 }, unknownId]);
+  const { responses } = await client.call(deleteTopics, { topicNames: ['web#1', 'web', 'missing'] }, 5);
   expect(responses.map(({ errorCode }) => errorCode)).toEqual([17, 0, 3]);
   expect(await topicsOf(client, null)).toEqual({});
 });

@@ -1,5 +1,5 @@
-/** The messages about the cluster and its topics. No version has topic ids. */
-import { array, bool, defineApi, int16, int32, int8, string } from '../wire/schema.js';
+/** The messages about the cluster and its topics. Topics have no ids: answers give the id of all zeros. */
+import { array, bool, defineApi, int16, int32, int8, string, uuid } from '../wire/schema.js';
 
 /** Authorized operations are not reported. */
 const operations = int32.default(-(2 ** 31));
@@ -7,13 +7,13 @@ const operations = int32.default(-(2 ** 31));
 export const metadata = defineApi({
   key: 3,
   name: 'Metadata',
-  versions: [0, 9],
+  versions: [0, 12],
   flexibleFrom: 9,
   request: {
     /** Null asks for all topics. In version 0, empty does. */
-    topics: array({ name: string }).nullable(1),
+    topics: array({ topicId: uuid.from(10), name: string.nullable(10) }).nullable(1),
     allowAutoTopicCreation: bool.from(4).default(true),
-    includeClusterAuthorizedOperations: bool.from(8),
+    includeClusterAuthorizedOperations: bool.from(8).to(10),
     includeTopicAuthorizedOperations: bool.from(8),
   },
   response: {
@@ -23,7 +23,8 @@ export const metadata = defineApi({
     controllerId: int32.from(1).default(-1),
     topics: array({
       errorCode: int16,
-      name: string,
+      name: string.nullable(12),
+      topicId: uuid.from(10),
       isInternal: bool.from(1),
       partitions: array({
         errorCode: int16,
@@ -36,14 +37,36 @@ export const metadata = defineApi({
       }),
       topicAuthorizedOperations: operations.from(8),
     }),
-    clusterAuthorizedOperations: operations.from(8),
+    clusterAuthorizedOperations: operations.from(8).to(10),
+  },
+});
+
+export const describeCluster = defineApi({
+  key: 60,
+  name: 'DescribeCluster',
+  versions: [0, 2],
+  flexibleFrom: 0,
+  request: {
+    includeClusterAuthorizedOperations: bool,
+    endpointType: int8.from(1).default(1),
+    includeFencedBrokers: bool.from(2),
+  },
+  response: {
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: string.nullable(),
+    endpointType: int8.from(1).default(1),
+    clusterId: string,
+    controllerId: int32.default(-1),
+    brokers: array({ nodeId: int32, host: string, port: int32, rack: string.nullable(), isFenced: bool.from(2) }),
+    clusterAuthorizedOperations: operations,
   },
 });
 
 export const createTopics = defineApi({
   key: 19,
   name: 'CreateTopics',
-  versions: [0, 6],
+  versions: [0, 7],
   flexibleFrom: 5,
   request: {
     topics: array({
@@ -60,6 +83,7 @@ export const createTopics = defineApi({
     throttleTimeMs: int32.from(2),
     topics: array({
       name: string,
+      topicId: uuid.from(7),
       errorCode: int16,
       errorMessage: string.nullable().from(1),
       topicConfigErrorCode: int16.from(5).tag(0),
@@ -75,12 +99,21 @@ export const createTopics = defineApi({
 export const deleteTopics = defineApi({
   key: 20,
   name: 'DeleteTopics',
-  versions: [0, 5],
+  versions: [0, 6],
   flexibleFrom: 4,
-  request: { topicNames: array(string), timeoutMs: int32 },
+  request: {
+    topics: array({ name: string.nullable(), topicId: uuid }).from(6),
+    topicNames: array(string).to(5),
+    timeoutMs: int32,
+  },
   response: {
     throttleTimeMs: int32.from(1),
-    responses: array({ name: string, errorCode: int16, errorMessage: string.nullable().from(5) }),
+    responses: array({
+      name: string.nullable(6),
+      topicId: uuid.from(6),
+      errorCode: int16,
+      errorMessage: string.nullable().from(5),
+    }),
   },
 });
 

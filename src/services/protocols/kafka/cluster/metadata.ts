@@ -1,11 +1,11 @@
-/** Metadata: the brokers, the topics, and where clients are to send the requests for each partition. */
+/** Metadata and DescribeCluster: the brokers, the topics, and where clients are to send the requests for each partition. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { shardName } from '../../../../lib/base/shards.js';
 import { isTransient } from '../../../ingest/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
-import { metadata } from './messages.js';
-import { eachTopic, findTopic, isKafkaName, requireKafkaName, shardCountOf } from './topics.js';
+import { describeCluster, metadata } from './messages.js';
+import { byName, eachTopic, findTopic, isKafkaName, requireKafkaName, shardCountOf } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Broker, Handler, KafkaCall } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
@@ -23,22 +23,35 @@ interface Found {
 /** Clients ask most urgently during an election. After this long they get what a replica knows. */
 const leaderWaitMs = 500;
 
-export function metadataHandler(parts: ClusterParts): Handler {
+const brokerEndpoints = 1;
+
+export function metadataHandlers(parts: ClusterParts): Handler[] {
   const { brokers, cluster, configuration } = parts;
-  return handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
-    const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
-    const found = asksForAll
-      ? await allTopics(parts, call.context)
-      : await namedTopics(parts, topics, allowAutoTopicCreation, call);
-    const live = await brokers.live();
-    return {
-      brokers: live.map(({ id, host, port }) => ({ nodeId: id, host, port })),
-      clusterId: cluster.id(),
-      // Admin clients send their requests to the controller, and any node serves them.
-      controllerId: configuration.nodeId,
-      topics: found.map((topic) => describeTopic(topic, cluster, live)),
-    };
+  const clusterOf = (live: readonly Broker[]): object => ({
+    brokers: live.map(({ id, host, port }) => ({ nodeId: id, host, port })),
+    clusterId: cluster.id(),
+    // Admin clients send their requests to the controller, and any node serves them.
+    controllerId: configuration.nodeId,
   });
+  return [
+    handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
+      const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
+      const { named, unknown } = byName(topics ?? []);
+      const found = asksForAll
+        ? await allTopics(parts, call.context)
+        : await namedTopics(parts, named, allowAutoTopicCreation, call);
+      const live = await brokers.live();
+      return { ...clusterOf(live), topics: [...found.map((topic) => describeTopic(topic, cluster, live)), ...unknown] };
+    }),
+    handler(describeCluster, async ({ endpointType }) =>
+      endpointType === brokerEndpoints
+        ? clusterOf(await brokers.live())
+        : {
+            errorCode: ErrorCode.unsupportedEndpointType,
+            errorMessage: 'there are only brokers; use bootstrap.servers',
+          },
+    ),
+  ];
 }
 
 /** Those on which the token has a right. */

@@ -5,7 +5,7 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics, describeConfigs } from './messages.js';
 import { configsOf, retentionOf } from './topic-configs.js';
-import { eachTopic, failureOf, findTopic, requireKafkaName, shardCountOf } from './topics.js';
+import { byName, eachTopic, failureOf, findTopic, requireKafkaName, shardCountOf } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf } from '../wire/schema.js';
@@ -21,9 +21,11 @@ export function topicAdminHandlers(parts: ClusterParts): Handler[] {
     handler(createPartitions, async ({ topics, validateOnly }, call) => ({
       results: await outcomes(topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
     })),
-    handler(deleteTopics, async ({ topicNames }, call) => {
-      const topics = topicNames.map((name) => ({ name }));
-      return { responses: await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context)) };
+    handler(deleteTopics, async (request, call) => {
+      const { named, unknown } = byName(request.topics);
+      const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
+      const deleted = await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context));
+      return { responses: [...deleted, ...unknown] };
     }),
     handler(describeConfigs, async ({ resources }, call) => ({
       results: await eachTopic(

@@ -2,10 +2,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
-import { errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
+import { ErrorCode, errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
-import type { ErrorCode } from '../wire/error-codes.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { BrokerDirectory, KafkaCluster } from './brokers.js';
 
@@ -52,6 +51,19 @@ export async function findTopic(
 
 /** A node of release 0.1.0 sends no count. */
 export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shardCount);
+
+/** Parts the topics that a request names from those that it gives only an id of, which get their answers here. */
+export function byName(topics: readonly { readonly name: string | null; readonly topicId: string }[]): {
+  readonly named: { readonly name: string }[];
+  readonly unknown: { readonly topicId: string; readonly errorCode: ErrorCode }[];
+} {
+  return {
+    named: topics.flatMap(({ name }) => (name === null ? [] : [{ name }])),
+    unknown: topics.flatMap(({ name, topicId }) =>
+      name === null ? [{ topicId, errorCode: ErrorCode.unknownTopicId }] : [],
+    ),
+  };
+}
 
 const concurrentTopics = 32;
 

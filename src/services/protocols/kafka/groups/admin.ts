@@ -1,5 +1,4 @@
 /** DescribeGroups, ListGroups and DeleteGroups. They show native groups too. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
@@ -11,6 +10,7 @@ import type { RequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
 import type { Coordinator } from './coordinator.js';
+import { forEachGroup } from './each-group.js';
 import { findBroker } from './find-coordinator.js';
 import { metadataOf } from './member.js';
 import { deleteGroups, describeGroups, listGroups } from './messages.js';
@@ -38,26 +38,6 @@ export function adminHandlers(parts: KafkaParts, coordinator: Coordinator): Hand
       ),
     })),
   ];
-}
-
-/** One after the other, and each name once, so that a small request cannot ask for much memory. */
-async function forEachGroup<Answer extends object>(
-  names: readonly string[],
-  context: RequestContext,
-  serve: (name: string) => Promise<Answer>,
-): Promise<{ groupId: string; errorCode?: ErrorCode }[]> {
-  const answers = [];
-  for (const groupId of new Set(names)) {
-    // A refusal waits for nothing, and thousands of them would keep consensus from running.
-    if (answers.length > 0) await nextTurn();
-    if (context.signal?.aborted) break;
-    try {
-      answers.push({ ...(await serve(groupId)), groupId });
-    } catch (error) {
-      answers.push({ groupId, errorCode: groupErrorCode(error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
-    }
-  }
-  return answers;
 }
 
 async function describe(

@@ -20,21 +20,26 @@ export async function findBroker({ groups, brokers }: KafkaParts, signal: AbortS
 }
 
 export function findCoordinatorHandler(parts: KafkaParts): Handler {
-  return handler(findCoordinator, async ({ keyType }, { context }) => {
-    if (keyType === keyTypes.transaction) {
-      // librdkafka retries every code but those of authorization.
-      const errorMessage = 'Logboom has no transactions; remove transactional.id and use an idempotent producer';
-      return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage };
-    }
-    if (keyType !== keyTypes.group) {
-      return { errorCode: ErrorCode.invalidRequest, errorMessage: 'Logboom coordinates only consumer groups' };
-    }
-    try {
-      requireFeatureLevel('a consumer group', secondFeatureLevel, parts.featureLevel());
-      const { id, host, port } = await findBroker(parts, context.signal);
-      return { nodeId: id, host, port };
-    } catch (error) {
-      return { errorCode: ErrorCode.coordinatorNotAvailable, errorMessage: errorMessageOf(error) };
-    }
+  return handler(findCoordinator, async ({ keyType, coordinatorKeys }, { context, version }) => {
+    const found = await find(parts, keyType, context.signal);
+    return version < 4 ? found : { coordinators: coordinatorKeys.map((key) => ({ key, ...found })) };
   });
+}
+
+async function find(parts: KafkaParts, keyType: number, signal: AbortSignal): Promise<object> {
+  if (keyType === keyTypes.transaction) {
+    // librdkafka retries every code but those of authorization.
+    const errorMessage = 'Logboom has no transactions; remove transactional.id and use an idempotent producer';
+    return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage };
+  }
+  if (keyType !== keyTypes.group) {
+    return { errorCode: ErrorCode.invalidRequest, errorMessage: 'Logboom coordinates only consumer groups' };
+  }
+  try {
+    requireFeatureLevel('a consumer group', secondFeatureLevel, parts.featureLevel());
+    const { id, host, port } = await findBroker(parts, signal);
+    return { nodeId: id, host, port };
+  } catch (error) {
+    return { errorCode: ErrorCode.coordinatorNotAvailable, errorMessage: errorMessageOf(error) };
+  }
 }

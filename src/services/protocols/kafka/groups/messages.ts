@@ -8,7 +8,7 @@ const nullableString = string.nullable();
 export const offsetCommit = defineApi({
   key: 8,
   name: 'OffsetCommit',
-  versions: [0, 8],
+  versions: [0, 9],
   flexibleFrom: 8,
   request: {
     groupId: string,
@@ -33,45 +33,65 @@ export const offsetCommit = defineApi({
   },
 });
 
+const askedTopics = array({ name: string, partitionIndexes: array(int32) }).nullable(2);
+const fetchedTopics = array({
+  name: string,
+  partitions: array({
+    partitionIndex: int32,
+    committedOffset: int64.default(-1),
+    committedLeaderEpoch: int32.from(5).default(-1),
+    metadata: nullableString.default(''),
+    errorCode,
+  }),
+});
+
+/** From version 8 on it is about several groups. */
 export const offsetFetch = defineApi({
   key: 9,
   name: 'OffsetFetch',
-  versions: [0, 7],
+  versions: [0, 9],
   flexibleFrom: 6,
   request: {
-    groupId: string,
-    topics: array({ name: string, partitionIndexes: array(int32) }).nullable(2),
+    groupId: string.to(7),
+    topics: askedTopics.to(7),
+    groups: array({
+      groupId: string,
+      memberId: nullableString.from(9),
+      memberEpoch: int32.from(9).default(-1),
+      topics: askedTopics,
+    }).from(8),
     requireStable: bool.from(7),
   },
   response: {
     throttleTimeMs: throttleTimeMs.from(3),
-    topics: array({
-      name: string,
-      partitions: array({
-        partitionIndex: int32,
-        committedOffset: int64.default(-1),
-        committedLeaderEpoch: int32.from(5).default(-1),
-        metadata: nullableString.default(''),
-        errorCode,
-      }),
-    }),
-    errorCode: errorCode.from(2),
+    topics: fetchedTopics.to(7),
+    errorCode: errorCode.from(2).to(7),
+    groups: array({ groupId: string, topics: fetchedTopics, errorCode }).from(8),
   },
 });
 
+/** From version 4 on it is about several keys. */
 export const findCoordinator = defineApi({
   key: 10,
   name: 'FindCoordinator',
-  versions: [0, 3],
+  versions: [0, 6],
   flexibleFrom: 3,
-  request: { key: string, keyType: int8.from(1) },
+  request: { key: string.to(3), keyType: int8.from(1), coordinatorKeys: array(string).from(4) },
   response: {
     throttleTimeMs: throttleTimeMs.from(1),
-    errorCode,
-    errorMessage: nullableString.from(1),
-    nodeId: int32.default(-1),
-    host: string,
-    port: int32.default(-1),
+    errorCode: errorCode.to(3),
+    errorMessage: nullableString.from(1).to(3),
+    nodeId: int32.default(-1).to(3),
+    host: string.to(3),
+    port: int32.default(-1).to(3),
+    coordinators: array({
+      key: string,
+      nodeId: int32.default(-1),
+      host: string,
+      port: int32.default(-1),
+      errorCode,
+      errorMessage: nullableString,
+    }).from(4),
   },
 });
 

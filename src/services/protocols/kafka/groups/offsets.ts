@@ -1,6 +1,6 @@
 /** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Api, RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/api.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
@@ -15,6 +15,7 @@ import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
 import { byTopic } from './consumer-protocol.js';
 import type { Coordinator } from './coordinator.js';
+import { forEachGroup } from './each-group.js';
 import { senderOf } from './membership.js';
 import { offsetCommit, offsetFetch } from './messages.js';
 import { groupErrorCode } from './refusal.js';
@@ -39,7 +40,14 @@ const commitsAtOnce = 500;
 export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
   return [
     handler(offsetCommit, (request, { context }) => commit(parts, coordinator, request, coordinator.bounded(context))),
-    handler(offsetFetch, (request, { context }) => fetchOffsets(parts.api, request, coordinator.bounded(context))),
+    handler(offsetFetch, async (request, { context, version }) => {
+      if (version < 8) return fetchOffsets(parts, request, coordinator.bounded(context));
+      const asked = new Map(request.groups.map(({ groupId, topics }) => [groupId, topics]));
+      const groups = await forEachGroup(asked.keys(), context, (groupId) =>
+        fetchOffsets(parts, { groupId, topics: asked.get(groupId) ?? null }, coordinator.bounded(context)),
+      );
+      return { groups };
+    }),
   ];
 }
 
@@ -161,8 +169,8 @@ async function store(
 
 /** Offset -1 without an error makes a consumer start anew, so it is given only for a shard that is known to have no checkpoint. */
 async function fetchOffsets(
-  api: Api,
-  request: RequestOf<typeof offsetFetch>,
+  { api }: KafkaParts,
+  request: Pick<RequestOf<typeof offsetFetch>, 'groupId' | 'topics'>,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetFetch>> {
   const asked = request.topics === null ? undefined : distinctShards(request.topics);

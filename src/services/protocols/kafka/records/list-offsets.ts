@@ -1,6 +1,7 @@
-/** ListOffsets: the ends of a shard, or its first record whose event time is at or after a time. */
+/** ListOffsets: the ends of a shard, its record with the latest event time, or its first record whose event time is at or after a time. */
 import { setImmediate } from 'node:timers/promises';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { Direction } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import { handler } from '../wire/handler.js';
 import { listOffsetsApi } from './messages.js';
 import { codeOf } from './refusal.js';
@@ -9,8 +10,8 @@ import type { Api, RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { ShardState } from './shards.js';
 
-const latest = -1;
-const earliest = -2;
+/** What a request has in place of a time. The last two are about tiered storage, and Kafka's clients see no tiers here. */
+const marks = { latest: -1, earliest: -2, maxTimestamp: -3, earliestLocal: -4, latestTiered: -5 };
 
 /** Below the 30 s after which Java's clients give up on a request. */
 const timeoutMs = 25_000;
@@ -31,7 +32,9 @@ export function listOffsetsHandler({ api, environment, stopped }: KafkaParts): H
       asked: partitions.map(({ partitionIndex, timestamp }) => ({ name, timestamp, answer: { partitionIndex } })),
     }));
     const all = topics.flatMap(({ asked }) => asked);
-    const width = all.every(({ timestamp }) => timestamp < 0) ? looksAtOnce : searchesAtOnce;
+    const width = all.every(({ timestamp }) => timestamp < 0 && timestamp !== marks.maxTimestamp)
+      ? looksAtOnce
+      : searchesAtOnce;
     await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, timestamp, answer }) => {
       try {
         const shard = await currentState(api, streamOf(name, answer.partitionIndex), context);
@@ -45,8 +48,15 @@ export function listOffsetsHandler({ api, environment, stopped }: KafkaParts): H
 }
 
 async function find(api: Api, shard: ShardState, timeMs: number, context: RequestContext): Promise<Found | undefined> {
-  if (timeMs === latest) return { offset: shard.nextSeq };
-  if (timeMs === earliest) return { offset: shard.firstSeq };
+  if (timeMs === marks.latest) return { offset: shard.nextSeq };
+  if (timeMs === marks.earliest || timeMs === marks.earliestLocal) return { offset: shard.firstSeq };
+  if (timeMs === marks.latestTiered) return undefined;
+  if (timeMs === marks.maxTimestamp) {
+    const all = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+    const newest = all.fromSeq < all.toSeq ? await search(api, shard, all, context) : undefined;
+    // Of the records that have this time, Kafka names the first.
+    return newest && find(api, shard, Math.max(0, newest.timestamp ?? 0), context);
+  }
   const nanos = BigInt(Math.max(0, timeMs)) * nanosPerMs;
   if (BigInt.asIntN(64, nanos) !== nanos) return undefined;
   return firstAtOrAfter(shard, (fromSeq, toSeq) => search(api, shard, { fromSeq, toSeq, nanos }, context));
@@ -71,14 +81,19 @@ async function firstAtOrAfter(
   return best;
 }
 
-/** The search index skips blocks by their least and greatest event time. It needs a replica on this node. */
+/**
+ * The earliest record at or after `nanos`, or without that the latest of all. The search index skips blocks by their least and
+ * greatest event time. It needs a replica on this node.
+ */
 async function search(
   api: Api,
   { stream, epoch }: ShardState,
-  { fromSeq, toSeq, nanos }: { fromSeq: number; toSeq: number; nanos: bigint },
+  { fromSeq, toSeq, nanos }: { fromSeq: number; toSeq: number; nanos?: bigint },
   context: RequestContext,
 ): Promise<Found | undefined> {
-  const request = { stream, epoch, fromSeq, toSeq, query: '{}', startUnixNanos: String(nanos), hits: { limit: 1 } };
+  const direction = nanos === undefined ? Direction.DIRECTION_BACKWARD : Direction.DIRECTION_FORWARD;
+  const startUnixNanos = nanos?.toString();
+  const request = { stream, epoch, fromSeq, toSeq, query: '{}', startUnixNanos, hits: { limit: 1, direction } };
   for await (const { hits } of api.stream('SearchShard', request, context)) {
     const [hit] = hits;
     if (hit !== undefined) return { offset: hit.seq, timestamp: Number(BigInt(hit.timeUnixNanos) / nanosPerMs) };

@@ -11,7 +11,8 @@ const leaderEpoch = int32.default(-1);
 export const produceApi = defineApi({
   key: 0,
   name: 'Produce',
-  versions: [0, 8],
+  versions: [0, 11],
+  flexibleFrom: 9,
   request: {
     transactionalId: string.nullable().from(3),
     acks: int16,
@@ -38,8 +39,15 @@ export const produceApi = defineApi({
 export const initProducerIdApi = defineApi({
   key: 22,
   name: 'InitProducerId',
-  versions: [0, 1],
-  request: { transactionalId: string.nullable(), transactionTimeoutMs: int32 },
+  versions: [0, 5],
+  flexibleFrom: 2,
+  request: {
+    transactionalId: string.nullable(),
+    transactionTimeoutMs: int32,
+    /** As in Kafka, a producer without transactions gets a new id, whichever it has. */
+    producerId: int64.from(3).default(-1),
+    producerEpoch: int16.from(3).default(-1),
+  },
   response: {
     throttleTimeMs: int32,
     errorCode: int16,
@@ -48,7 +56,7 @@ export const initProducerIdApi = defineApi({
   },
 });
 
-/** librdkafka 2.6.0 sends version 12 even to a broker that offers 11. */
+/** librdkafka 2.6.0 sends version 12 even to a broker that offers 11. Later versions need topic ids. */
 export const fetchApi = defineApi({
   key: 1,
   name: 'Fetch',
@@ -99,7 +107,8 @@ export const fetchApi = defineApi({
 export const listOffsetsApi = defineApi({
   key: 2,
   name: 'ListOffsets',
-  versions: [1, 5],
+  versions: [1, 9],
+  flexibleFrom: 6,
   request: {
     replicaId: int32.default(-1),
     isolationLevel: int8.from(2),

@@ -6,7 +6,7 @@ import { formatAddress } from '../../../../lib/platform/listen.js';
 import { withPeer } from '../../common/node-receiver.js';
 import { TcpServer } from '../../common/tcp-server.js';
 import { BrokerDirectory } from '../cluster/brokers.js';
-import { metadataHandler } from '../cluster/metadata.js';
+import { metadataHandlers } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { groupHandlers } from '../groups/index.js';
 import { recordHandlers } from '../records/index.js';
@@ -26,7 +26,7 @@ export interface KafkaNode {
 
 /** These are advertised, with ApiVersions and SASL. */
 function allHandlers(parts: ClusterParts): Handler[] {
-  return [metadataHandler(parts), ...topicAdminHandlers(parts), ...recordHandlers(parts), ...groupHandlers(parts)];
+  return [...metadataHandlers(parts), ...topicAdminHandlers(parts), ...recordHandlers(parts), ...groupHandlers(parts)];
 }
 
 export class KafkaListener implements Listener {

@@ -60,6 +60,8 @@ export const ErrorCode = {
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
   invalidRecord: 87,
+  unknownTopicId: 100,
+  unsupportedEndpointType: 115,
 } as const;
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 

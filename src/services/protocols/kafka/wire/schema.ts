@@ -21,7 +21,7 @@ export interface Encoding {
   readonly isFlexible: boolean;
 }
 
-type Kind = 'bool' | 'integer' | 'string' | 'bytes' | 'array' | 'struct';
+type Kind = 'bool' | 'integer' | 'string' | 'bytes' | 'uuid' | 'array' | 'struct';
 
 interface Type {
   readonly kind: Kind;
@@ -180,6 +180,18 @@ export const bytes = new Field<Buffer, Uint8Array | readonly Uint8Array[]>(
     },
   },
   { default: Buffer.alloc(0) },
+);
+
+const uuidBytes = 16;
+
+/** In hexadecimal. The default, all zeros, stands for none. */
+export const uuid = new Field<string>(
+  {
+    kind: 'uuid',
+    read: (reader) => reader.view(uuidBytes).toString('hex'),
+    write: (writer, value: string) => writer.bytes(Buffer.from(value, 'hex')),
+  },
+  { default: '00'.repeat(uuidBytes) },
 );
 
 /** Record batches. The default is empty, because some clients fail on null. */

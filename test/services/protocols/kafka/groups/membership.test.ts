@@ -188,7 +188,7 @@ test("a token that may not read a group's topics can neither disturb nor see it"
     await other.call(syncGroup, member),
     await other.call(heartbeat, member),
     await other.call(leaveGroup, { groupId: 'g', members: [member] }),
-    await other.call(offsetFetch, { groupId: 'g', topics: [{ name: 'web', partitionIndexes: [0] }] }),
+    await other.call(offsetFetch, { groupId: 'g', topics: [{ name: 'web', partitionIndexes: [0] }] }, 7),
     await described(other, 'g'),
   ];
   expect(answers.map(({ errorCode }) => errorCode)).toEqual(answers.map(() => denied));
@@ -202,7 +202,7 @@ test("a token that may not read a group's topics can neither disturb nor see it"
   expect((await other.call(joinGroup, joinRequest('g', ['db']), 0)).errorCode).toBe(denied);
   expect(await commit(other, { groupId: 'g' }, [['web', 0, 0]])).not.toEqual([ErrorCode.none]);
   expect(await deleted(other, 'g')).not.toBe(ErrorCode.none);
-  expect((await other.call(offsetFetch, { groupId: 'g', topics: null })).topics).toEqual([]);
+  expect((await other.call(offsetFetch, { groupId: 'g', topics: null }, 7)).topics).toEqual([]);
   expect(await committed(owner, 'g')).toEqual([['web', 0, 0, '']]);
   await joinAlone(other, 'own', [{ topic: 'db', shard: 0 }]);
 });

@@ -11,9 +11,13 @@ test('FindCoordinator names the node for groups, and refuses transactions for go
     const { errorCode, host, port } = await client.call(findCoordinator, { key: 'g' }, version);
     expect([errorCode, `${host}:${port}`]).toEqual([ErrorCode.none, node.addresses.kafka]);
   }
-  const refusal = await client.call(findCoordinator, { key: 't', keyType: 1 });
+  const refusal = await client.call(findCoordinator, { key: 't', keyType: 1 }, 3);
   expect(refusal).toMatchObject({ errorCode: ErrorCode.transactionalIdAuthorizationFailed, nodeId: -1 });
   expect(refusal.errorMessage).toContain('no transactions');
+  const { coordinators } = await client.call(findCoordinator, { coordinatorKeys: ['g', 'h'] });
+  expect(coordinators.map(({ key, errorCode, host, port }) => [key, errorCode, `${host}:${port}`])).toEqual(
+    ['g', 'h'].map((key) => [key, ErrorCode.none, node.addresses.kafka]),
+  );
 });
 
 test('offsets from outside a group are its checkpoints, with their metadata, in every version', async () => {
@@ -22,9 +26,9 @@ test('offsets from outside a group are its checkpoints, with their metadata, in 
   await append('web', [...'abcdefghij']);
   const client = await connect();
   expect(await committed(client, 'g', [0])).toEqual([['web', 0, -1, '']]);
-  for (let version = 8; version >= 0; version--) {
+  for (let version = 9; version >= 0; version--) {
     expect(await commit(client, { groupId: 'g' }, [['web', 0, version, `é${version}`]], version)).toEqual([0]);
-    expect(await committed(client, 'g', [0, 1, 0], Math.min(version, 7))).toEqual([
+    expect(await committed(client, 'g', [0, 1, 0], version)).toEqual([
       ['web', 0, version, `é${version}`],
       ['web', 1, -1, ''],
     ]);
@@ -33,7 +37,13 @@ test('offsets from outside a group are its checkpoints, with their metadata, in 
   expect(checkpoints).toMatchObject([{ topic: 'web', shard: 0, nextSeq: 0, metadata: 'é0' }]);
   await node.api.call('ResetGroup', { group: 'g', topic: 'web', shards: [0], seq: 7 }, {});
   expect(await committed(client, 'g')).toEqual([['web', 0, 7, '']]);
-  expect((await client.call(offsetFetch, { groupId: 'g', topics: [] })).topics).toEqual([]);
+  expect((await client.call(offsetFetch, { groupId: 'g', topics: [] }, 7)).topics).toEqual([]);
+  const { groups } = await client.call(offsetFetch, { groups: ['g', '', 'other'].map((groupId) => ({ groupId })) });
+  expect(groups).toMatchObject([
+    { groupId: 'g', errorCode: 0, topics: [{ name: 'web', partitions: [{ committedOffset: 7 }] }] },
+    { groupId: '', errorCode: ErrorCode.invalidGroupId },
+    { groupId: 'other', errorCode: 0, topics: [] },
+  ]);
 });
 
 test('each offset is refused by itself, and those of a deleted topic are gone', async () => {

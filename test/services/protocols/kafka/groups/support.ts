@@ -70,7 +70,8 @@ export async function committed(
   version?: number,
 ): Promise<Offset[]> {
   const topics = partitionIndexes === undefined ? null : [{ name: 'web', partitionIndexes }];
-  const answer = await client.call(offsetFetch, { groupId, topics }, version);
+  const whole = await client.call(offsetFetch, { groupId, topics, groups: [{ groupId, topics }] }, version);
+  const answer = whole.groups[0] ?? whole;
   expect(answer.errorCode).toBe(ErrorCode.none);
   return answer.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, committedOffset, metadata, errorCode }): Offset => {

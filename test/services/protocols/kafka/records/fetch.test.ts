@@ -274,13 +274,14 @@ test('ListOffsets finds the lowest offset whose timestamp is at or after a time,
   await node.api.call('CreateTopic', { name: 'web' }, {});
   const client = await connect();
   const none = { errorCode: 0, offset: -1, timestamp: -1 };
-  expect(await listOffset(client, 'web', 0)).toMatchObject(none);
+  for (const time of [0, -3]) expect(await listOffset(client, 'web', time)).toMatchObject(none);
   const descending = Array.from({ length: 40 }, (_, index) => 500 - 10 * index);
   const times = [10, 20, 20, 15, 40, 30, ...descending, 600];
   for (let from = 0; from < times.length; from += 7) {
     const records = times.slice(from, from + 7).map((time) => recordOf('', { timestamp: BigInt(time) }));
     await produce(client, 'web', encodeBatch(records));
   }
+  expect(await listOffset(client, 'web', -3)).toMatchObject({ offset: times.length - 1, timestamp: 600 });
   times.push(Number((await append('web', ['without a timestamp'])).appendTimeUnixMs));
 
   for (const time of [0, 10, 11, 15, 21, 30, 41, 110, 500, 501, 601]) {
@@ -290,6 +291,8 @@ test('ListOffsets finds the lowest offset whose timestamp is at or after a time,
   expect(await listOffset(client, 'web', (times.at(-1) as number) + 1)).toMatchObject(none);
   expect(await listOffset(client, 'web', Number.MAX_SAFE_INTEGER)).toMatchObject(none);
   expect(await listOffset(client, 'web', -2)).toMatchObject({ offset: 0, timestamp: -1, leaderEpoch: -1 });
+  expect(await listOffset(client, 'web', -4)).toMatchObject({ offset: 0, timestamp: -1 });
+  expect(await listOffset(client, 'web', -5)).toMatchObject(none);
   expect(await listOffset(client, 'web', -1)).toMatchObject({ offset: times.length, timestamp: -1 });
   expect(await listOffset(client, 'web', -1, 1)).toMatchObject({
     ...none,

@@ -224,3 +224,27 @@ test('writing needs the right to append, and reading the right to read', async (
   expect(await listOffset(writer, 'web', 0)).toMatchObject(denied);
   expect(await listOffset(reader, 'other', -1)).toMatchObject(denied);
 });
+
+test('a megabyte of very short records is one batch, which Kafka clients, reads and search give back', async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  const values = Array.from({ length: 70_000 }, (_, index) => String(index));
+  const batch = textBatch(values, { producer: { id: 1, epoch: 0, sequence: 0 } });
+  expect(batch.length).toBeLessThan(2 ** 20);
+  for (let time = 0; time < 2; time += 1)
+    expect(await produce(client, 'web', batch)).toMatchObject({ errorCode: 0, baseOffset: 0 });
+  const fetched = await fetchOne(client, 'web', 0);
+  expect([fetched.highWatermark, fetched.values.join()]).toEqual([values.length, values.join()]);
+
+  const native = new LogboomClient({ address: node.addresses.grpc });
+  onTestFinished(() => native.close());
+  const texts: string[] = [];
+  for await (const record of native.readTopic('web')) texts.push(record.text);
+  expect(texts.join()).toBe(values.join());
+  const seqs: number[] = [];
+  for await (const { hits } of node.api.stream('Query', { query: '{topic="web"} |= "69999"' }, {})) {
+    seqs.push(...hits.map(({ seq }) => seq));
+  }
+  expect(seqs).toEqual([69_999]);
+});

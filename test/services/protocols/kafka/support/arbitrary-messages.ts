@@ -34,6 +34,8 @@ function arbitraryOfType({ type }: Field, encoding: Encoding): fc.Arbitrary<unkn
   }
   if (type.kind === 'bool') return fc.boolean();
   if (type.kind === 'bytes') return fc.uint8Array().map((bytes) => Buffer.from(bytes));
+  if (type.kind === 'uuid')
+    return fc.uint8Array({ minLength: 16, maxLength: 16 }).map((bytes) => Buffer.from(bytes).toString('hex'));
   // Likely names and small numbers get a request past its first checks.
   if (type.kind === 'string') return fc.oneof(fc.constantFrom('web', 'other'), fc.string({ unit: 'binary' }));
   const bits = [7, 15, 31][[int8, int16, int32].findIndex((integer) => integer.type === type)];

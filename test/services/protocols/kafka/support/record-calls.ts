@@ -22,8 +22,14 @@ export function produceRequest(name: string, records: Buffer | null, index = 0):
   return { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ index, records }] }] };
 }
 
-export async function produce(client: KafkaClient, topic: string, batch: Buffer | null, index = 0): Promise<Produced> {
-  const { responses } = await client.call(produceApi, produceRequest(topic, batch, index));
+export async function produce(
+  client: KafkaClient,
+  topic: string,
+  batch: Buffer | null,
+  index = 0,
+  version?: number,
+): Promise<Produced> {
+  const { responses } = await client.call(produceApi, produceRequest(topic, batch, index), version);
   return responses[0]?.partitionResponses[0] as Produced;
 }
 
