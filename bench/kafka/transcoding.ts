@@ -45,7 +45,13 @@ export function measureTranscoding(text: Buffer, batchBytes: number): void {
   report('  our compression alone', recordSets, compressZstd);
   report('fetch', stored, ({ codec, recordCount, uncompressedBytes, compressed }) => {
     const batch = { codec, recordCount, uncompressedBytes, appendTimeMs: 0, skip: 0, end: compressed.length };
-    const partition = { offset: 0, bytesMax: Infinity, batches: [batch], payloads: new Uint8Array(compressed) };
+    const partition = {
+      offset: 0,
+      leaderEpoch: 1,
+      bytesMax: Infinity,
+      batches: [batch],
+      payloads: new Uint8Array(compressed),
+    };
     return toKafka({ partitions: [partition], bytesMax: Infinity, firstBatchBytesMax: Infinity });
   });
   const room = Buffer.alloc(2 * perBatch * recordBytes);

@@ -42,7 +42,7 @@ export {
 export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
-export { forkSeqOf } from './common/fork.js';
+export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
 export type { StreamFork } from './common/fork.js';
 export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../../lib/base/hash-slot.js';

@@ -7,6 +7,7 @@ import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
 import { manifestSha256, readIndexEntries } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
+import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
@@ -42,7 +43,7 @@ export async function makePlan(
     sourceClusterId,
     repositoryId: repository.id,
     createdUnixMs: Math.floor(clock.wallMs()),
-    salt: nextIdentity(random),
+    salt: restoreSalt(clock.wallMs(), nextIdentity(random)),
     partitionCount: configuration.partitions,
     replicationFactor: replicationFactorOf(configuration),
     nodes: nodesOf(configuration)

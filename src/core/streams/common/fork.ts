@@ -15,10 +15,18 @@ export interface StreamFork {
 /** Older forks are forgotten, and their page tokens are then treated as those of an unknown epoch. */
 export const forksKept = 8;
 
+/** A salt is the second of its restore, followed by random bits. Releases up to 0.2.0 drew all 53, so theirs are nearly always larger. */
+const salts = { ofOneSecond: 2 ** 14, timedMax: 2 ** 46 };
+
+/** @param identity a random number */
+export function restoreSalt(nowMs: number, identity: number): number {
+  return Math.floor(nowMs / 1000) * salts.ofOneSecond + (identity % salts.ofOneSecond) || 1;
+}
+
 /**
  * The epoch after a fork, the same on every replica.
  *
- * @param salt the restore's random value, in [1, 2^53)
+ * @param salt of the restore, in [1, 2^53)
  */
 export function forkedEpoch(epoch: number, salt: number): number {
   const half = 0x1_0000_0000;
@@ -32,4 +40,11 @@ export function forkSeqOf({ forks }: { readonly forks: readonly StreamFork[] }, 
   const at = forks.findIndex((fork) => fork.epoch === epoch);
   if (at < 0) return undefined;
   return forks.slice(at).reduce((lowest, { seq }) => (seq < lowest ? seq : lowest), (forks[at] as StreamFork).seq);
+}
+
+/** The start of the second in which a restore replaced one epoch with the next; undefined if its salt does not tell. */
+export function restoreTimeMs(endedEpoch: number, nextEpoch: number): number | undefined {
+  // Two epochs differ by the salt, and an exclusive or is its own inverse.
+  const salt = forkedEpoch(endedEpoch, nextEpoch);
+  return salt < salts.timedMax ? Math.floor(salt / salts.ofOneSecond) * 1000 : undefined;
 }

@@ -9,9 +9,11 @@ import {
   deleteStreamCommand,
   encodeCommand,
   expectResult,
+  forkSeqOf,
   getProducer,
   requireStream,
   resetTimeCommand,
+  restoreTimeMs,
   updateStreamCommand,
 } from '../../../core/streams/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -78,10 +80,10 @@ export class StreamMethods {
     const replica = router.replicaOfStream(name);
     const minLsn = bound?.stale ? 0 : bound?.atLeastLsn;
     await bounds.reached(replica, minLsn, context);
-    return bounds.look(replica, minLsn, context, () => ({
-      stream: streamMessage(requireStream(replica.machine, name), replica),
-      appliedLsn: replica.lsns.applied,
-    }));
+    return bounds.look(replica, minLsn, context, () => {
+      const stream = requireStream(replica.machine, name);
+      return { stream: streamMessage(stream, replica), epochs: epochsOf(stream), appliedLsn: replica.lsns.applied };
+    });
   }
 
   /** Those of the partitions that have a replica here. */
@@ -226,6 +228,14 @@ export class StreamMethods {
 /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
 export function requireShardsLevel(level: number): void {
   requireFeatureLevel('a topic of several shards', secondFeatureLevel, level);
+}
+
+function epochsOf(stream: StreamView): messages.StreamEpoch[] {
+  return [...stream.forks, stream].map(({ epoch }, index) => {
+    const before = stream.forks[index - 1];
+    const beganUnixMs = before === undefined ? stream.createdMs : (restoreTimeMs(before.epoch, epoch) ?? 0);
+    return { epoch, beganUnixMs, endSeq: forkSeqOf(stream, epoch) ?? stream.nextSeq };
+  });
 }
 
 function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {

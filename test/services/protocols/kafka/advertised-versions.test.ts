@@ -17,5 +17,5 @@ test('a client that is pinned to Kafka 3.9 finds the newest version of each requ
   const { apiKeys } = await (await connect()).call(apiVersions, {});
   const newest = Object.fromEntries(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]));
   expect(newest).toMatchObject({ 0: 11, 2: 9, 3: 12, 8: 9, 9: 9, 10: 6, 11: 9, 12: 4, 13: 5, 14: 5, 15: 5, 16: 5 });
-  expect(newest).toMatchObject({ 19: 7, 20: 6, 22: 5, 32: 4, 36: 2, 37: 3, 42: 2 });
+  expect(newest).toMatchObject({ 19: 7, 20: 6, 22: 5, 23: 4, 32: 4, 36: 2, 37: 3, 42: 2 });
 });

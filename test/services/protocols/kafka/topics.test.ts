@@ -29,7 +29,12 @@ test('Metadata names the node, its topics and their new shards, and creates topi
   const port = Number(node.addresses.kafka?.split(':')[1]);
   expect(answer).toMatchObject({ brokers: [{ nodeId: 7, host: '127.0.0.1', port }], controllerId: 7 });
   expect(answer.clusterId).toBe(node.clusterId);
-  const led = { leaderId: 7, leaderEpoch: -1, replicaNodes: [7], isrNodes: [7] };
+  const led = {
+    leaderId: 7,
+    leaderEpoch: expect.toSatisfy((epoch: number) => epoch > 0) as number,
+    replicaNodes: [7],
+    isrNodes: [7],
+  };
   expect(answer.topics).toMatchObject([
     { partitions: [0, 1, 2].map((partitionIndex) => ({ partitionIndex, ...led })) },
   ]);
@@ -68,6 +73,12 @@ test('a partition whose leader is unknown or no live broker is given to a live b
   expect(describeTopic({ name: 'web', shardCount: 3 }, cluster, live).partitions).toMatchObject(
     [2, 2, 1].map((leaderId) => ({ leaderId, replicaNodes: [1, 2, 3], isrNodes: [1, 2], offlineReplicas: [3] })),
   );
+  expect(
+    describeTopic({ name: 'web', shardCount: 2, leaderEpochs: [5, undefined] }, cluster, live).partitions,
+  ).toMatchObject([
+    { leaderId: 2, leaderEpoch: 5 },
+    { leaderId: -1, errorCode: ErrorCode.leaderNotAvailable },
+  ]);
 });
 
 test('a topic is created, described, grown and deleted', async () => {

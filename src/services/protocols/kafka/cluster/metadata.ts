@@ -1,9 +1,12 @@
 /** Metadata and DescribeCluster: the brokers, the topics, and where clients are to send the requests for each partition. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { shardName } from '../../../../lib/base/shards.js';
 import { isTransient } from '../../../ingest/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
+import { currentEpoch, leaderEpochsOf, noEpoch } from './leader-epochs.js';
 import { describeCluster, metadata } from './messages.js';
 import { byName, eachTopic, findTopic, isKafkaName, requireKafkaName, shardCountOf } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
@@ -18,10 +21,14 @@ interface Found {
   readonly name: string;
   readonly shardCount: number;
   readonly errorCode?: ErrorCode;
+  /** By shard, for the versions that have them. Undefined for a shard that did not answer. */
+  leaderEpochs?: (number | undefined)[];
 }
 
 /** Clients ask most urgently during an election. After this long they get what a replica knows. */
 const leaderWaitMs = 500;
+const epochsFromVersion = 7;
+const looksAtOnce = 128;
 
 const brokerEndpoints = 1;
 
@@ -40,6 +47,7 @@ export function metadataHandlers(parts: ClusterParts): Handler[] {
       const found = asksForAll
         ? await allTopics(parts, call.context)
         : await namedTopics(parts, named, allowAutoTopicCreation, call);
+      if (call.version >= epochsFromVersion) await addLeaderEpochs(parts, found, call.context);
       const live = await brokers.live();
       return { ...clusterOf(live), topics: [...found.map((topic) => describeTopic(topic, cluster, live)), ...unknown] };
     }),
@@ -111,12 +119,35 @@ function namedTopics(
   );
 }
 
+/** Any replica may answer, so that the epochs are known during an election too. A restore changes them before any replica runs. */
+async function addLeaderEpochs(
+  { api, environment }: ClusterParts,
+  topics: readonly Found[],
+  context: KafkaCall['context'],
+): Promise<void> {
+  const epochOf = async (name: string, bound?: { stale: true }): Promise<number> => {
+    const deadlineUnixMs = environment.clock.wallMs() + leaderWaitMs;
+    const { epochs } = await api.call('GetStream', { name, bound }, { ...context, deadlineUnixMs });
+    return currentEpoch(leaderEpochsOf(epochs));
+  };
+  const streams = topics.flatMap(({ name, shardCount }) =>
+    Array.from({ length: shardCount }, (_, index) => shardName(name, index)),
+  );
+  const epochs = await inParallel(streams, { width: looksAtOnce, signal: context.signal, pause: nextTurn }, (name) =>
+    epochOf(name, { stale: true })
+      .catch((error: unknown) => (isLogboomError(error, 'STREAM_NOT_FOUND') ? epochOf(name) : undefined))
+      .catch(() => undefined),
+  );
+  let next = 0;
+  for (const topic of topics) topic.leaderEpochs = epochs.slice(next, (next += topic.shardCount));
+}
+
 /**
  * Any broker serves any partition, and forwards to the leader. So if the leader is unknown or no live broker, another broker is
- * named. There are no leader epochs, which would make clients look for truncations that cannot happen.
+ * named. But a partition whose epoch is unknown has no leader: a client that is told no epoch ceases to check its position.
  */
 export function describeTopic(
-  { name, shardCount, errorCode }: Found,
+  { name, shardCount, errorCode, leaderEpochs }: Found,
   cluster: Pick<KafkaCluster, 'placementOf' | 'silentNodes'>,
   live: readonly Broker[],
 ): TopicAnswer {
@@ -125,9 +156,12 @@ export function describeTopic(
     const { leader, replicas } = cluster.placementOf(shardName(name, partitionIndex));
     const leaderId = (live.find(({ id }) => id === leader) ?? live[partitionIndex % live.length])?.id ?? -1;
     const replicaNodes = replicas.includes(leaderId) ? replicas : [leaderId, ...replicas];
+    const leaderEpoch = leaderEpochs === undefined ? noEpoch : leaderEpochs[partitionIndex];
     return {
       partitionIndex,
-      leaderId,
+      ...(leaderEpoch === undefined
+        ? { errorCode: ErrorCode.leaderNotAvailable, leaderId: -1 }
+        : { leaderId, leaderEpoch }),
       replicaNodes,
       isrNodes: replicaNodes.filter((id) => !silent.includes(id)),
       offlineReplicas: replicaNodes.filter((id) => silent.includes(id)),

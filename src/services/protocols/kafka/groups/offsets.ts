@@ -1,13 +1,14 @@
 /** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/api.js';
-import { LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import type { ExternalCommit } from '../../../groups/external-groups.js';
 import { commitsMax, groupLimits } from '../../../groups/table/limits.js';
 import type { CommitResult, GroupCheckpoint } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import { currentEpoch, isEpoch, noEpoch, truncationOf } from '../cluster/leader-epochs.js';
 import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
@@ -26,6 +27,8 @@ type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
 interface ShardCommit {
   checkpoint: GroupCheckpoint;
   readonly remove: boolean;
+  /** In which the consumer has read up to the offset, if it says so. */
+  readonly leaderEpoch: number;
   /** Set if the commit is refused before it reaches the group. */
   code: ErrorCode | undefined;
 }
@@ -82,6 +85,7 @@ async function commit(
     commits: partitions.map((partition): ShardCommit => ({
       code: refusalOf(partition),
       remove: partition.committedOffset === noOffset,
+      leaderEpoch: partition.committedLeaderEpoch,
       checkpoint: {
         topic: name,
         shard: partition.partitionIndex,
@@ -93,7 +97,7 @@ async function commit(
     })),
   }));
   const all = topics.flatMap(({ commits }) => commits);
-  await resolveStarts(parts, all, context);
+  await resolveOffsets(parts, all, context);
   const valid = all.filter(({ code }) => code === undefined).map(({ checkpoint, remove }) => ({ checkpoint, remove }));
   const codes: ErrorCode[] = [];
   while (codes.length < valid.length) {
@@ -130,21 +134,31 @@ function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> 
   };
 }
 
-/** KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. */
-async function resolveStarts(
+/**
+ * KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. An offset from
+ * before a restore goes back to where that cut the shard off, so that the group skips none of the records that came after it.
+ */
+async function resolveOffsets(
   { api, stopped }: KafkaParts,
   all: readonly ShardCommit[],
   context: RequestContext,
 ): Promise<void> {
-  const starts = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq === earliest);
-  if (starts.length === 0) return;
-  await inParallel(starts, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (start) => {
-    const { checkpoint } = start;
+  const open = all.filter(
+    ({ code, checkpoint, leaderEpoch }) =>
+      code === undefined && (checkpoint.nextSeq === earliest || isEpoch(leaderEpoch)),
+  );
+  if (open.length === 0) return;
+  await inParallel(open, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (each) => {
+    const { checkpoint, leaderEpoch } = each;
     try {
-      const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
-      start.checkpoint = { ...checkpoint, nextSeq: shard.firstSeq };
+      const { firstSeq, leaderEpochs } = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
+      const nextSeq =
+        checkpoint.nextSeq === earliest
+          ? firstSeq
+          : truncationOf(leaderEpochs, leaderEpoch, checkpoint.nextSeq)?.endOffset;
+      if (nextSeq !== undefined) each.checkpoint = { ...checkpoint, nextSeq };
     } catch (error) {
-      start.code = groupErrorCode(error);
+      each.code = groupErrorCode(error);
     }
   });
 }
@@ -169,7 +183,7 @@ async function store(
 
 /** Offset -1 without an error makes a consumer start anew, so it is given only for a shard that is known to have no checkpoint. */
 async function fetchOffsets(
-  { api }: KafkaParts,
+  parts: KafkaParts,
   request: Pick<RequestOf<typeof offsetFetch>, 'groupId' | 'topics'>,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetFetch>> {
@@ -177,16 +191,21 @@ async function fetchOffsets(
   if (asked?.size === 0) return {};
   try {
     const topics = [...(asked?.keys() ?? [])];
-    const { checkpoints } = await api.call('GetCheckpoints', { group: request.groupId, topics }, context);
+    const { checkpoints } = await parts.api.call('GetCheckpoints', { group: request.groupId, topics }, context);
+    const wanted = checkpoints.filter(({ topic, shard }) => asked?.get(topic)?.has(shard) ?? true);
     const found = new Map(
-      byTopic(checkpoints).map(([topic, own]) => [topic, new Map(own.map((each) => [each.shard, each]))]),
+      byTopic(await withLeaderEpochs(parts, wanted, context)).map(([topic, own]) => [
+        topic,
+        new Map(own.map((each) => [each.shard, each])),
+      ]),
     );
     return {
       topics: [...(asked ?? found)].map(([name, shards]) => ({
         name,
         partitions: [...shards.keys()].map((partitionIndex) => {
           const checkpoint = found.get(name)?.get(partitionIndex);
-          return { partitionIndex, committedOffset: checkpoint?.nextSeq, metadata: checkpoint?.metadata };
+          const { nextSeq: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = checkpoint ?? {};
+          return { partitionIndex, committedOffset, committedLeaderEpoch, metadata };
         }),
       })),
     };
@@ -200,6 +219,26 @@ async function fetchOffsets(
     }));
     return { errorCode, topics };
   }
+}
+
+/**
+ * With the epoch, a consumer notices a restore even if it has read no record yet. An offset beyond the end gets none: the consumer
+ * would take it for a truncation and skip to the end, whatever its `auto.offset.reset` says.
+ */
+function withLeaderEpochs(
+  { api, stopped }: KafkaParts,
+  checkpoints: readonly GroupCheckpoint[],
+  context: RequestContext,
+): Promise<(GroupCheckpoint & { readonly leaderEpoch: number })[]> {
+  return inParallel(checkpoints, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (checkpoint) => {
+    const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context).catch(
+      (error: unknown) => {
+        if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+      },
+    );
+    const isValid = shard?.epoch === checkpoint.streamEpoch && checkpoint.nextSeq <= shard.nextSeq;
+    return { ...checkpoint, leaderEpoch: isValid ? currentEpoch(shard.leaderEpochs) : noEpoch };
+  });
 }
 
 /** A shard that is asked for many times must not cost its metadata each time. */

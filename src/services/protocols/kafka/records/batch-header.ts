@@ -86,16 +86,18 @@ function readSequence(batch: Buffer): Sequence | undefined {
 
 export interface WrittenBatch {
   readonly baseOffset: number;
+  readonly leaderEpoch: number;
   readonly recordCount: number;
   readonly baseTimestamp: number;
   readonly maxTimestamp: bigint;
 }
 
-/** Completes an uncompressed batch whose records are in place. It has no producer and no leader epoch. */
+/** Completes an uncompressed batch whose records are in place. It has no producer. */
 export function writeHeader(batch: Buffer, written: WrittenBatch): void {
   batch.fill(0xff, 0, headerBytes);
   batch.writeBigInt64BE(BigInt(written.baseOffset), at.baseOffset);
   batch.writeInt32BE(batch.length - at.leaderEpoch, at.length);
+  batch.writeInt32BE(written.leaderEpoch, at.leaderEpoch);
   batch.writeUInt8(magic, at.magic);
   batch.writeInt16BE(0, at.attributes);
   batch.writeInt32BE(written.recordCount - 1, at.lastOffsetDelta);

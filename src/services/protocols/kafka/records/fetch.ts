@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { requireCurrentEpoch, truncationOf } from '../cluster/leader-epochs.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { fail, longPoll } from './long-poll.js';
@@ -12,6 +13,7 @@ import { RecordLoader, shardTimeoutMs } from './record-loader.js';
 import { codeOf } from './refusal.js';
 import { currentState, streamOf } from './shards.js';
 import { Watches } from './watches.js';
+import type { LeaderEpoch } from '../cluster/leader-epochs.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { Wanted } from './long-poll.js';
@@ -19,6 +21,10 @@ import type { Wanted } from './long-poll.js';
 interface WantedPartition extends Wanted {
   readonly topic: string;
   readonly partition: number;
+  readonly currentLeaderEpoch: number;
+  readonly lastFetchedEpoch: number;
+  /** The client has read records that the shard no longer has. */
+  divergingEpoch?: LeaderEpoch | undefined;
 }
 
 type TopicAnswer = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
@@ -40,11 +46,13 @@ export function fetchHandler(parts: KafkaParts): Handler {
     const untilMs = clock.monotonicMs() + Math.min(request.maxWaitMs, waitMsMax);
     const topics = request.topics.map(({ topic, partitions }) => ({
       topic,
-      wanted: partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }): WantedPartition => ({
+      wanted: partitions.map((asked): WantedPartition => ({
         topic,
-        partition,
-        offset,
-        bytesMax,
+        partition: asked.partition,
+        currentLeaderEpoch: asked.currentLeaderEpoch,
+        lastFetchedEpoch: asked.lastFetchedEpoch,
+        offset: asked.fetchOffset,
+        bytesMax: asked.partitionMaxBytes,
       })),
     }));
     const all = topics.flatMap(({ wanted }) => wanted);
@@ -70,6 +78,9 @@ async function lookAt(
       const stream = streamOf(wanted.topic, wanted.partition);
       const kept = ahead.find(call, stream, wanted.offset);
       const shard = await currentState(parts.api, stream, context, kept?.shard.lsn);
+      requireCurrentEpoch(shard.leaderEpochs, wanted.currentLeaderEpoch);
+      wanted.divergingEpoch = truncationOf(shard.leaderEpochs, wanted.lastFetchedEpoch, wanted.offset);
+      if (wanted.divergingEpoch !== undefined) return;
       if (kept?.shard.epoch === shard.epoch) wanted.page = kept.page;
       if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
       if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
@@ -80,7 +91,9 @@ async function lookAt(
   });
 }
 
-function answerOf({ partition: partitionIndex, shard, failure, records }: WantedPartition): PartitionAnswer {
+function answerOf(wanted: WantedPartition): PartitionAnswer {
+  const { partition: partitionIndex, shard, failure, records, divergingEpoch } = wanted;
+  if (divergingEpoch !== undefined) return { partitionIndex, divergingEpoch };
   if (shard === undefined) return { partitionIndex, errorCode: codeOf(failure) };
   // Without transactions every record is stable, and consumers of either isolation level read to the end.
   const { nextSeq, firstSeq } = shard;

@@ -1,9 +1,16 @@
 /** The requests that write and read records. */
+import { epochEndsHandler } from './epoch-ends.js';
 import { fetchHandler } from './fetch.js';
 import { listOffsetsHandler } from './list-offsets.js';
 import { initProducerIdHandler, produceHandler } from './produce.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 
 export function recordHandlers(parts: KafkaParts): Handler[] {
-  return [produceHandler(parts), initProducerIdHandler(parts), fetchHandler(parts), listOffsetsHandler(parts)];
+  return [
+    produceHandler(parts),
+    initProducerIdHandler(parts),
+    fetchHandler(parts),
+    listOffsetsHandler(parts),
+    epochEndsHandler(parts),
+  ];
 }

@@ -1,11 +1,10 @@
 /** ListOffsets: the ends of a shard, its record with the latest event time, or its first record whose event time is at or after a time. */
-import { setImmediate } from 'node:timers/promises';
-import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { Direction } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import { currentEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
 import { handler } from '../wire/handler.js';
+import { eachPartition } from './each-partition.js';
 import { listOffsetsApi } from './messages.js';
-import { codeOf } from './refusal.js';
-import { currentState, streamOf } from './shards.js';
+import { currentState } from './shards.js';
 import type { Api, RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { ShardState } from './shards.js';
@@ -13,9 +12,6 @@ import type { ShardState } from './shards.js';
 /** What a request has in place of a time. The last two are about tiered storage, and Kafka's clients see no tiers here. */
 const marks = { latest: -1, earliest: -2, maxTimestamp: -3, earliestLocal: -4, latestTiered: -5 };
 
-/** Below the 30 s after which Java's clients give up on a request. */
-const timeoutMs = 25_000;
-const looksAtOnce = 128;
 const searchesAtOnce = 4;
 const nanosPerMs = 1_000_000n;
 
@@ -24,26 +20,26 @@ interface Found {
   readonly timestamp?: number;
 }
 
-export function listOffsetsHandler({ api, environment, stopped }: KafkaParts): Handler {
+export function listOffsetsHandler(parts: KafkaParts): Handler {
+  const { api } = parts;
   return handler(listOffsetsApi, async (request, call) => {
-    const context = { ...call.context, deadlineUnixMs: environment.clock.wallMs() + timeoutMs };
-    const topics = request.topics.map(({ name, partitions }) => ({
-      name,
-      asked: partitions.map(({ partitionIndex, timestamp }) => ({ name, timestamp, answer: { partitionIndex } })),
-    }));
-    const all = topics.flatMap(({ asked }) => asked);
-    const width = all.every(({ timestamp }) => timestamp < 0 && timestamp !== marks.maxTimestamp)
-      ? looksAtOnce
-      : searchesAtOnce;
-    await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, timestamp, answer }) => {
-      try {
-        const shard = await currentState(api, streamOf(name, answer.partitionIndex), context);
-        Object.assign(answer, await find(api, shard, timestamp, context));
-      } catch (error) {
-        Object.assign(answer, { errorCode: codeOf(error) });
-      }
-    });
-    return { topics: topics.map(({ name, asked }) => ({ name, partitions: asked.map(({ answer }) => answer) })) };
+    const searches = request.topics.some(({ partitions }) =>
+      partitions.some(({ timestamp }) => timestamp >= 0 || timestamp === marks.maxTimestamp),
+    );
+    const topics = await eachPartition(
+      parts,
+      call,
+      request.topics,
+      async (stream, { currentLeaderEpoch, timestamp }, context) => {
+        const shard = await currentState(api, stream, context);
+        requireCurrentEpoch(shard.leaderEpochs, currentLeaderEpoch);
+        const found = await find(api, shard, timestamp, context);
+        // With the epoch, a consumer notices a restore even if it has read no record yet.
+        return found && { ...found, leaderEpoch: currentEpoch(shard.leaderEpochs) };
+      },
+      searches ? searchesAtOnce : undefined,
+    );
+    return { topics };
   });
 }
 

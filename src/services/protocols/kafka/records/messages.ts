@@ -1,10 +1,9 @@
 /** The messages that carry records and offsets. */
-import { array, defineApi, int16, int32, int64, int8, records, string } from '../wire/schema.js';
+import { array, defineApi, int16, int32, int64, int8, records, string, struct } from '../wire/schema.js';
 
 /** Errors leave these out, and a client may take 0 for a success. */
 const offset = int64.default(-1);
 const timestamp = int64.default(-1);
-/** Always -1 in answers. A client that is told no epoch does not check its position with OffsetForLeaderEpoch. */
 const leaderEpoch = int32.default(-1);
 
 /** Versions 0 to 2 are for the old formats, which are refused. Older librdkafka compresses only if they are advertised. */
@@ -96,6 +95,7 @@ export const fetchApi = defineApi({
         highWatermark: offset,
         lastStableOffset: offset,
         logStartOffset: offset.from(5),
+        divergingEpoch: struct({ leaderEpoch, endOffset: offset }).from(12).tag(0),
         abortedTransactions: array({ producerId: int64, firstOffset: int64 }).nullable().default([]),
         preferredReadReplica: int32.default(-1).from(11),
         records,
@@ -127,6 +127,32 @@ export const listOffsetsApi = defineApi({
         timestamp,
         offset,
         leaderEpoch: leaderEpoch.from(4),
+      }),
+    }),
+  },
+});
+
+export const offsetForLeaderEpochApi = defineApi({
+  key: 23,
+  name: 'OffsetForLeaderEpoch',
+  versions: [0, 4],
+  flexibleFrom: 4,
+  request: {
+    replicaId: int32.from(3).default(-2),
+    topics: array({
+      name: string,
+      partitions: array({ partitionIndex: int32, currentLeaderEpoch: leaderEpoch.from(2), leaderEpoch }),
+    }),
+  },
+  response: {
+    throttleTimeMs: int32.from(2),
+    topics: array({
+      name: string,
+      partitions: array({
+        errorCode: int16,
+        partitionIndex: int32,
+        leaderEpoch: leaderEpoch.from(1),
+        endOffset: offset,
       }),
     }),
   },

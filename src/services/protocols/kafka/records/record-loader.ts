@@ -5,6 +5,7 @@ import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
+import { currentEpoch } from '../cluster/leader-epochs.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
 import { asStored } from './watches.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -139,7 +140,7 @@ export class RecordLoader {
       const page =
         wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
       const known = learn(wanted, shard, page);
-      const partition = pack(wanted, page, allowed);
+      const partition = pack(wanted, shard, page, allowed);
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
       return { wanted, shard: known, page, partition };
     };
@@ -199,7 +200,7 @@ interface Loaded {
  * Copies the batch at the offset, and those after it of which half seems to fit: the next fetch decompresses a cut one again. A
  * batch has all its records, also those outside the page's window.
  */
-function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): FetchedPartition {
+function pack({ offset, bytesMax }: Wanted, shard: ShardState, page: Page, allowed: number): FetchedPartition {
   const batches: FetchedBatch[] = [];
   const pieces: Uint8Array[] = [];
   let [end, bytes] = [0, 0];
@@ -217,5 +218,5 @@ function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): Fetche
   }
   const payloads = Buffer.allocUnsafeSlow(end);
   pieces.forEach((piece, index) => payloads.set(piece, batches[index - 1]?.end ?? 0));
-  return { offset, bytesMax, batches, payloads };
+  return { offset, leaderEpoch: currentEpoch(shard.leaderEpochs), bytesMax, batches, payloads };
 }

@@ -1,7 +1,9 @@
 /** Finds the shard that a Kafka partition is. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../../lib/base/shards.js';
+import { leaderEpochsOf } from '../cluster/leader-epochs.js';
 import type { Api, RequestContext } from '../../../../server/api/api.js';
+import type { LeaderEpoch } from '../cluster/leader-epochs.js';
 
 /** @throws LogboomError STREAM_NAME_INVALID, STREAM_NOT_FOUND */
 export function streamOf(topic: string, partition: number): string {
@@ -15,6 +17,7 @@ export function streamOf(topic: string, partition: number): string {
 export interface ShardState {
   readonly stream: string;
   readonly epoch: number;
+  readonly leaderEpochs: readonly LeaderEpoch[];
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly storedBytes: number;
@@ -34,9 +37,9 @@ export async function currentState(
   atLeastLsn?: number,
 ): Promise<ShardState> {
   const bound = atLeastLsn === undefined ? undefined : { atLeastLsn };
-  const { stream, appliedLsn } = await api.call('GetStream', { name, bound }, context);
+  const { stream, epochs, appliedLsn } = await api.call('GetStream', { name, bound }, context);
   if (stream === undefined || stream.deleting)
     throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
   const { epoch, firstSeq, nextSeq, storedBytes } = stream;
-  return { stream: name, epoch, firstSeq, nextSeq, storedBytes, lsn: appliedLsn };
+  return { stream: name, epoch, leaderEpochs: leaderEpochsOf(epochs), firstSeq, nextSeq, storedBytes, lsn: appliedLsn };
 }

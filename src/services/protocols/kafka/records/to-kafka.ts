@@ -22,6 +22,8 @@ export interface FetchedBatch {
 /** Consecutive batches of one shard. */
 export interface FetchedPartition {
   readonly offset: number;
+  /** The shard's present one, also for records from before a restore: they are valid in it too. */
+  readonly leaderEpoch: number;
   readonly bytesMax: number;
   readonly batches: readonly FetchedBatch[];
   readonly payloads: Uint8Array<ArrayBuffer>;
@@ -63,7 +65,7 @@ export function toKafka(job: FetchJob): KafkaBatches {
 /** Writes the records that fit. They have no gap, so the next fetch goes on with the rest. */
 function writePartition(
   out: ByteBuffer,
-  { offset, bytesMax, batches, payloads }: FetchedPartition,
+  { offset, leaderEpoch, bytesMax, batches, payloads }: FetchedPartition,
   job: FetchJob,
 ): Written {
   const writer = new BatchWriter(out);
@@ -83,7 +85,7 @@ function writePartition(
     // The records before a damaged batch are answered, and the next fetch begins with it.
     if (writer.recordCount === 0) damage = error.message;
   }
-  const recordCount = writer.finish(offset);
+  const recordCount = writer.finish(offset, leaderEpoch);
   return { start: writer.start, end: out.length, recordCount, damage };
 }
 
@@ -127,7 +129,7 @@ class BatchWriter implements AttributeVisitor {
     return true;
   }
 
-  finish(baseOffset: number): number {
+  finish(baseOffset: number, leaderEpoch: number): number {
     const { recordCount } = this;
     const out = this.#out;
     if (recordCount === 0) {
@@ -137,7 +139,7 @@ class BatchWriter implements AttributeVisitor {
     const exact = this.#maxExactMs;
     const maxTimestamp = exact !== undefined && exact > this.#maxMs ? exact : BigInt(this.#maxMs);
     const batch = out.bytes.subarray(this.start, out.length);
-    writeHeader(batch, { baseOffset, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
+    writeHeader(batch, { baseOffset, leaderEpoch, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
     return recordCount;
   }
 

@@ -54,6 +54,8 @@ export const ErrorCode = {
   nonEmptyGroup: 68,
   groupIdNotFound: 69,
   fetchSessionIdNotFound: 70,
+  fencedLeaderEpoch: 74,
+  unknownLeaderEpoch: 75,
   unsupportedCompressionType: 76,
   offsetNotAvailable: 78,
   memberIdRequired: 79,

@@ -290,7 +290,7 @@ test('ListOffsets finds the lowest offset whose timestamp is at or after a time,
   }
   expect(await listOffset(client, 'web', (times.at(-1) as number) + 1)).toMatchObject(none);
   expect(await listOffset(client, 'web', Number.MAX_SAFE_INTEGER)).toMatchObject(none);
-  expect(await listOffset(client, 'web', -2)).toMatchObject({ offset: 0, timestamp: -1, leaderEpoch: -1 });
+  expect(await listOffset(client, 'web', -2)).toMatchObject({ offset: 0, timestamp: -1 });
   expect(await listOffset(client, 'web', -4)).toMatchObject({ offset: 0, timestamp: -1 });
   expect(await listOffset(client, 'web', -5)).toMatchObject(none);
   expect(await listOffset(client, 'web', -1)).toMatchObject({ offset: times.length, timestamp: -1 });

@@ -37,7 +37,7 @@ function fetched(recordSet: Uint8Array, skip = 0): ReadRecord[] {
     attributeBytesPerRecordMax: Infinity,
   });
   const batches = [{ codec: 0, recordCount, uncompressedBytes: length, appendTimeMs, skip, end: length }];
-  const partition = { offset: 100 + skip, bytesMax: 1, batches, payloads: new Uint8Array(recordSet) };
+  const partition = { offset: 100 + skip, leaderEpoch: 1, bytesMax: 1, batches, payloads: new Uint8Array(recordSet) };
   return decodeBatches(
     Buffer.from(toKafka({ partitions: [partition], bytesMax: 1, firstBatchBytesMax: Infinity }).bytes),
   );
@@ -266,7 +266,7 @@ test.each([
   const batches = [
     { codec: 0, recordCount, uncompressedBytes: bytes.length, appendTimeMs, skip: 1, end: bytes.length },
   ];
-  const partitions = [{ offset: 1, bytesMax: 1000, batches, payloads: Uint8Array.from(bytes) }];
+  const partitions = [{ offset: 1, leaderEpoch: 1, bytesMax: 1000, batches, payloads: Uint8Array.from(bytes) }];
   expect(toKafka({ partitions, bytesMax: 1000, firstBatchBytesMax: 1000 }).partitions).toMatchObject([
     { recordCount: 0, damage: `A stored batch cannot be read: ${problem}.` },
   ]);

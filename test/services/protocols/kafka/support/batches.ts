@@ -120,7 +120,8 @@ function decodeBatch(batch: Buffer): ReadRecord[] {
   };
   check(batch.readUInt32BE(17) === crc32c(batch.subarray(21)), 'checksum');
   check(batch[16] === 2 && batch.readInt16BE(21) === 0, 'format');
-  check(batch.readInt32BE(12) === -1, 'leader epoch');
+  // Release 0.2.0 has no epochs.
+  check(batch.readInt32BE(12) > 0 || batch.readInt32BE(12) === -1, 'leader epoch');
   let at = 61;
   const number = (): bigint => {
     let zigzag = 0n;

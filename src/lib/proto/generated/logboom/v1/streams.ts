@@ -212,10 +212,21 @@ export interface GetStreamRequest {
   readonly bound: ReadBound | undefined;
 }
 
+/** The life of a stream from its creation or a restore up to the next restore. */
+export interface StreamEpoch {
+  readonly epoch: number;
+  /** When the stream was created, or the second at which it was restored; 0 for a restore by release 0.2.0 or earlier. */
+  readonly beganUnixMs: number;
+  /** The records that the stream had in this epoch are still the same below this position. */
+  readonly endSeq: number;
+}
+
 export interface GetStreamResponse {
   readonly stream:
     | Stream
     | undefined;
+  /** Oldest first: the epochs that the last eight restores ended, and the present one. Empty from release 0.2.0 and earlier. */
+  readonly epochs: readonly StreamEpoch[];
   /** As in ReadResponse. */
   readonly appliedLsn: number;
 }
@@ -1678,14 +1689,96 @@ export const GetStreamRequest: MessageFns<GetStreamRequest> = {
   },
 };
 
+function createBaseStreamEpoch(): StreamEpoch {
+  return { epoch: 0, beganUnixMs: 0, endSeq: 0 };
+}
+
+export const StreamEpoch: MessageFns<StreamEpoch> = {
+  encode(message: StreamEpoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.epoch !== 0) {
+      writer.uint32(8).uint64(message.epoch);
+    }
+    if (message.beganUnixMs !== 0) {
+      writer.uint32(16).int64(message.beganUnixMs);
+    }
+    if (message.endSeq !== 0) {
+      writer.uint32(24).uint64(message.endSeq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StreamEpoch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStreamEpoch() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.beganUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.endSeq = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<StreamEpoch>): StreamEpoch {
+    return StreamEpoch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StreamEpoch>): StreamEpoch {
+    const message = createBaseStreamEpoch() as any;
+    message.epoch = object.epoch ?? 0;
+    message.beganUnixMs = object.beganUnixMs ?? 0;
+    message.endSeq = object.endSeq ?? 0;
+    return message;
+  },
+};
+
 function createBaseGetStreamResponse(): GetStreamResponse {
-  return { stream: undefined, appliedLsn: 0 };
+  return { stream: undefined, epochs: [], appliedLsn: 0 };
 }
 
 export const GetStreamResponse: MessageFns<GetStreamResponse> = {
   encode(message: GetStreamResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.stream !== undefined) {
       Stream.encode(message.stream, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.epochs) {
+      StreamEpoch.encode(v!, writer.uint32(18).fork()).join();
     }
     if (message.appliedLsn !== 0) {
       writer.uint32(120).uint64(message.appliedLsn);
@@ -1712,6 +1805,14 @@ export const GetStreamResponse: MessageFns<GetStreamResponse> = {
             }
 
             message.stream = Stream.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.epochs.push(StreamEpoch.decode(reader, reader.uint32()));
             continue;
           }
           case 15: {
@@ -1742,6 +1843,7 @@ export const GetStreamResponse: MessageFns<GetStreamResponse> = {
     message.stream = (object.stream !== undefined && object.stream !== null)
       ? Stream.fromPartial(object.stream)
       : undefined;
+    message.epochs = object.epochs?.map((e) => StreamEpoch.fromPartial(e)) || [];
     message.appliedLsn = object.appliedLsn ?? 0;
     return message;
   },

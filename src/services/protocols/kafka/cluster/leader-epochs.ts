@@ -1,0 +1,61 @@
+/**
+ * Kafka's clients learn from a partition's leader epoch that its log may have been truncated. An election loses no record that a
+ * reader has seen, so here the epoch changes only when the shard is restored or created again.
+ *
+ * Clients ignore an epoch that is lower than one they know. A count of restores would not do: it is the same after two restores
+ * from one snapshot, and starts anew with the topic. So an epoch is the second at which it began.
+ */
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import type { StreamEpoch } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+
+export interface LeaderEpoch {
+  readonly leaderEpoch: number;
+  /** What a client has read in this epoch is still valid below this offset. */
+  readonly endOffset: number;
+}
+
+export const noEpoch = -1;
+
+/** Epochs have 31 bits, which last until 2088. */
+const epochClock = { fromUnixMs: Date.UTC(2020, 0), secondsMax: 2 ** 31 - 100 };
+
+/** Ascending, and above 0. Empty if a node of an earlier release has answered. */
+export function leaderEpochsOf(epochs: readonly StreamEpoch[]): LeaderEpoch[] {
+  let leaderEpoch = 0;
+  return epochs.map(({ beganUnixMs, endSeq }) => {
+    const seconds = Math.min(Math.floor((beganUnixMs - epochClock.fromUnixMs) / 1000), epochClock.secondsMax);
+    leaderEpoch = Math.max(leaderEpoch + 1, seconds);
+    return { leaderEpoch, endOffset: endSeq };
+  });
+}
+
+export const currentEpoch = (epochs: readonly LeaderEpoch[]): number => epochs.at(-1)?.leaderEpoch ?? noEpoch;
+
+/** Some clients leave an epoch that they do not know at 0. */
+export const isEpoch = (leaderEpoch: number): boolean => leaderEpoch > 0;
+
+/** @throws Refusal, on which the client asks for metadata and checks its position */
+export function requireCurrentEpoch(epochs: readonly LeaderEpoch[], ofClient: number): void {
+  const current = currentEpoch(epochs);
+  if (!isEpoch(ofClient) || !isEpoch(current) || ofClient === current) return;
+  throw new Refusal(ofClient < current ? ErrorCode.fencedLeaderEpoch : ErrorCode.unknownLeaderEpoch);
+}
+
+/**
+ * Where the shard's records cease to be those that a client has read in its epoch. An epoch that a restore has undone counts as
+ * the one before it, and nothing is left of an earlier topic of the same name. Undefined if the client has no epoch, or a later one.
+ */
+export function endOfEpoch(epochs: readonly LeaderEpoch[], ofClient: number): LeaderEpoch | undefined {
+  if (!isEpoch(ofClient) || ofClient > currentEpoch(epochs)) return undefined;
+  return epochs.findLast(({ leaderEpoch }) => leaderEpoch <= ofClient) ?? { leaderEpoch: ofClient, endOffset: 0 };
+}
+
+/** As `endOfEpoch`, but only if a restore or a deletion has cut off records before the client's offset. */
+export function truncationOf(
+  epochs: readonly LeaderEpoch[],
+  ofClient: number,
+  offset: number,
+): LeaderEpoch | undefined {
+  const end = ofClient < currentEpoch(epochs) ? endOfEpoch(epochs, ofClient) : undefined;
+  return end !== undefined && end.endOffset < offset ? end : undefined;
+}

@@ -1,0 +1,20 @@
+/** OffsetForLeaderEpoch, by which a consumer checks its position when a partition has another leader or epoch. */
+import { endOfEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
+import { handler } from '../wire/handler.js';
+import { eachPartition } from './each-partition.js';
+import { offsetForLeaderEpochApi } from './messages.js';
+import { currentState } from './shards.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+
+export function epochEndsHandler(parts: KafkaParts): Handler {
+  return handler(offsetForLeaderEpochApi, async (request, call) => ({
+    topics: await eachPartition(parts, call, request.topics, async (stream, asked, context) => {
+      // The end that a follower knows could be below the position, and an election would then look like a truncation.
+      const { leaderEpochs, nextSeq } = await currentState(parts.api, stream, context);
+      requireCurrentEpoch(leaderEpochs, asked.currentLeaderEpoch);
+      // A leader of an earlier release tells no epochs. An answer without an end would make the consumer start anew.
+      if (leaderEpochs.length === 0) return { leaderEpoch: asked.leaderEpoch, endOffset: nextSeq };
+      return endOfEpoch(leaderEpochs, asked.leaderEpoch);
+    }),
+  }));
+}
