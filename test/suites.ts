@@ -67,7 +67,7 @@ export const slow = [
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/after-restore',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
-  'services/groups/{lag-metrics,members,node}',
+  'services/groups/{expiry,lag-metrics,members,node}',
   'services/protocols/kafka/{access,groups/membership,leader-epochs,records/fetch,records/produce}',
   'services/protocols/postgres/{connections,queries}',
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,otlp/server}',

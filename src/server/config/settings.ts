@@ -481,6 +481,15 @@ export const settings = {
         'Idle time after which a producer stops counting against limits.producersPerStream. The server forgets it once retention has also deleted all its records.',
     }),
   },
+  groups: {
+    expiryMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 3650 * dayMs,
+      description:
+        'Time without members and commits after which a consumer group is deleted, with its checkpoints and retention holds; 0 keeps groups. Give every node the same value. Needs feature level 3.',
+    }),
+  },
   disk: {
     lowWaterMarkBytes: bytes({
       default: 512 * mib,

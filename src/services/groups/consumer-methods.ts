@@ -9,6 +9,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
 import { requireOnTopics, requireToRead, rightsToSee } from './access.js';
 import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
+import type { Expiry } from './expiry.js';
 import type { ExternalCommit } from './external-groups.js';
 import { byShard, checkpointIn } from './lag.js';
 import type { GroupsState } from './table/draft.js';
@@ -20,12 +21,14 @@ const topicsOfMemberMax = 100;
 
 export class ConsumerMethods {
   readonly #coordination: Coordination;
+  readonly #expiry: Expiry;
   readonly #drain: AbortSignal;
   readonly #commits: Counter;
 
   /** @param drain aborts when the node drains */
-  constructor(coordination: Coordination, metrics: Metrics, drain: AbortSignal) {
+  constructor(coordination: Coordination, expiry: Expiry, metrics: Metrics, drain: AbortSignal) {
     this.#coordination = coordination;
+    this.#expiry = expiry;
     this.#drain = drain;
     this.#commits = metrics.counter(
       'logboom_group_commits_total',
@@ -55,6 +58,7 @@ export class ConsumerMethods {
       // Beside native members, a Kafka consumer is one that is about to be refused.
       if (coordinator.membersOf(group).length === 0 && this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members; stop them, or use another group');
+      this.#expiry.noteUse(group);
     };
     const waitMs = Math.min(request.waitMs, Math.floor(timeoutMs / 3), waitMsMax);
     const isFromNewest = request.start === GroupStart.GROUP_START_NEWEST;
@@ -122,6 +126,7 @@ export class ConsumerMethods {
         throw groupInUse(group, 'has native members; stop them, or use another group');
       const generation = draft.beginExternalGeneration();
       draft.requireRoom();
+      this.#expiry.noteUse(group);
       return generation;
     });
   }
@@ -146,6 +151,7 @@ export class ConsumerMethods {
     const admit: Commits['admit'] = (draft) => {
       this.#coordination.requireToAddTopics(caller, draft.state, commits.group, topics);
       commits.admit(draft);
+      this.#expiry.noteUse(commits.group);
     };
     const results = await storeCommits(this.#coordination.toChange(commits.group), { ...commits, admit }, signal);
     for (const { reason } of results) this.#commits.add(1, { result: reason || 'OK' });

@@ -17,6 +17,7 @@ import type { Configuration } from '../../server/config/index.js';
 import { requireOnTopics, requireToRead } from './access.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
+import { Expiry } from './expiry.js';
 import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
 import { LagMetrics } from './lag-metrics.js';
@@ -64,7 +65,8 @@ export class Groups {
     );
     const probe = new ShardProbe({ ...parts, router });
     const coordination = new Coordination({ ...parts, table, probe, partitionId });
-    const consumers = new ConsumerMethods(coordination, environment.metrics, drain);
+    const expiry = new Expiry({ environment, coordination, table, featureLevel, ...configuration.groups });
+    const consumers = new ConsumerMethods(coordination, expiry, environment.metrics, drain);
     const operators = new OperatorMethods(coordination, probe);
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
@@ -79,6 +81,7 @@ export class Groups {
     };
     this.#rounds = [
       this.#every(tickMs, async () => coordination.coordinator?.tick()),
+      this.#every(tickMs, () => expiry.sweep()),
       this.#every(lagMs, () => Promise.all([reportLag(), this.holds.refresh()])),
     ];
   }

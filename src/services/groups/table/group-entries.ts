@@ -44,6 +44,8 @@ export interface Values {
   readonly export: object;
   /** By stream. */
   readonly progress: object;
+  /** Under `until`, where groups expire: a Unix time in ms after which the group has not been used. */
+  readonly used: number;
 }
 
 export type Kind = keyof Values;
@@ -66,11 +68,21 @@ const newMaps = (): Maps => ({
   generation: new Map(),
   export: new Map(),
   progress: new Map(),
+  used: new Map(),
   checkpointTopics: new Map(),
 });
 const noGroup: StoredGroup = newMaps();
 
-export const kinds: readonly Kind[] = ['checkpoint', 'lease', 'subscribed', 'hold', 'generation', 'export', 'progress'];
+export const kinds: readonly Kind[] = [
+  'checkpoint',
+  'lease',
+  'subscribed',
+  'hold',
+  'generation',
+  'export',
+  'progress',
+  'used',
+];
 
 /** No request can name such a group, because it has a control character. */
 const exportPrefix = '\texport ';
@@ -102,6 +114,7 @@ export class GroupEntries implements TableEntries<Value> {
     generation: 0,
     export: 0,
     progress: 0,
+    used: 0,
   };
   readonly #exportGroups = new Set<string>();
   #metadataBytes = 0;

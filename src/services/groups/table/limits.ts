@@ -39,7 +39,7 @@ export function requireRoom(limit: keyof typeof groupLimits, used: number, added
   if (added <= 0 || used + added <= max) return;
   const message =
     `there can be ${max} ${limitNames[limit]}, and this would make ${used + added}; ` +
-    '`logboom group list` shows the groups, and `logboom group delete` removes those that are no longer used';
+    '`logboom group list` shows the groups, and `logboom group delete` or groups.expiryMs removes those that are no longer used';
   throw new LogboomError('GROUP_LIMIT_REACHED', message, { facts: { limit, used, max } });
 }
 

@@ -1,0 +1,126 @@
+/**
+ * Removes the groups that nobody uses: one without checkpoints and holds as soon as it has no members, and the others after
+ * `groups.expiryMs`. Exports are not among them.
+ */
+import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { Coordination } from './coordination.js';
+import type { Coordinator } from './members/coordinator.js';
+import type { Draft, GroupTable } from './table/draft.js';
+import type { StoredGroup } from './table/group-entries.js';
+
+export interface ExpiryParts {
+  readonly environment: Environment;
+  readonly coordination: Coordination;
+  readonly table: GroupTable;
+  readonly featureLevel: () => number;
+  /** 0 for never. */
+  readonly expiryMs: number;
+}
+
+/** What this node has seen since it began to coordinate. Times are monotonic. */
+interface Term {
+  readonly coordinator: Coordinator;
+  readonly beganMs: number;
+  readonly usedMs: Map<string, number>;
+  /** Those whose last use may be later than their stored time. */
+  readonly usedLately: Set<string>;
+}
+
+type Step = 'remove' | 'expire' | 'renew';
+
+/** The stored time of use runs ahead by this part of the expiry, so that a group in use is seldom written. */
+const aheadPart = 0.1;
+/** After an outage or a restore, stored times are old although the consumers are about to come back. */
+const returnMs = 10 * 60_000;
+/** They are planned in one turn of the thread that runs consensus. */
+const changesAtOnce = 500;
+
+export class Expiry {
+  readonly #parts: ExpiryParts;
+  #term: Term | undefined;
+
+  constructor(parts: ExpiryParts) {
+    this.#parts = parts;
+  }
+
+  /** A commit that repeats the checkpoint stores nothing, and a member may come and go between two sweeps. */
+  noteUse(group: string): void {
+    const term = this.#expires() ? this.#currentTerm() : undefined;
+    term?.usedMs.set(group, this.#parts.environment.clock.monotonicMs());
+    term?.usedLately.add(group);
+  }
+
+  /** While nothing is due it sends no message. */
+  async sweep(): Promise<void> {
+    const { coordination, table } = this.#parts;
+    const term = this.#currentTerm();
+    if (term === undefined) return;
+    const { coordinator, usedMs, usedLately } = term;
+    const { entries } = await table.readApplied();
+    for (const name of usedMs.keys()) {
+      if (entries.hasGroup(name)) continue;
+      usedMs.delete(name);
+      usedLately.delete(name);
+    }
+    const names = entries.groupNames();
+    if (this.#expires()) for (const name of names) if (coordination.hasMembers(name)) this.noteUse(name);
+    const due = names.filter((name) => this.#stepOf(term, name, entries.group(name)) !== undefined);
+    const { signal } = coordinator;
+    while (due.length > 0) {
+      const some = due.splice(0, changesAtOnce);
+      await Promise.all(
+        some.map(async (name) => {
+          const step = await coordinator.change(name, signal, (draft) => this.#plan(term, draft));
+          if (step === 'renew') usedLately.delete(name);
+          if (step === 'expire') this.#parts.environment.logger.info('consumer group expired', { group: name });
+        }),
+      );
+    }
+  }
+
+  /** Judges anew, because the group may have been used meanwhile. A group that is too large for one change goes in several sweeps. */
+  #plan(term: Term, draft: Draft): Step | undefined {
+    const step = draft.state.entries.hasGroup(draft.name) ? this.#stepOf(term, draft.name, draft.stored) : undefined;
+    if (step === 'renew') draft.set('used', 'until', draft.nowUnixMs + Math.ceil(aheadPart * this.#parts.expiryMs));
+    else if (step !== undefined && !draft.removeGroup()) return undefined;
+    return step;
+  }
+
+  #stepOf({ beganMs, usedMs, usedLately }: Term, name: string, stored: StoredGroup): Step | undefined {
+    const { coordination, environment, expiryMs } = this.#parts;
+    if (stored.checkpoint.size === 0 && stored.hold.size === 0)
+      return coordination.hasMembers(name) ? undefined : 'remove';
+    if (!this.#expires()) return undefined;
+    const [nowMs, nowUnixMs] = [environment.clock.monotonicMs(), environment.clock.wallMs()];
+    const untilUnixMs = stored.used.get('until');
+    // A time so far ahead is that of a wrong clock, or of a much longer setting.
+    if (untilUnixMs === undefined || untilUnixMs > nowUnixMs + expiryMs) return 'renew';
+    if (nowUnixMs <= untilUnixMs) {
+      usedLately.delete(name);
+      return undefined;
+    }
+    if (usedLately.has(name) || coordination.hasMembers(name)) return 'renew';
+    const seenMs = usedMs.get(name);
+    const isIdleHere =
+      seenMs === undefined ? nowMs - beganMs > Math.min(expiryMs, returnMs) : nowMs - seenMs > expiryMs;
+    const isOld = (unixMs: number): boolean => nowUnixMs - unixMs > expiryMs;
+    if (!isIdleHere || !isOld(untilUnixMs)) return undefined;
+    // A reset is a use too.
+    return [...stored.checkpoint.values()].every(({ timeMs }) => isOld(timeMs)) ? 'expire' : undefined;
+  }
+
+  #expires(): boolean {
+    return this.#parts.expiryMs > 0 && this.#parts.featureLevel() >= thirdFeatureLevel;
+  }
+
+  #currentTerm(): Term | undefined {
+    const { coordination, environment } = this.#parts;
+    const { coordinator } = coordination;
+    if (this.#term?.coordinator !== coordinator) {
+      const beganMs = environment.clock.monotonicMs();
+      this.#term = coordinator && { coordinator, beganMs, usedMs: new Map(), usedLately: new Set() };
+    }
+    return this.#term;
+  }
+}
