@@ -68,7 +68,7 @@ export const slow = [
   'server/restore/after-restore',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
-  'services/protocols/kafka/{access,groups/membership,leader-epochs,records/fetch,records/produce}',
+  'services/protocols/kafka/{access,administration,groups/membership,leader-epochs,records/fetch,records/produce}',
   'services/protocols/postgres/{connections,queries}',
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,otlp/server}',
   'services/query/{fan-out/fan-out,shard/searcher}',

@@ -2,6 +2,7 @@
  * For a protocol that manages the members of its groups itself, as Kafka's does. It runs on the node that coordinates groups,
  * and stores generations and checkpoints where native groups do.
  */
+import type { LogboomError } from '../../lib/base/errors.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type { RequestContext } from '../../server/api/api.js';
 
@@ -17,6 +18,11 @@ export interface ExternalCommit {
   readonly checkpoint: GroupCheckpoint;
   /** The group forgets its checkpoint of this shard. */
   readonly remove: boolean;
+}
+
+export interface TopicShards {
+  readonly topic: string;
+  readonly shards: readonly number[];
 }
 
 export interface ExternalMembership {
@@ -46,4 +52,14 @@ export interface ExternalGroups {
     commits: readonly ExternalCommit[],
     context: RequestContext,
   ): Promise<CommitResult[]>;
+  /**
+   * Answers for each topic why its checkpoints stay: the caller lacks `admin` on it, or a member reads it (GROUP_IN_USE).
+   *
+   * @throws LogboomError NOT_LEADER, GROUP_NOT_FOUND
+   */
+  removeCheckpoints(
+    group: string,
+    topics: readonly TopicShards[],
+    context: RequestContext,
+  ): Promise<(LogboomError | undefined)[]>;
 }

@@ -73,7 +73,7 @@ export class Groups {
     this.holds = new Holds({ ...parts, table, partitionId, hasReplica, signal });
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
-    this.external = this.#externalGroups(consumers, table, partitionId);
+    this.external = this.#externalGroups(consumers, operators, table, partitionId);
     const reportLag = async (): Promise<void> => {
       const { coordinator } = coordination;
       if (coordinator === undefined) lag.clear();
@@ -105,7 +105,12 @@ export class Groups {
     return new Rounds(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));
   }
 
-  #externalGroups(consumers: ConsumerMethods, table: GroupTable, partitionId: () => PartitionId): ExternalGroups {
+  #externalGroups(
+    consumers: ConsumerMethods,
+    operators: OperatorMethods,
+    table: GroupTable,
+    partitionId: () => PartitionId,
+  ): ExternalGroups {
     const { leaders } = this.#parts;
     const coordination = this.#coordination;
     return {
@@ -131,6 +136,8 @@ export class Groups {
         this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),
       commit: (group, generation, commits, context) =>
         this.#call('CommitCheckpoints', context, (call) => consumers.commitExternal(group, generation, commits, call)),
+      removeCheckpoints: (group, topics, context) =>
+        this.#call('ResetGroup', context, (call) => operators.removeCheckpoints(group, topics, call)),
     };
   }
 

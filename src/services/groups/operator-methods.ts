@@ -1,17 +1,18 @@
 /** What operators call: to list, describe, update, reset and delete groups. */
 import type { CallContext } from '../../server/api/common/context.js';
 import type { Caller } from '../../server/auth/authenticator.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';
 import { GroupStart } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
 import { otherTopicsDenied, requireOnTopics, rightsToSee, visibleTopics } from './access.js';
 import type { Coordination, GroupView } from './coordination.js';
+import type { TopicShards } from './external-groups.js';
 import { measureLag, totalLag } from './lag.js';
 import { seqIn } from './shards/positions.js';
 import { requireReport, type ShardProbe, type ShardReport } from './shards/shard-probe.js';
 import { leaseOf, requireRoomFor, type Draft, type GroupsState } from './table/draft.js';
-import { groupInUse, groupNotFound, invalid, requireGroupName } from './table/limits.js';
+import { commitsMax, groupInUse, groupNotFound, invalid, requireGroupName } from './table/limits.js';
 import { requireRoom, requireTopicName, requireWithin } from './table/limits.js';
 
 const pageSize = { default: 100, max: 1000 };
@@ -132,6 +133,35 @@ export class OperatorMethods {
       });
     }
     return {};
+  }
+
+  /** As `ExternalGroups.removeCheckpoints`. */
+  async removeCheckpoints(
+    name: string,
+    topics: readonly TopicShards[],
+    { caller, signal }: CallContext,
+  ): Promise<(LogboomError | undefined)[]> {
+    const count = topics.reduce((sum, { shards }) => sum + Math.max(1, shards.length), 0);
+    requireWithin('the number of checkpoints', count, 0, commitsMax);
+    return this.#coordination.toChange(name).change(name, signal, (draft) => {
+      const group = this.#visible(draft.state, name, caller);
+      if (group === undefined) throw groupNotFound(name);
+      const leased = [...draft.stored.lease.keys()].map(topicOfStream);
+      const inUse = new Set([...leased, ...group.members.flatMap((member) => member.topics)]);
+      return topics.map(({ topic, shards }) => {
+        try {
+          requireTopicName(topic);
+          requireOnTopics(caller, [topic], 'admin');
+          if (inUse.has(topic)) throw groupInUse(name, `has members that read ${topic}; stop them first`);
+        } catch (error) {
+          if (!isLogboomError(error)) throw error;
+          return error;
+        }
+        for (const stream of shards.map((shard) => shardName(topic, shard)))
+          if (draft.checkpoint(stream) !== undefined) draft.set('checkpoint', stream, undefined);
+        return undefined;
+      });
+    });
   }
 
   /** With only the topics that the caller may see, and their members. */

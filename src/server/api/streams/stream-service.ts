@@ -1,9 +1,10 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
+  batchHolding,
   beingDeleted,
   createStreamCommand,
   deleteStreamCommand,
@@ -114,9 +115,15 @@ export class StreamMethods {
     const resetMs = request.resetAppendTimeUnixMs;
     const reset = resetMs === undefined ? undefined : resetTimeCommand(command.streamId, resetMs);
     if (reset) requireFeatureLevel('a reset of append times', secondFeatureLevel, this.#parts.featureLevel());
+    const { deleteBeforeSeq } = request;
+    const cut = deleteBeforeSeq === undefined ? undefined : await this.#cutAt(request.name, deleteBeforeSeq, signal);
     let stream = await this.update(request.name, command);
     // After the update, which checks the fencing token.
     if (reset) stream = await this.update(request.name, reset);
+    if (cut) {
+      expectResult(await this.#proposeFor(request.name, cut), 'first-seq-set');
+      stream = requireStream(replica.machine, request.name);
+    }
     return { stream: streamMessage(stream, replica) };
   }
 
@@ -186,6 +193,23 @@ export class StreamMethods {
 
   messageOf(stream: StreamView): messages.Stream {
     return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name));
+  }
+
+  /** Undefined if no whole batch is before `seq`. */
+  async #cutAt(name: string, seq: number, signal: AbortSignal): Promise<StreamsCommand | undefined> {
+    const { featureLevel, router } = this.#parts;
+    // A leader of an earlier release would pass over the field.
+    requireFeatureLevel('a deletion of records', thirdFeatureLevel, featureLevel());
+    const replica = router.replicaOfStream(name);
+    await replica.awaitLinearizable(signal);
+    const stream = requireStream(replica.machine, name);
+    if (seq > stream.nextSeq) {
+      throw new LogboomError('SEQ_BEYOND_END', `${name} ends at ${stream.nextSeq}, and has no position ${seq}`, {
+        facts: { stream: name, seq, next_seq: stream.nextSeq },
+      });
+    }
+    const firstSeq = seq === stream.nextSeq ? seq : ((await batchHolding(replica.reader, stream, seq))?.firstSeq ?? 0);
+    return firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, firstSeq } : undefined;
   }
 
   /** Level 1 has no switch of the index, and needs none to leave the index on. */

@@ -105,7 +105,7 @@ test('a topic is created, described, grown and deleted', async () => {
   const resources = [
     { resourceType: 2, resourceName: 'web', configurationKeys: ['retention.ms', 'retention.bytes'] },
     { resourceType: 2, resourceName: 'missing' },
-    { resourceType: 4, resourceName: '1' },
+    { resourceType: 4, resourceName: '1', configurationKeys: ['num.partitions'] },
     { resourceType: 8, resourceName: '1' },
   ];
   expect((await client.call(describeConfigs, { resources })).results).toMatchObject([
@@ -117,7 +117,7 @@ test('a topic is created, described, grown and deleted', async () => {
       ],
     },
     { errorCode: ErrorCode.unknownTopicOrPartition },
-    { errorCode: 0, configs: [] },
+    { errorCode: 0, configs: [{ name: 'num.partitions', value: '1', readOnly: true }] },
     { errorCode: ErrorCode.invalidRequest },
   ]);
 

@@ -1,5 +1,5 @@
 /** The messages about the cluster and its topics. Topics have no ids: answers give the id of all zeros. */
-import { array, bool, defineApi, int16, int32, int8, string, uuid } from '../wire/schema.js';
+import { array, bool, defineApi, int16, int32, int64, int8, string, uuid } from '../wire/schema.js';
 
 /** Authorized operations are not reported. */
 const operations = int32.default(-(2 ** 31));
@@ -161,6 +161,65 @@ export const describeConfigs = defineApi({
         configType: int8.from(3),
         documentation: string.nullable().from(3),
       }),
+    }),
+  },
+});
+
+const alteredResources = {
+  throttleTimeMs: int32,
+  responses: array({ errorCode: int16, errorMessage: string.nullable(), resourceType: int8, resourceName: string }),
+};
+
+export const alterConfigs = defineApi({
+  key: 33,
+  name: 'AlterConfigs',
+  versions: [0, 2],
+  flexibleFrom: 2,
+  request: {
+    resources: array({
+      resourceType: int8,
+      resourceName: string,
+      configs: array({ name: string, value: string.nullable() }),
+    }),
+    validateOnly: bool,
+  },
+  response: alteredResources,
+});
+
+export const incrementalAlterConfigs = defineApi({
+  key: 44,
+  name: 'IncrementalAlterConfigs',
+  versions: [0, 1],
+  flexibleFrom: 1,
+  request: {
+    resources: array({
+      resourceType: int8,
+      resourceName: string,
+      configs: array({ name: string, configOperation: int8, value: string.nullable() }),
+    }),
+    validateOnly: bool,
+  },
+  response: alteredResources,
+});
+
+export const describeLogDirs = defineApi({
+  key: 35,
+  name: 'DescribeLogDirs',
+  versions: [0, 4],
+  flexibleFrom: 2,
+  request: { topics: array({ topic: string, partitions: array(int32) }).nullable() },
+  response: {
+    throttleTimeMs: int32,
+    errorCode: int16.from(3),
+    results: array({
+      errorCode: int16,
+      logDir: string,
+      topics: array({
+        name: string,
+        partitions: array({ partitionIndex: int32, partitionSize: int64, offsetLag: int64, isFutureKey: bool }),
+      }),
+      totalBytes: int64.from(4).default(-1),
+      usableBytes: int64.from(4).default(-1),
     }),
   },
 });

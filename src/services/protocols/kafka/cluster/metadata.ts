@@ -8,8 +8,7 @@ import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { currentEpoch, leaderEpochsOf, noEpoch } from './leader-epochs.js';
 import { describeCluster, metadata } from './messages.js';
-import { byName, eachTopic, findTopic, isKafkaName, requireKafkaName, shardCountOf } from './topics.js';
-import type { RequestContext } from '../../../../server/api/api.js';
+import { byName, eachTopic, findTopic, listTopics, requireKafkaName, shardCountOf } from './topics.js';
 import type { Broker, Handler, KafkaCall } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
@@ -44,8 +43,8 @@ export function metadataHandlers(parts: ClusterParts): Handler[] {
     handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
       const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
       const { named, unknown } = byName(topics ?? []);
-      const found = asksForAll
-        ? await allTopics(parts, call.context)
+      const found: Found[] = asksForAll
+        ? (await listTopics(parts, call.context)).map(({ name, shardCount }) => ({ name, shardCount }))
         : await namedTopics(parts, named, allowAutoTopicCreation, call);
       if (call.version >= epochsFromVersion) await addLeaderEpochs(parts, found, call.context);
       const live = await brokers.live();
@@ -60,20 +59,6 @@ export function metadataHandlers(parts: ClusterParts): Handler[] {
           },
     ),
   ];
-}
-
-/** Those on which the token has a right. */
-async function allTopics({ api }: ClusterParts, context: RequestContext): Promise<Found[]> {
-  const found: Found[] = [];
-  let pageToken = '';
-  do {
-    const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
-    for (const { name, shardCount, deleting } of page.topics) {
-      if (isKafkaName(name) && !deleting) found.push({ name, shardCount });
-    }
-    pageToken = page.nextPageToken;
-  } while (pageToken !== '');
-  return found;
 }
 
 function namedTopics(

@@ -1,17 +1,15 @@
-/** CreateTopics, CreatePartitions, DeleteTopics and DescribeConfigs. Each is answered when it is done, whatever its timeout. */
+/** CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done, whatever its timeout. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
-import { createPartitions, createTopics, deleteTopics, describeConfigs } from './messages.js';
+import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { configsOf, retentionOf } from './topic-configs.js';
-import { byName, eachTopic, failureOf, findTopic, requireKafkaName, shardCountOf } from './topics.js';
+import { byName, eachTopic, failureOf, findTopic, requireAdmin, requireKafkaName, shardCountOf } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf } from '../wire/schema.js';
 import type { ClusterParts } from './topics.js';
-
-const resourceTypes = { topic: 2, broker: 4 };
 
 export function topicAdminHandlers(parts: ClusterParts): Handler[] {
   return [
@@ -27,14 +25,6 @@ export function topicAdminHandlers(parts: ClusterParts): Handler[] {
       const deleted = await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context));
       return { responses: [...deleted, ...unknown] };
     }),
-    handler(describeConfigs, async ({ resources }, call) => ({
-      results: await eachTopic(
-        resources,
-        ({ resourceType, resourceName }) => `${resourceType} ${resourceName}`,
-        call,
-        async (resource) => ({ ...resource, ...(await describe(parts, resource, call.context).catch(failureOf)) }),
-      ),
-    })),
   ];
 }
 
@@ -72,7 +62,7 @@ async function create(
     : (await parts.api.call('CreateTopic', { name, shards, config }, context)).created;
   if (!isNew) throw new Refusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
-  return { numPartitions: shards, replicationFactor: replicas, configs: configsOf(config) };
+  return { numPartitions: shards, replicationFactor: replicas, configs: configsOf(parts.configuration, config) };
 }
 
 async function grow(
@@ -88,18 +78,6 @@ async function grow(
   return {};
 }
 
-async function describe(
-  parts: ClusterParts,
-  { resourceType, resourceName, configurationKeys }: RequestOf<typeof describeConfigs>['resources'][number],
-  context: RequestContext,
-): Promise<object> {
-  if (resourceType === resourceTypes.broker) return { configs: [] };
-  if (resourceType !== resourceTypes.topic) throw new Refusal(ErrorCode.invalidRequest, 'only topics have configs');
-  const configs = configsOf((await findTopic(parts, resourceName, context)).config);
-  const keys = configurationKeys ?? [];
-  return { configs: configs.filter(({ name }) => keys.length === 0 || keys.includes(name)) };
-}
-
 async function isMissing(parts: ClusterParts, name: string, context: RequestContext): Promise<boolean> {
   try {
     await findTopic(parts, name, context);
@@ -107,16 +85,6 @@ async function isMissing(parts: ClusterParts, name: string, context: RequestCont
   } catch (error) {
     if (isLogboomError(error, 'STREAM_NOT_FOUND')) return true;
     throw error;
-  }
-}
-
-/** The API checks it too, but is not called if the request is only to be validated. */
-function requireAdmin({ authenticator }: ClusterParts, method: string, name: string, context: RequestContext): void {
-  const caller = authenticator.enter(method, context.authorization, () => {});
-  try {
-    caller.require({ on: 'stream', anyOf: ['admin'] }, name);
-  } finally {
-    caller.leave();
   }
 }
 

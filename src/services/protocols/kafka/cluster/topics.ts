@@ -5,6 +5,7 @@ import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { ErrorCode, errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { BrokerDirectory, KafkaCluster } from './brokers.js';
 
@@ -17,7 +18,7 @@ export interface ClusterParts extends KafkaParts {
  * Whether both Kafka and Logboom allow the name. A topic with another name, such as `app/web`, is served to a client that asks
  * for it. It is not listed, because tools rely on Kafka's rule, and not created.
  */
-export const isKafkaName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,248}$/.test(name);
+const isKafkaName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,248}$/.test(name);
 
 /** @throws LogboomError STREAM_NAME_INVALID */
 export function requireKafkaName(name: string): void {
@@ -47,6 +48,18 @@ export async function findTopic(
   const { stream } = await api.call('GetStream', { name, bound: isStale ? { stale: true } : undefined }, context);
   if (stream === undefined || stream.deleting) throw new LogboomError('STREAM_NOT_FOUND', 'the topic is being deleted');
   return stream;
+}
+
+/** Those on which the token has a right. */
+export async function listTopics({ api }: KafkaParts, context: RequestContext): Promise<Topic[]> {
+  const found: Topic[] = [];
+  let pageToken = '';
+  do {
+    const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
+    found.push(...page.topics.filter(({ name, deleting }) => isKafkaName(name) && !deleting));
+    pageToken = page.nextPageToken;
+  } while (pageToken !== '');
+  return found;
 }
 
 /** A node of release 0.1.0 sends no count. */
@@ -82,4 +95,19 @@ export function eachTopic<Item, Result>(
 
 export function failureOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
   return { errorCode: errorCodeOf(error, 'topic'), errorMessage: errorMessageOf(error) };
+}
+
+/** The API checks it too, but is not called if the request is only to be validated. */
+export function requireAdmin(
+  { authenticator }: ClusterParts,
+  method: string,
+  name: string,
+  context: RequestContext,
+): void {
+  const caller = authenticator.enter(method, context.authorization, () => {});
+  try {
+    caller.require({ on: 'stream', anyOf: ['admin'] }, name);
+  } finally {
+    caller.leave();
+  }
 }

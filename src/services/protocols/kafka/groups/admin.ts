@@ -1,4 +1,4 @@
-/** DescribeGroups, ListGroups and DeleteGroups. They show native groups too. */
+/** DescribeGroups, ListGroups, DeleteGroups and OffsetDelete. They serve native groups too. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
@@ -13,7 +13,7 @@ import type { Coordinator } from './coordinator.js';
 import { forEachGroup } from './each-group.js';
 import { findBroker } from './find-coordinator.js';
 import { metadataOf } from './member.js';
-import { deleteGroups, describeGroups, listGroups } from './messages.js';
+import { deleteGroups, describeGroups, listGroups, offsetDelete } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 
 type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
@@ -37,7 +37,35 @@ export function adminHandlers(parts: KafkaParts, coordinator: Coordinator): Hand
         parts.api.call('DeleteGroup', { group }, coordinator.bounded(context)),
       ),
     })),
+    handler(offsetDelete, (request, { context }) =>
+      deleteOffsets(parts, request, coordinator.bounded(context)).catch((error: unknown) => ({
+        errorCode: groupErrorCode(error),
+      })),
+    ),
   ];
+}
+
+const deletionCodes = {
+  GROUP_IN_USE: ErrorCode.groupSubscribedToTopic,
+  PERMISSION_DENIED: ErrorCode.topicAuthorizationFailed,
+};
+
+async function deleteOffsets(
+  { groups }: KafkaParts,
+  { groupId, topics }: RequestOf<typeof offsetDelete>,
+  context: RequestContext,
+): Promise<ResponseInit<typeof offsetDelete>> {
+  const asked = topics.map(({ name, partitions }) => ({
+    topic: name,
+    shards: partitions.map((each) => each.partitionIndex),
+  }));
+  const refusals = await groups.removeCheckpoints(groupId, asked, context);
+  return {
+    topics: topics.map(({ name, partitions }, index) => {
+      const errorCode = refusals[index] === undefined ? ErrorCode.none : groupErrorCode(refusals[index], deletionCodes);
+      return { name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) };
+    }),
+  };
 }
 
 async function describe(

@@ -221,3 +221,15 @@ export const deleteGroups = defineApi({
   request: { groupsNames: array(string) },
   response: { throttleTimeMs, results: array({ groupId: string, errorCode }) },
 });
+
+export const offsetDelete = defineApi({
+  key: 47,
+  name: 'OffsetDelete',
+  versions: [0, 0],
+  request: { groupId: string, topics: array({ name: string, partitions: array({ partitionIndex: int32 }) }) },
+  response: {
+    errorCode,
+    throttleTimeMs,
+    topics: array({ name: string, partitions: array({ partitionIndex: int32, errorCode }) }),
+  },
+});

@@ -1,4 +1,5 @@
-/** The requests that write and read records. */
+/** The requests that write, read and delete records. */
+import { deleteRecordsHandler } from './delete-records.js';
 import { epochEndsHandler } from './epoch-ends.js';
 import { fetchHandler } from './fetch.js';
 import { listOffsetsHandler } from './list-offsets.js';
@@ -12,5 +13,6 @@ export function recordHandlers(parts: KafkaParts): Handler[] {
     fetchHandler(parts),
     listOffsetsHandler(parts),
     epochEndsHandler(parts),
+    deleteRecordsHandler(parts),
   ];
 }

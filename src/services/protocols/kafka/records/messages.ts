@@ -157,3 +157,21 @@ export const offsetForLeaderEpochApi = defineApi({
     }),
   },
 });
+
+export const deleteRecordsApi = defineApi({
+  key: 21,
+  name: 'DeleteRecords',
+  versions: [0, 2],
+  flexibleFrom: 2,
+  request: {
+    topics: array({ name: string, partitions: array({ partitionIndex: int32, offset: int64 }) }),
+    timeoutMs: int32,
+  },
+  response: {
+    throttleTimeMs: int32,
+    topics: array({
+      name: string,
+      partitions: array({ partitionIndex: int32, lowWatermark: offset, errorCode: int16 }),
+    }),
+  },
+});

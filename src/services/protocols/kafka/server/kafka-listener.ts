@@ -6,6 +6,8 @@ import { formatAddress } from '../../../../lib/platform/listen.js';
 import { withPeer } from '../../common/node-receiver.js';
 import { TcpServer } from '../../common/tcp-server.js';
 import { BrokerDirectory } from '../cluster/brokers.js';
+import { configHandlers } from '../cluster/config-admin.js';
+import { logDirsHandler } from '../cluster/log-dirs.js';
 import { metadataHandlers } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { groupHandlers } from '../groups/index.js';
@@ -26,7 +28,14 @@ export interface KafkaNode {
 
 /** These are advertised, with ApiVersions and SASL. */
 function allHandlers(parts: ClusterParts): Handler[] {
-  return [...metadataHandlers(parts), ...topicAdminHandlers(parts), ...recordHandlers(parts), ...groupHandlers(parts)];
+  return [
+    ...metadataHandlers(parts),
+    ...topicAdminHandlers(parts),
+    ...configHandlers(parts),
+    logDirsHandler(parts),
+    ...recordHandlers(parts),
+    ...groupHandlers(parts),
+  ];
 }
 
 export class KafkaListener implements Listener {

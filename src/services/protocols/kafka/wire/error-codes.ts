@@ -61,6 +61,7 @@ export const ErrorCode = {
   memberIdRequired: 79,
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
+  groupSubscribedToTopic: 86,
   invalidRecord: 87,
   unknownTopicId: 100,
   unsupportedEndpointType: 115,

@@ -1,0 +1,94 @@
+/** DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
+import { brokerConfigsOf, configsOf, retentionChangeOf, retentionOf } from './topic-configs.js';
+import { eachTopic, failureOf, findTopic, requireAdmin } from './topics.js';
+import type { RequestContext } from '../../../../server/api/api.js';
+import type { Handler, KafkaCall } from '../wire/handler.js';
+import type { ConfigChange, ConfigEntry, Retention } from './topic-configs.js';
+import type { ClusterParts } from './topics.js';
+
+const resourceTypes = { topic: 2, broker: 4 };
+
+interface Resource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+}
+
+interface Alteration {
+  readonly resources: readonly (Resource & { readonly configs: readonly ConfigChange[] })[];
+  readonly validateOnly: boolean;
+}
+
+export function configHandlers(parts: ClusterParts): Handler[] {
+  return [
+    handler(describeConfigs, async ({ resources, includeSynonyms }, call) => ({
+      results: await eachResource(resources, call, async (resource) => {
+        const keys = resource.configurationKeys ?? [];
+        const all = await describe(parts, resource, call.context);
+        const configs = all.filter(({ name }) => keys.length === 0 || keys.includes(name));
+        return { configs: includeSynonyms ? configs.map(withSynonym) : configs };
+      }),
+    })),
+    handler(alterConfigs, (request, call) => alter(parts, request, call, retentionOf)),
+    handler(incrementalAlterConfigs, (request, call) => alter(parts, request, call, retentionChangeOf)),
+  ];
+}
+
+function eachResource<Each extends Resource>(
+  resources: readonly Each[],
+  call: KafkaCall,
+  serve: (resource: Each) => Promise<object>,
+): Promise<Resource[]> {
+  return eachTopic(resources, keyOf, call, async (resource) => {
+    const { resourceType, resourceName } = resource;
+    return { resourceType, resourceName, ...(await serve(resource).catch(failureOf)) };
+  });
+}
+
+const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType} ${resourceName}`;
+
+/** A config's synonyms are the places where it is set, and there is only one. */
+function withSynonym(config: ConfigEntry): object {
+  return { ...config, synonyms: [{ name: config.name, value: config.value, source: config.configSource }] };
+}
+
+async function describe(
+  parts: ClusterParts,
+  { resourceType, resourceName }: Resource,
+  context: RequestContext,
+): Promise<ConfigEntry[]> {
+  // The broker without a name has what was set at run time for all brokers.
+  if (resourceType === resourceTypes.broker) return resourceName === '' ? [] : brokerConfigsOf(parts.configuration);
+  if (resourceType !== resourceTypes.topic) {
+    throw new Refusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');
+  }
+  return configsOf(parts.configuration, (await findTopic(parts, resourceName, context)).config);
+}
+
+async function alter(
+  parts: ClusterParts,
+  { resources, validateOnly }: Alteration,
+  call: KafkaCall,
+  changeOf: (configs: readonly ConfigChange[]) => Partial<Retention>,
+): Promise<{ responses: Resource[] }> {
+  const counts = new Map<string, number>();
+  for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
+  const responses = await eachResource(resources, call, async (resource) => {
+    const { resourceType, resourceName: name, configs } = resource;
+    if (resourceType !== resourceTypes.topic) {
+      throw new Refusal(
+        ErrorCode.invalidRequest,
+        "only a topic's configs can be changed; a node reads its settings when it starts",
+      );
+    }
+    requireAdmin(parts, 'UpdateTopic', name, call.context);
+    if (counts.get(keyOf(resource)) !== 1) throw new Refusal(ErrorCode.invalidRequest, 'name each topic only once');
+    const change = changeOf(configs);
+    await findTopic(parts, name, call.context);
+    if (!validateOnly) await parts.api.call('UpdateTopic', { name, ...change }, call.context);
+    return {};
+  });
+  return { responses };
+}

@@ -1,0 +1,31 @@
+/** DescribeLogDirs: the stored bytes of the shards that have a replica on this node. */
+import { shardIndexOf } from '../../../../lib/base/shards.js';
+import { errorCodeOf } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { describeLogDirs } from './messages.js';
+import { listTopics } from './topics.js';
+import type { Handler } from '../wire/handler.js';
+import type { ClusterParts } from './topics.js';
+
+/** Not the path of the data directory, which a token for topics is not to learn. */
+const logDir = 'logboom';
+
+export function logDirsHandler(parts: ClusterParts): Handler {
+  const { cluster, configuration } = parts;
+  return handler(describeLogDirs, async (request, { context }) => {
+    const asked =
+      request.topics && new Map(request.topics.map(({ topic, partitions }) => [topic, new Set(partitions)]));
+    try {
+      const topics = (await listTopics(parts, context)).map(({ name, shards }) => ({
+        name,
+        partitions: shards
+          .filter((shard) => cluster.placementOf(shard.name).replicas.includes(configuration.nodeId))
+          .map((shard) => ({ partitionIndex: shardIndexOf(shard.name), partitionSize: shard.storedBytes }))
+          .filter(({ partitionIndex }) => asked === null || asked.get(name)?.has(partitionIndex)),
+      }));
+      return { results: [{ logDir, topics: topics.filter(({ partitions }) => partitions.length > 0) }] };
+    } catch (error) {
+      return { results: [{ logDir, errorCode: errorCodeOf(error, 'topic') }] };
+    }
+  });
+}
