@@ -186,6 +186,8 @@ test('the members of another protocol exclude native ones, and their generations
     };
     const begin = (): Promise<number> => coordinator().groups.external.beginGeneration('g', {});
     const fenced = { reason: 'MEMBER_FENCED' };
+    // Without members or a checkpoint the group would be removed.
+    await commitAlone(call, 'g', {});
     const [first, second] = [await begin(), await begin()];
     expect([first < second, second < 2 ** 31]).toEqual([true, true]);
     await failOver();

@@ -155,7 +155,7 @@ test('a long poll ends after a minute, however long the client would wait', asyn
   const { signal } = new AbortController();
   const tail = vi.fn(() => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }));
   const call = (): Promise<unknown> =>
-    Promise.resolve({ stream: { epoch: 1, firstSeq: 0, nextSeq: 0 }, appliedLsn: 1 });
+    Promise.resolve({ stream: { epoch: 1, firstSeq: 0, nextSeq: 0 }, epochs: [], appliedLsn: 1 });
   const configuration = { read: { tails: 2, inFlightBytes: 2 ** 20 } };
   const parts = {
     api: { call, stream: tail },

@@ -270,7 +270,14 @@ export interface UpdateStreamRequest {
     | number
     | undefined;
   /** As in StreamConfig. */
-  readonly indexDisabled?: boolean | undefined;
+  readonly indexDisabled?:
+    | boolean
+    | undefined;
+  /**
+   * Deletes the batches that end at or before this position, whatever retention and holds would keep. A batch is never split, so
+   * first_seq of the answer may be lower. Beyond next_seq it is SEQ_BEYOND_END. Needs feature level 3.
+   */
+  readonly deleteBeforeSeq?: number | undefined;
 }
 
 export interface UpdateStreamResponse {
@@ -2016,6 +2023,7 @@ function createBaseUpdateStreamRequest(): UpdateStreamRequest {
     expectedFencingToken: undefined,
     resetAppendTimeUnixMs: undefined,
     indexDisabled: undefined,
+    deleteBeforeSeq: undefined,
   };
 }
 
@@ -2041,6 +2049,9 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     }
     if (message.indexDisabled !== undefined) {
       writer.uint32(56).bool(message.indexDisabled);
+    }
+    if (message.deleteBeforeSeq !== undefined) {
+      writer.uint32(64).uint64(message.deleteBeforeSeq);
     }
     return writer;
   },
@@ -2114,6 +2125,14 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
             message.indexDisabled = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.deleteBeforeSeq = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2138,6 +2157,7 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     message.expectedFencingToken = object.expectedFencingToken ?? undefined;
     message.resetAppendTimeUnixMs = object.resetAppendTimeUnixMs ?? undefined;
     message.indexDisabled = object.indexDisabled ?? undefined;
+    message.deleteBeforeSeq = object.deleteBeforeSeq ?? undefined;
     return message;
   },
 };
