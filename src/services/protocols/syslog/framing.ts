@@ -1,5 +1,7 @@
 /** Cuts a stream of bytes into syslog messages: by RFC 6587, and by the habits of senders that do not follow it. */
+import { isAscii } from 'node:buffer';
 import { OctetCounts } from './octet-count.js';
+import { countAt, endOfPlainLine, startOfCounted } from './plain-frames.js';
 import { findMessageStarts, findNextMessage, headerAt, headerBytesMax } from './undelimited.js';
 import type { Outlook } from './octet-count.js';
 import type { Header } from './undelimited.js';
@@ -21,6 +23,7 @@ const overdueMs = 2000;
 const firstOverdueMs = 4000;
 /** A longer frame is examined again only when it has grown by an eighth, so that small chunks cost linear time. */
 const shortFrameBytes = 1024;
+const runBytesMax = 8192;
 
 const countPattern = /^[1-9]\d{0,8} /;
 const priorityPattern = /^<\d{1,3}>/;
@@ -65,6 +68,7 @@ export class SyslogFramer {
   #text = '';
   /** During `push`, the bytes with which `#text` ends. Messages within it need no copy. */
   #chunk: Buffer = nothing;
+  #isChunkAscii = false;
   #examinedBytes = 0;
   #long: LongMessage | undefined;
   /** What the sender has shown that it puts behind a message. */
@@ -106,6 +110,7 @@ export class SyslogFramer {
     this.#text += chunk.toString('latin1');
     if (this.#examinedBytes > shortFrameBytes && this.#text.length < this.#examinedBytes * 1.125) return false;
     this.#chunk = chunk;
+    this.#isChunkAscii = this.#counts.wasCounted && isAscii(chunk);
     const hasEnded = this.#takeFrames();
     this.#chunk = nothing;
     return hasEnded;
@@ -134,7 +139,8 @@ export class SyslogFramer {
     let hasEnded = false;
     while (this.#text !== '') {
       const text = this.#text.slice(0, this.#windowBytes);
-      const taken = this.#long === undefined ? this.#takeFrame(text) : this.#takeRest(text, this.#long);
+      const taken =
+        this.#long === undefined ? this.#takePlainFrames() || this.#takeFrame(text) : this.#takeRest(text, this.#long);
       if (taken === 0) break;
       this.#text = this.#text.slice(taken);
       if (this.#long !== undefined) continue;
@@ -143,6 +149,37 @@ export class SyslogFramer {
     }
     this.#examinedBytes = this.#text.length;
     return hasEnded;
+  }
+
+  /** Most senders frame well. A run of their frames gives the same messages here as it would one by one, at less cost. */
+  #takePlainFrames(): number {
+    if (this.#counts.wasCounted) return this.#takePlainCounted();
+    if (this.#delimiter !== 'line feed') return 0;
+    const text = this.#text;
+    let at = 0;
+    let end = endOfPlainLine(text, at);
+    // The search for a NUL is bounded, so that many short runs cost linear time.
+    const nulAt = end < 0 ? 0 : text.slice(0, Math.max(end, runBytesMax)).indexOf('\0');
+    const runEnd = nulAt < 0 ? Math.max(end, runBytesMax) : nulAt;
+    for (; end >= 0 && end <= runEnd && end - at <= this.#bytesMax; end = endOfPlainLine(text, at))
+      at = this.#emit(at, end) + 1;
+    return at;
+  }
+
+  #takePlainCounted(): number {
+    const text = this.#text;
+    if (!this.#counts.isTrusted(this.#isChunkAscii && text.length <= this.#chunk.length)) return 0;
+    let at = 0;
+    for (let start = startOfCounted(text, at); start >= 0;) {
+      const end = start + countAt(text, at, start - 1);
+      const next = end - start <= this.#bytesMax ? startOfCounted(text, end) : -1;
+      if (next < 0) break;
+      const message = withoutTrailer(this.#bytes(start, end));
+      if (message.length > 0) this.#onMessage(message, 0, false);
+      at = end;
+      start = next;
+    }
+    return at;
   }
 
   #outlook(text: string): Outlook {

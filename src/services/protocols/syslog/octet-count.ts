@@ -29,6 +29,12 @@ export class OctetCounts {
   #units: readonly Unit[] = units;
   #hasMiscounted = false;
 
+  /** Whether a count that points at the next frame is right, whatever the message holds. @param isAscii of the message */
+  isTrusted(isAscii: boolean): boolean {
+    if (!this.wasCounted || this.#hasMiscounted) return false;
+    return isAscii || (this.#units.length === 1 && this.#units[0] === 'bytes');
+  }
+
   /**
    * The end of the frame, which lies beyond the text if the frame is too long or broke off. Undefined while it is open.
    *
