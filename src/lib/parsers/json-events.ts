@@ -14,6 +14,8 @@ export interface JsonEventsOptions {
   readonly keepsBlankLines?: boolean;
   /** While it answers true, the sink gets nothing and input is held. The caller then uses `catchUp` before it gives more. */
   readonly isFull?: () => boolean;
+  /** A caller that parses the events anyway saves the splitter its own pass: it answers the end of a valid object at `start`, or -1. */
+  readonly endOfObject?: (bytes: Buffer, start: number, end: number) => number;
 }
 
 /**
@@ -75,6 +77,9 @@ const scalarStarts = Buffer.from('-0123456789tfn');
 /** What follows the first line of a broken object is read again, at worst once for each open bracket. */
 const nestingMax = 128;
 const lookaheadBytesMax = 1024;
+/** What objects that turned out broken may have read beyond their first lines, as a multiple of the input. */
+const rereadingMax = 4;
+const scalarItems = /^(?:\s*(?:-?\d[\d.eE+-]*|true|false|null|"(?:[^"\\\n]|\\.)*")\s*,)*\s*/;
 
 const notAnObject = 'not a JSON object';
 const broken = 'not a JSON object: it is broken or incomplete';
@@ -84,7 +89,7 @@ const tooLarge = 'the JSON object is larger than a record; if it wraps a list of
 export const emptyListProblem = 'the list of records is empty, so the object around it is kept';
 
 /** Whether the text is an empty list with nothing but its keys around it. */
-export function isBareWrapper(text: Buffer): boolean {
+function isBareWrapper(text: Buffer): boolean {
   return /^(?:\s*\{\s*"[^"]*"\s*:)+\s*\[\s*\][\s}]*$/.test(text.toString('latin1'));
 }
 
@@ -99,6 +104,8 @@ export class JsonEvents {
   #start = 0;
   #at = 0;
   #end = 0;
+  /** While it is negative, an object must end in its line. */
+  #rereadingLeft = 2 ** 20;
 
   constructor(options: JsonEventsOptions, sink: JsonEventSink) {
     this.#options = options;
@@ -114,6 +121,10 @@ export class JsonEvents {
   get isIdle(): boolean {
     const { mode, listDepth, beginsLine, brokenIndentation } = this.#state;
     return this.#end === this.#start && mode === 'between' && beginsLine && listDepth < 0 && brokenIndentation < 0;
+  }
+
+  get isInList(): boolean {
+    return this.#state.listDepth >= 0;
   }
 
   /** It has stopped because the sink was full. */
@@ -149,10 +160,11 @@ export class JsonEvents {
     return { state: this.#state, held: this.#bytes.subarray(this.#start, this.#end) };
   }
 
-  /** Without arguments it begins a new input. */
+  /** Without arguments it begins a new input. `held` is not copied, and may have more bytes behind those that were saved. */
   restore(state: JsonEventsState = initialState(), held: Buffer = noBytes): void {
     this.#state = state;
-    [this.#bytes, this.#start, this.#at, this.#end] = [Buffer.from(held), 0, state.readBytes, held.length];
+    [this.#bytes, this.#start, this.#at, this.#end] = [held, 0, state.readBytes, held.length];
+    this.#rereadingLeft += rereadingMax * held.length;
   }
 
   #append(bytes: Buffer, start: number, end: number): void {
@@ -162,6 +174,7 @@ export class JsonEvents {
       this.#bytes.copy(larger, 0, this.#start, this.#end);
       [this.#bytes, this.#start, this.#at, this.#end] = [larger, 0, this.#at - this.#start, heldBytes];
     }
+    this.#rereadingLeft += rereadingMax * (end - start);
     this.#end += bytes.copy(this.#bytes, this.#end, start, end);
   }
 
@@ -210,10 +223,15 @@ export class JsonEvents {
     if (byte === openingBracket) return this.#beginList(at);
     if (byte !== openingBrace) return this.#beginText(notAnObject, isInList && !state.beginsLine);
     if (isInList || !state.beginsLine) this.#start = at;
-    return this.#beginObject(at + 1, 1, false);
+    const end = this.#isAtPlaceOfWrapper() ? -1 : (this.#options.endOfObject?.(this.#bytes, at, this.#end) ?? -1);
+    if (end < 0) return this.#beginObject(at + 1, 1, false);
+    state.mode = 'closed';
+    state.hasEmptyList = false;
+    this.#at = end;
+    return true;
   }
 
-  /** Many lines of text begin with a bracket, so only `[{"`, `[{}` and `[]` alone begin a list. */
+  /** Many lines of text begin with a bracket, so only `[]` alone begins a list, and `[{"` or `[{}`, also with scalars between. */
   #beginList(at: number): boolean {
     const state = this.#state;
     const second = this.#skipBlanks(at + 1, true);
@@ -222,10 +240,25 @@ export class JsonEvents {
     const third = this.#byteAt(this.#skipBlanks(second + 1, !isEmpty));
     if (second === this.#end || (mayBeList && third < 0)) return false;
     const isItem = state.listDepth >= 0 && !state.beginsLine;
-    const isList = mayBeList && (isEmpty ? third === lineFeed : third === quote || third === closingBrace);
+    const isList = mayBeList
+      ? isEmpty
+        ? third === lineFeed
+        : third === quote || third === closingBrace
+      : !isItem && this.#hasObjectBehindScalars(at + 1);
+    if (isList === undefined) return false;
     if (isItem || !isList) return this.#beginText(notAnObject, isItem);
     state.listDepth = 0;
     return this.#passTo(at + 1);
+  }
+
+  /** Undefined when more bytes will tell. */
+  #hasObjectBehindScalars(from: number): boolean | undefined {
+    const first = this.#byteAt(this.#skipBlanks(from, true));
+    if (first !== quote && !scalarStarts.includes(first)) return false;
+    const text = this.#bytes.toString('latin1', from, Math.min(this.#end, from + lookaheadBytesMax));
+    const rest = text.replace(scalarItems, '');
+    if (/^\{\s*["}]/.test(rest)) return true;
+    return text.length < lookaheadBytesMax && /^(?:\{\s*|[^\n]*)$/.test(rest) ? undefined : false;
   }
 
   #endList(at: number): boolean {
@@ -263,6 +296,7 @@ export class JsonEvents {
       const byte = this.#bytes[this.#at] as number;
       if (byte === lineFeed) {
         if (this.#isTooLarge()) return this.#giveUp(tooLarge);
+        if (this.#rereadingLeft < 0) return this.#giveUp(broken);
         state.hasLines = true;
         state.blanks = 0;
       } else if (isBlank(byte)) {
@@ -314,10 +348,13 @@ export class JsonEvents {
   }
 
   /** An item of a list is no wrapper, unless its place shows that the list was cut short. */
+  #isAtPlaceOfWrapper(): boolean {
+    const { listDepth, beginsLine, indentation } = this.#state;
+    return this.#options.recordsField !== undefined && (listDepth < 0 || (beginsLine && indentation === 0));
+  }
+
   #mayBeWrapper(): boolean {
-    const { listDepth, beginsLine, indentation, cutBytes, open } = this.#state;
-    if (this.#options.recordsField === undefined || cutBytes > 0) return false;
-    return (listDepth < 0 || (beginsLine && indentation === 0)) && !open.includes(openingBracket);
+    return this.#isAtPlaceOfWrapper() && this.#state.cutBytes === 0 && !this.#state.open.includes(openingBracket);
   }
 
   #isAtList(): boolean {
@@ -327,7 +364,7 @@ export class JsonEvents {
 
   /** False where the brackets can no longer be trusted to show the end of the object. */
   #mayFollow(byte: number): boolean {
-    const { open, previous, blanks, indentation, hasLines } = this.#state;
+    const { open, previous, blanks, indentation, hasLines, beginsLine, listDepth } = this.#state;
     const inner = open[open.length - 1];
     if (byte === closingBrace) return inner === openingBrace;
     if (byte === closingBracket) return inner === openingBracket;
@@ -335,7 +372,8 @@ export class JsonEvents {
     if (byte === openingBrace || byte === openingBracket) return isValue && open.length < nestingMax;
     if (byte === quote)
       return isValue || previous === comma || previous === openingBrace || (hasLines && blanks > indentation);
-    if (previous === openingBrace) return false;
+    // Behind another object in its line, a brace can hardly begin a line of text.
+    if (previous === openingBrace) return !beginsLine && !hasLines && listDepth < 0;
     return blanks < 0 || blanks > indentation || punctuation.includes(byte) || (isValue && scalarStarts.includes(byte));
   }
 
@@ -352,7 +390,8 @@ export class JsonEvents {
       if (this.#byteAt(next) === comma) next = this.#skipBlanks(next + 1);
       const byte = this.#byteAt(next);
       if (byte < 0) return false;
-      if (byte !== lineFeed && byte !== openingBrace && state.beginsLine && !state.hasLines)
+      const isBeforeText = byte !== lineFeed && byte !== openingBrace && state.beginsLine;
+      if (isBeforeText && !this.#bytes.subarray(this.#start, this.#at).includes(lineFeed))
         return this.#giveUp(notAnObject);
     }
     if (!state.hasEmptyList) this.#give(this.#at, undefined);
@@ -363,6 +402,7 @@ export class JsonEvents {
   /** The first of the held lines is text. The others are read again, since whole events may be among them. */
   #giveUp(problem: string): true {
     const state = this.#state;
+    if (state.hasLines) this.#rereadingLeft -= this.#at - this.#start;
     const first = this.#skipBlanks(this.#start);
     const isPrettyPrinted =
       this.#byteAt(first) === openingBrace && this.#byteAt(this.#skipBlanks(first + 1)) === lineFeed;

@@ -84,7 +84,7 @@ export class JsonRecords implements Joiner {
 
   restore({ held: [entry], phase, memory }: JoinerState): void {
     if (memory === undefined) return;
-    this.#events.restore(JSON.parse(memory.toString()) as JsonEventsState, entry?.buffer);
+    this.#events.restore(JSON.parse(memory.toString()) as JsonEventsState, entry && Buffer.from(entry.buffer));
     this.#isInLine = phase === 1;
     if (entry !== undefined) this.#beginIn(entry);
   }

@@ -102,7 +102,7 @@ describe('JSON', () => {
     const bad = ['text', '{"m":"cut', '{"m":', '{', '{"m":1} x', '[7]', `${'{"a":'.repeat(65)}1${'}'.repeat(65)}`];
     const lines = [...bad, JSON.stringify({ m: 'x'.repeat(2 ** 20) })].flatMap((line) => [line, '{"m":"ok"}']);
     const result = json(lines.join('\n'), { messageFields: ['m'] });
-    expect(byMark(result)).toEqual([Array(8).fill('ok'), bad.map((line) => line.replace('[7]', '7'))]);
+    expect(byMark(result)).toEqual([Array(8).fill('ok'), bad]);
     expect([...result.marks, ...result.problems].map(({ message }) => message)).toEqual([
       'line 1: not a JSON object; send other text as plain lines',
       'line 3: invalid JSON at byte 10: expected the end of the string, found the end',
@@ -172,7 +172,8 @@ describe('JSON', () => {
   });
 
   it.each([
-    ['{}{oops}{}\n[{},oops,{},{}]', ['{}', '{}', '{}'], ['{oops}', 'oops,{},{}]']],
+    ['{}{oops}{}\n[{},oops,{},{}]', ['{}', '{}', '{}', '{}', '{}'], ['{oops}', 'oops']],
+    ['[null,"x",{"m":"a"}]', ['a'], ['null,"x"']],
     ['[{"m":"a"},{"m":"}",x},7,{"m":"b"}]', ['a', 'b'], ['{"m":"}",x}', '7']],
     ['[INFO] up\n[1] done\n\tat main\n{}', ['{}'], ['[INFO] up', '[1] done', '\tat main']],
     ['{"m":NaN}\n{"m":[Infinity,-Infinity]}\n{"m":None}', ['NaN', '[Infinity,-Infinity]'], ['{"m":None}']],

@@ -5,6 +5,7 @@ import { encodingOf } from '../../../../lib/content/encoding.js';
 import type { LineEnds } from '../../../../lib/content/line-ends.js';
 import { describeNotText } from '../../../../lib/content/not-text.js';
 import type { EventTimeFinder } from '../../../../lib/parsers/event-time/finder.js';
+import type { JsonEventsState } from '../../../../lib/parsers/json-events.js';
 import type { Format } from '../../../ingest/format.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
@@ -34,8 +35,7 @@ export interface Progress {
   readonly encoding: string;
   readonly lineEnds?: LineEnds;
   readonly times: EventTimeFinder['memory'];
-  /** Within a list of JSON records, it counts the objects around the list. */
-  readonly listDepth?: number | undefined;
+  readonly events?: JsonEventsState;
 }
 
 export interface TextReport {
