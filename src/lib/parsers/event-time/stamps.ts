@@ -26,7 +26,7 @@ const dates = [
   // klog and glog put a letter for the level before the date.
   raw`[IWEF]?${year}[01]\d[0-3]\d|(?:[IWEF]|\d\d)[01]\d[0-3]\d`,
 ];
-const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|,| [-@|] | at |\] ?\[|"[,;]")`;
+const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|\xc2\xa0|,| [-@|] | at |\] ?\[|"[,;]")`;
 const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
 // Behind a comma or a colon, a number of another length is the next field, unless a zone follows it.
 const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9}|(?<=,)\d+(?=Z\b|[+-]\d\d:\d\d))(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;

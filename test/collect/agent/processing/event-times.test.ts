@@ -51,6 +51,7 @@ test.each<[object, string, unknown[], TopicTime?]>([
   [{ time: 'auto' }, ' WARN [main] 2021-03-04 06:00:00 a\n  info: 2020-01-01 00:00:00', [six, six]],
   [{ time: 'auto' }, 'note,created,time\n"a,b",2020-01-01 00:00:00,2021-03-04 06:00:00', [undefined, six]],
   [{ time: 'auto' }, 'seen;time\n2021-03-04 06:00:00;12', [undefined, six]],
+  [{ time: 'auto' }, '2021-03-04\u00a006:00:00Z up', [six]],
   [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
 ])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
   const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));
