@@ -49,7 +49,7 @@ export const slow = [
   'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/{shrink,simulation}',
-  'collect/agent/{central/central-pipelines,delivery/real-server}',
+  'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
   'contracts/{disks,object-stores}',
   'core/object-store/file',
   'core/partition/archive/{snapshot-failures,snapshots}',

@@ -77,9 +77,9 @@ export class Positions {
       if (text === undefined) return;
       const content = JSON.parse(text) as FileContent;
       if (content.formatVersion !== formatVersion) throw new Error(`it is not of format ${formatVersion}`);
-      for (const { name, createdMs, epoch, generation } of content.topics) {
+      for (const { name, clusterId, createdMs, epoch, generation } of content.topics) {
         if (!Number.isSafeInteger(generation)) throw new Error('a topic is malformed');
-        this.#topics.set(name, { createdMs, epoch, generation });
+        this.#topics.set(name, { clusterId, createdMs, epoch, generation });
         this.#generation = Math.max(this.#generation, generation);
       }
       for (const { id, topic, generation, origin, acknowledged } of content.sources) {
@@ -140,7 +140,9 @@ export class Positions {
    */
   reconcile(topic: string, life: TopicLife, stored: ReadonlyMap<string, StoredSource> | undefined): void {
     const before = this.#topics.get(topic);
-    const wasRestored = before?.createdMs === life.createdMs && before.epoch !== life.epoch;
+    // A topic that is newer than the snapshot is created again, and only the cluster's id tells that from a deletion.
+    const isOtherCluster = before?.clusterId !== undefined && before.clusterId !== life.clusterId;
+    const wasRestored = isOtherCluster || (before?.createdMs === life.createdMs && before.epoch !== life.epoch);
     const known = { ...life, generation: before?.generation ?? 0 };
     this.#topics.set(topic, known);
     for (const [id, position] of this.#positions) {

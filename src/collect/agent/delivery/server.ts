@@ -5,8 +5,10 @@ import type { LogboomClient } from '../../../client/index.js';
 import type { LaneWriter } from '../../sending/lane.js';
 import { defaultLimits, type ServerLimits } from './limits.js';
 
-/** A restore changes the epoch alone; a topic that is deleted and created again differs in both. */
+/** A restore changes the cluster and the epoch; a topic that is deleted and created again differs in time and epoch. */
 export interface TopicLife {
+  /** Missing in the state that release 0.2.0 stored. */
+  readonly clusterId?: string | undefined;
   readonly createdMs: number;
   readonly epoch: number;
 }
@@ -70,9 +72,14 @@ export function serverOf(client: LogboomClient): Server {
       const { entries, version, epoch, streamEpoch } = writer.saved;
       const { recordBytes, batchBytes, batchRecords, labels, checkpoints } = writer.limits;
       held.set(stream, { epoch, streamEpoch });
+      // It is asked last, so that a checkpoint that a restore has lost never comes with the id of the old cluster.
+      const { clusterId } = await client.cluster.describe({ ownView: true, signal }).catch((error: unknown) => {
+        writer.close();
+        throw error;
+      });
       return {
         stream,
-        life,
+        life: { ...life, clusterId },
         get topicTime() {
           return topicTime;
         },
