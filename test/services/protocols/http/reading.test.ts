@@ -37,6 +37,12 @@ it('takes the parameters that the OpenAPI file describes', () => {
   expect(described('/context')).toEqual(contextParameters.toSorted());
 });
 
+it('takes an empty token for none', async () => {
+  await fetch(urlOf('looped/records'), { method: 'POST', body: 'one\ntwo\n' });
+  expect(valuesOf(await pageOf('looped/records?page_token='))).toEqual(['one', 'two']);
+  expect(valuesOf(await pageOf('looped/records?last=1&page_token='))).toEqual(['two']);
+});
+
 it('gives every part of a record without loss', async () => {
   const { client } = served;
   await client.topics.create('whole');

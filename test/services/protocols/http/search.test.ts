@@ -51,6 +51,10 @@ beforeAll(async () => {
   expect((await checkedFetch(url, { method: 'POST', body: JSON.stringify(records) })).status).toBe(200);
 });
 
+it('takes an empty token for none', async () => {
+  expect(linesOf(await ask({ query: '{host="b"}', page_token: '', tail_token: '' }))).toEqual(['n=1', 'n=3']);
+});
+
 it('gives every part of a hit, and any bytes', async () => {
   const times = { since: '2026-01-01T00:00:02.000000007Z', until_unix_nanos: '1767225604000000007' };
   const page = await ask({ query: '{host="a"} | logfmt', ...times });

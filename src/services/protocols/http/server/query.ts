@@ -38,7 +38,8 @@ export class Query<Name extends string> {
   text(name: Name): string | undefined {
     const [value, second] = this.all(name);
     if (second !== undefined) throw badParameter(name, 'is given more than once');
-    return value;
+    // A loop over pages begins with an empty token.
+    return value === '' && name.endsWith('_token') ? undefined : value;
   }
 
   count(name: Name, max: number = Number.MAX_SAFE_INTEGER): number | undefined {
