@@ -100,13 +100,21 @@ export interface Literal {
 export interface Requirements {
   /** One of each group. */
   readonly literals: readonly (readonly Literal[])[];
-  /** Each as a label or as an attribute. */
+  /** Each as a label or as an attribute, unless OTLP's scope has it: see `QueryPipeline.mayMatch`. */
   readonly fields: readonly { readonly name: string; readonly value: string }[];
+}
+
+/** What an index knows of some records. Each answers false only if that is certain. */
+export interface IndexedRecords {
+  mayMeet(requirements: Requirements): boolean;
+  mayHaveAttribute(name: string): boolean;
 }
 
 /** The selector and the stages of a log query, compiled. */
 export interface QueryPipeline {
   readonly requirements: Requirements;
+  /** False only if none of the records passes. */
+  mayMatch(records: IndexedRecords): boolean;
   /**
    * What labels alone say of the records that have them: `none` passes, or `all` pass with their lines and labels unchanged and
    * without an error.

@@ -19,6 +19,8 @@ export type LabelFilter =
       readonly operator: Comparison;
       readonly value: number;
     }
+  /** `name = ip("10.0.0.0/8")` */
+  | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };
 
 /** `name="expression"` after `json` or `logfmt`; a bare name is its own expression. */
@@ -41,6 +43,8 @@ export type StageKind =
       readonly isNegated: boolean;
       readonly scope?: FilterScope;
       readonly values: readonly string[];
+      /** The alternatives that are written `ip("10.0.0.0/8")`. */
+      readonly networks?: readonly string[];
     }
   | { readonly type: 'json'; readonly extractions: readonly Extraction[] }
   | {

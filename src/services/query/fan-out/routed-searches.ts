@@ -78,7 +78,10 @@ export class RoutedSearches {
       } catch (error) {
         signal.throwIfAborted();
         // This node has compiled the query, so a node that cannot is of an earlier release.
-        const isOlder = isUnknownMethod(error) || isLogboomError(error, 'QUERY_INVALID');
+        const isOlder =
+          isUnknownMethod(error) ||
+          isLogboomError(error, 'QUERY_INVALID') ||
+          isLogboomError(error, 'QUERY_NOT_SUPPORTED');
         const isOfNode = isUnreachable(error) || isOlder || isLogboomError(error, 'QUEUE_FULL');
         if (!isOfNode) throw error;
         // A replica here that is a little behind catches up, which an older node never does.

@@ -7,6 +7,7 @@
 import { parser } from '@grafana/lezer-logql';
 import type { Tree } from '@lezer/common';
 import { invalidQuery } from '../common/errors.js';
+import { withoutMode } from '../common/loki-mode.js';
 import { syntaxError } from './syntax-error.js';
 import { type Token, tokenize } from './tokens.js';
 import { comparisons, keywords, listWords, stageWords } from './words.js';
@@ -30,7 +31,8 @@ const anyName = 'x';
 const beforeName = new Set([',', '=', '--strict', '--keep-empty', 'drop', 'keep', 'json', 'logfmt', 'unwrap']);
 const bareStages = new Set(['json', 'logfmt', 'unpack', 'decolorize']);
 
-export function syntaxTree(query: string): Node {
+export function syntaxTree(whole: string): Node {
+  const query = withoutMode(whole);
   const tokens = tokenize(query);
   if (tokens.length === 0) throw invalidQuery(query, 0, 'The query is empty. {} selects all records.');
   const standIns = withRangesFirst(standInsOf(tokens));

@@ -16,15 +16,14 @@ import { type Node, all, child, childAt, nanosOf, numberOf, stringOf } from './g
 
 /** @param node has the Selector and the PipelineExpr as its children */
 export function logQuery(query: string, node: Node): LogQuery {
-  const [ip] = all(node, 'Ip');
-  if (ip) {
-    const problem = 'ip() is not supported. Match addresses as text or with a regular expression.';
-    throw invalidQuery(query, ip.token.position, problem, 'QUERY_NOT_SUPPORTED');
-  }
   for (const { token } of all(node, 'Matcher').flatMap((each) => all(each, 'String'))) {
     if (token.kind !== 'string' || token.scope === undefined) continue;
     const problem = `${token.scope} belongs to a line filter, and this compares a label. Remove the word.`;
     throw invalidQuery(query, token.position, problem);
+  }
+  for (const { token } of all(node, 'Selector', 'DropLabels', 'KeepLabels').flatMap((each) => all(each, 'String'))) {
+    if (token.kind === 'string' && token.isIp)
+      throw invalidQuery(query, token.position, 'ip() belongs in a filter, such as | name != ip("10.0.0.0/8").');
   }
   return {
     type: 'log',
@@ -33,7 +32,7 @@ export function logQuery(query: string, node: Node): LogQuery {
       .map((each) => ({ ...matcher(each), position: each.token.position })),
     stages: all(child(node, 'PipelineExpr'), 'PipelineStage').flatMap((each): Stage[] => {
       const stage = childAt(each, -1);
-      if (stage.name === 'LineFilters') return lineFilters(stage);
+      if (stage.name === 'LineFilters') return lineFilters(query, stage);
       return [{ ...pipeStage(query, stage), position: stage.token.position }];
     }),
   };
@@ -47,13 +46,22 @@ function matcher(node: Node): Matcher {
   };
 }
 
-function lineFilters(node: Node): Stage[] {
-  const filters: { operator: string; position: number; values: string[]; scope?: FilterScope }[] = [];
-  for (const part of all(node, 'Filter', 'String')) {
+function lineFilters(query: string, node: Node): Stage[] {
+  const filters: { operator: string; position: number; values: string[]; networks?: string[]; scope?: FilterScope }[] =
+    [];
+  const parts = all(node, 'Filter', 'Ip', 'String');
+  for (const [index, part] of parts.entries()) {
     const filter = filters.at(-1);
-    if (filter && part.token.kind === 'string' && part.token.scope) filter.scope = part.token.scope;
-    if (part.name === 'String') filter?.values.push(stringOf(part));
-    else filters.push({ operator: part.token.text, position: part.token.position, values: [] });
+    const { token } = part;
+    if (filter === undefined || part.name === 'Filter') {
+      filters.push({ operator: token.text, position: token.position, values: [] });
+    } else if (token.kind === 'string') {
+      if (token.scope) filter.scope = token.scope;
+      const isIp = token.isIp ?? parts[index - 1]?.name === 'Ip';
+      if (isIp && !filter.operator.endsWith('='))
+        throw invalidQuery(query, filter.position, `ip() follows |= or !=, not ${filter.operator}.`);
+      (isIp ? (filter.networks ??= []) : filter.values).push(token.value);
+    }
   }
   return filters.map(({ operator, ...rest }) => ({
     type: 'line-filter',
@@ -124,9 +132,12 @@ export function labelFilter(node: Node): LabelFilter {
     return { type: child(node, 'Or') ? 'or' : 'and', left: labelFilter(first), right: labelFilter(childAt(node, -1)) };
   }
   if (first.name === 'LabelFilter' || first.name === 'UnitFilter') return labelFilter(first);
-  if (first.name === 'Matcher') return { type: 'text', ...matcher(first) };
+  const last = childAt(first, -1);
+  const isIp = first.name === 'IpLabelFilter' || (last.token.kind === 'string' && last.token.isIp === true);
+  if (first.name === 'Matcher' && !isIp) return { type: 'text', ...matcher(first) };
   const name = first.token.text;
   const { text } = childAt(first, 1).token;
+  if (isIp) return { type: 'ip', name, isNegated: text === '!=', network: stringOf(last) };
   const operator = (text === '=' ? '==' : text) as Comparison;
   const value = childAt(first, 2);
   if (value.name === 'Duration') return { type: 'duration', name, operator, value: Number(nanosOf(value)) / 1e9 };

@@ -14,9 +14,8 @@ import type {
 } from '../common/syntax.js';
 import { type Node, all, child, childAt, nanosOf, numberOf, stringOf, syntaxTree } from './grammar.js';
 import { labelFilter, logQuery } from './log-query.js';
+import { precedence } from './words.js';
 
-/** From the loosest to the tightest. */
-const precedence = [['or'], ['and', 'unless'], ['==', '!=', '>', '>=', '<', '<='], ['+', '-'], ['*', '/', '%'], ['^']];
 const setOperators = precedence.slice(0, 2).flat();
 const countingOperations = ['count_over_time', 'bytes_over_time', 'bytes_rate'];
 const optionalUnwrapOperations = ['rate', 'absent_over_time'];

@@ -8,7 +8,7 @@ const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
 export type Token = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word' | 'symbol' }
-  | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope }
+  | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope; readonly isIp?: true }
   | { readonly kind: 'number' | 'bytes'; readonly value: number }
   | { readonly kind: 'duration'; readonly value: bigint }
 );
@@ -57,6 +57,7 @@ export function tokenize(query: string): Token[] {
     }
     const scope = token.kind === 'string' ? takeScope(tokens) : undefined;
     tokens.push(token.kind === 'string' && scope ? { ...token, scope } : token);
+    if (token.text === ')') foldIp(tokens);
     position += token.text.length;
   }
   return tokens;
@@ -68,6 +69,13 @@ function takeScope(tokens: Token[]): FilterScope | undefined {
   if ((word !== 'anywhere' && word !== 'decoded') || !/^[|!][=~>]$/.test(tokens.at(-2)?.text ?? '')) return undefined;
   tokens.pop();
   return word;
+}
+
+/** The grammar refuses `ip("network")` in some chains of line filters, and takes a string in all of them. */
+function foldIp(tokens: Token[]): void {
+  const [before, ip, open, network] = tokens.slice(-5);
+  const isIt = /^(?:[|!]=|or)$/i.test(before?.text ?? '') && ip?.text.toLowerCase() === 'ip' && open?.text === '(';
+  if (isIt && network?.kind === 'string') tokens.splice(-4, 4, { ...network, position: ip.position, isIp: true });
 }
 
 function matchAt(pattern: RegExp, query: string, position: number): string | undefined {

@@ -5,6 +5,15 @@ function setOf(words: string): ReadonlySet<string> {
 }
 
 export const comparisons = setOf('= == != =~ !~ < <= > >=');
+/** Binary operators, from the loosest to the tightest. */
+export const precedence: readonly (readonly string[])[] = [
+  ['or'],
+  ['and', 'unless'],
+  ['==', '!=', '>', '>=', '<', '<='],
+  ['+', '-'],
+  ['*', '/', '%'],
+  ['^'],
+];
 export const stageWords = setOf(
   'json logfmt unpack pattern regexp unwrap label_format line_format decolorize drop keep',
 );

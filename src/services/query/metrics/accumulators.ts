@@ -18,8 +18,11 @@ export interface Accumulator<State = unknown> {
   save(state: State): unknown;
   load(saved: never): State;
   /** @param states of one series, ascending by time */
-  slider(states: readonly State[]): Slider;
+  slider(states: readonly State[]): WindowSlider;
 }
+
+/** A `Slider` that is also told the time at which the window ends. */
+export type WindowSlider = (from: number, to: number, endNanos: bigint) => number;
 
 /** JSON has no infinities and no NaN. */
 type SavedNumber = number | string;
@@ -158,22 +161,40 @@ function quantile(parameter: number): Accumulator<number[]> {
 
 /** Consecutive samples of a counter. */
 interface Run {
-  readonly first: number;
-  readonly last: number;
+  readonly first: Point;
+  readonly last: Point;
+  readonly count: number;
   /** The sum of the values that it had before it was reset. */
   readonly lost: number;
 }
 
 function joinRuns(a: Run, b: Run): Run {
-  return { first: a.first, last: b.last, lost: a.lost + (b.first < a.last ? a.last : 0) + b.lost };
+  const lost = a.lost + (b.first.value < a.last.value ? a.last.value : 0) + b.lost;
+  return { first: a.first, last: b.last, count: a.count + b.count, lost };
+}
+
+/**
+ * The samples span less than their window, so their slope is continued towards each edge. Where a further sample was due before
+ * the edge, the series begins or ends there, and half an interval is added instead. A counter is never continued below zero.
+ */
+function increaseOver({ first, last, count, lost }: Run, startNanos: bigint, endNanos: bigint): number {
+  const increase = last.value - first.value + lost;
+  const span = Number(last.nanos - first.nanos);
+  if (span === 0) return increase;
+  const interval = span / (count - 1);
+  const reach = (gap: bigint): number => (Number(gap) < 1.1 * interval ? Number(gap) : interval / 2);
+  const sinceZero = increase > 0 && first.value >= 0 ? (span * first.value) / increase : Infinity;
+  return (
+    (increase * (Math.min(reach(first.nanos - startNanos), sinceZero) + span + reach(endNanos - last.nanos))) / span
+  );
 }
 
 /** Keeps every sample: a reset shows only between neighbours, and those may come from different partial results. */
-function counter(seconds: number): Accumulator<Point[]> {
+function counter(rangeNanos: bigint): Accumulator<Point[]> {
   const runOf = (points: readonly Point[]): Run =>
     points
       .toSorted(comparePoints)
-      .map(({ value }) => ({ first: value, last: value, lost: 0 }))
+      .map((point) => ({ first: point, last: point, count: 1, lost: 0 }))
       .reduce(joinRuns);
   return {
     bytes: (points) => pointBytes * points.length,
@@ -183,10 +204,8 @@ function counter(seconds: number): Accumulator<Point[]> {
     load: (saved: SavedPoint[]) => saved.map(loadPoint),
     slider(states) {
       const window = slidingMerge(states.map(runOf), joinRuns);
-      return (from, to) => {
-        const { first, last, lost } = window(from, to);
-        return (last - first + lost) / seconds;
-      };
+      const seconds = Number(rangeNanos) / 1e9;
+      return (from, to, endNanos) => increaseOver(window(from, to), endNanos - rangeNanos, endNanos) / seconds;
     },
   };
 }
@@ -223,6 +242,6 @@ export function accumulatorOf(leaf: RangeAggregation): Accumulator {
     case 'quantile_over_time':
       return quantile(leaf.parameter ?? NaN);
     case 'rate_counter':
-      return counter(seconds);
+      return counter(leaf.rangeNanos);
   }
 }

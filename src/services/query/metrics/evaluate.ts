@@ -1,5 +1,6 @@
 /** Evaluates a metric query, step by step, from the partial results of its range aggregations. */
 import { assert } from '../../../lib/base/assert.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { compilationOf } from '../pipeline/stage.js';
@@ -33,12 +34,12 @@ const sampleBytes = 16;
 const fullLeavesMax = 2;
 
 /** Undefined for a query that gives a vector. */
-export function scalarOf(query: MetricQuery): number | undefined {
+export function scalarOf(query: MetricQuery, asLoki = false): number | undefined {
   if (query.type === 'literal') return query.value;
   if (query.type !== 'binary') return undefined;
-  const right = scalarOf(query.right);
-  const left = right === undefined ? undefined : scalarOf(query.left);
-  return left === undefined || right === undefined ? undefined : scalarOperator(query.operator)(left, right);
+  const right = scalarOf(query.right, asLoki);
+  const left = right === undefined ? undefined : scalarOf(query.left, asLoki);
+  return left === undefined || right === undefined ? undefined : scalarOperator(query.operator, asLoki)(left, right);
 }
 
 /**
@@ -92,6 +93,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
 
 function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
   const compilation = compilationOf(text);
+  const asLoki = isLokiMode(text);
   let leaves = 0;
   let leafBytes = 0;
   const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
@@ -121,13 +123,14 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
       case 'label-replace':
         return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));
       case 'binary': {
-        const [left, right] = [scalarOf(query.left), scalarOf(query.right)];
-        if (left !== undefined && right !== undefined) return constant(scalarOperator(query.operator)(left, right));
-        if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left'));
-        if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right'));
+        const [left, right] = [scalarOf(query.left, asLoki), scalarOf(query.right, asLoki)];
+        if (left !== undefined && right !== undefined)
+          return constant(scalarOperator(query.operator, asLoki)(left, right));
+        if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left', asLoki));
+        if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right', asLoki));
         const [leftAt, rightAt] = [visit(query.left), visit(query.right)];
         // It makes label sets for the left, the right and the result.
-        const apply = compileMatching(query, interning(limits, 3));
+        const apply = compileMatching(query, interning(limits, 3), asLoki);
         return (step) => apply(leftAt(step), rightAt(step));
       }
     }

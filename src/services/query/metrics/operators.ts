@@ -27,14 +27,19 @@ const comparisons: Record<Comparison, (a: number, b: number) => boolean> = {
 };
 
 /** Not for `and`, `or` and `unless`. A comparison gives 1 or 0. */
-export function scalarOperator(operator: Operator): (a: number, b: number) => number {
+export function scalarOperator(operator: Operator, isLokiMode: boolean): (a: number, b: number) => number {
+  // An infinity would set off an alert on a ratio that Loki leaves alone.
+  if (isLokiMode && operator === '/') return (a, b) => (b === 0 ? NaN : a / b);
   const compare = comparisons[operator as Comparison];
   return arithmetic[operator] ?? ((a, b) => Number(compare(a, b)));
 }
 
 /** A comparison without `bool` is a filter: it gives `kept` or nothing. */
-function sampleOperator(query: BinaryOperation): (a: number, b: number, kept: number) => number | undefined {
-  const apply = scalarOperator(query.operator);
+function sampleOperator(
+  query: BinaryOperation,
+  isLokiMode: boolean,
+): (a: number, b: number, kept: number) => number | undefined {
+  const apply = scalarOperator(query.operator, isLokiMode);
   if (query.returnsBool || query.operator in arithmetic) return apply;
   return (a, b, kept) => (apply(a, b) === 1 ? kept : undefined);
 }
@@ -43,8 +48,9 @@ export function compileWithScalar(
   query: BinaryOperation,
   scalar: number,
   side: 'left' | 'right',
+  isLokiMode: boolean,
 ): (vector: Vector) => Vector {
-  const apply = sampleOperator(query);
+  const apply = sampleOperator(query, isLokiMode);
   return (vector) => {
     const result: Sample[] = [];
     for (const { labels, value: own } of vector) {
@@ -63,6 +69,7 @@ export function compileWithScalar(
 export function compileMatching(
   query: BinaryOperation,
   intern: (labels: LabelSet) => LabelSet,
+  isLokiMode: boolean,
 ): (left: Vector, right: Vector) => Vector {
   const { operator, matching } = query;
   const grouping = { mode: matching?.mode === 'on' ? 'by' : 'without', names: matching?.names ?? [] } as const;
@@ -75,7 +82,7 @@ export function compileMatching(
   if (operator === 'unless') return (left, right) => select(left, right, false);
   if (operator === 'or') return (left, right) => [...left, ...select(right, left, false)];
 
-  const apply = sampleOperator(query);
+  const apply = sampleOperator(query, isLokiMode);
   const group = matching?.group;
   const isSwapped = group?.side === 'right';
   const copiedOf = remembered((one) => {

@@ -1,11 +1,11 @@
 /** The values of a range aggregation at each step, from its partial result. */
 import type { Steps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
+import type { WindowSlider } from './accumulators.js';
 import { compareLabelSets, labelSetOf } from './label-sets.js';
 import type { LabelSet, Pair } from './label-sets.js';
 import { tooManySamples } from './sample-table.js';
 import type { SampleLimits, SampleTable } from './sample-table.js';
-import type { Slider } from './sliding.js';
 import { firstStepOf, lastStepOf } from './windows.js';
 
 export interface Sample {
@@ -23,7 +23,7 @@ interface Cursor {
   readonly labels: LabelSet;
   /** Of its intervals, ascending. */
   readonly keys: readonly number[];
-  readonly slider: Slider;
+  readonly slider: WindowSlider;
   /** The intervals in the window. */
   from: number;
   to: number;
@@ -58,10 +58,11 @@ export function rangeEvaluator(
   const evaluate: Evaluator = (step) => {
     const cursors = due.get(step) ?? [];
     due.delete(step);
+    const endNanos = steps.firstNanos + BigInt(step) * steps.stepNanos - leaf.offsetNanos;
     return cursors.map((cursor) => {
       const { keys } = cursor;
       while (cursor.to < keys.length && firstStepOf(keys[cursor.to] ?? 0, steps) <= step) cursor.to += 1;
-      const value = cursor.slider(cursor.from, cursor.to);
+      const value = cursor.slider(cursor.from, cursor.to, endNanos);
       while (cursor.from < keys.length && lastStepOf(keys[cursor.from] ?? 0, steps) <= step) cursor.from += 1;
       const next = keys[cursor.from];
       if (next !== undefined) schedule(cursor, Math.max(step + 1, firstStepOf(next, steps)));

@@ -1,10 +1,13 @@
 /** Turns the records that pass the pipeline of a range aggregation into a partial result. */
 import { LogboomError } from '../../../lib/base/errors.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
 import type { Entry, RecordView, SourceCount, TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { ImpliedNames } from '../pipeline/implied.js';
+import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { checkLength } from '../pipeline/plain-entry.js';
 import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
@@ -17,6 +20,7 @@ import { intervalAt, timeOfLeaf } from './windows.js';
 import type { Interval } from './windows.js';
 
 const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
+const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
 
 const conversions: Record<Unwrap['conversion'], { parse: (text: string) => number | undefined; noun: string }> = {
   number: { parse: parseNumber, noun: 'a number' },
@@ -44,6 +48,7 @@ export class SampleCollector {
   readonly #table: SampleTable;
   readonly #countsBytes: boolean;
   readonly #mayFail: boolean;
+  readonly #implied: ImpliedNames;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
   /** Of the last record. The next one is nearly always in it too. */
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
@@ -63,7 +68,11 @@ export class SampleCollector {
     this.#shard = shard;
     this.#table = new SampleTable(range, limits);
     this.#countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
-    this.#mayFail = range.log.stages.some((stage) => !stagesWithoutErrors.includes(stage.type));
+    // Loki runs no parser for a total that needs none of its fields, so a line that does not parse is counted there.
+    const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
+    const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
+    this.#mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
+    this.#implied = new ImpliedNames(text);
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
 
@@ -74,7 +83,7 @@ export class SampleCollector {
     let value: number | undefined = this.#countsBytes ? entry.lineBytes() : 1;
     if (unwrap !== undefined) value = this.#unwrapped(entry, unwrap);
     if (value === undefined) return;
-    if (this.#mayFail && entry.label(errorLabel) !== '') {
+    if (this.#mayFail && entry.label(errorLabel) !== '' && entry.label(errorDetailsLabel) !== partlyRead.details) {
       const advice = `Add | ${errorLabel}="" to skip such records, or | drop ${errorLabel} to count them.`;
       throw this.#failure(entry, entry.label(errorLabel), entry.label(errorDetailsLabel), advice);
     }
@@ -88,16 +97,21 @@ export class SampleCollector {
     if (interval.key === undefined) return true;
     if (this.#leaf.unwrap !== undefined || this.#grouping.mode === 'without') return false;
     const isNoAttribute = (name: string): boolean => name !== detectedLevelLabel && !mayHaveAttribute(name);
-    return this.#grouping.names.every(
-      (name) => source.labels.has(name) || (isNoAttribute(name) && isNoAttribute(name.replace(/_extracted$/, ''))),
-    );
+    const isOfSource = (name: string): boolean =>
+      isNoAttribute(name) &&
+      isNoAttribute(name.replace(/_extracted$/, '')) &&
+      this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined;
+    return this.#grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
   }
 
   /** Only after `canCount`. */
   count(source: SourceCount): void {
     const { key } = this.#intervalAt(source.minNanos);
     if (key === undefined || source.records === 0) return;
-    const row = this.#rowBy({ label: (name) => source.labels.get(name) ?? '' });
+    const { labels } = source;
+    const row = this.#rowBy({
+      label: (name) => labels.get(name) ?? this.#implied.ofSource(labels, name, () => false) ?? '',
+    });
     this.#table.add(row, key, this.#countsBytes ? source.bytes : source.records);
   }
 

@@ -29,6 +29,10 @@ class FormatLayer extends Layer {
     );
   }
 
+  override yields(name: string): boolean {
+    return !this.changes.has(name) && this.input.yields(name);
+  }
+
   override fields(): Fields {
     const fields = addFailure(this.input.fields(), this.failure);
     for (const [name, value] of this.changes) {

@@ -1,7 +1,8 @@
-/** `| json`, `| json name="a.b[0]"` and `| unpack`. A line that is not valid JSON gives no label. */
+/** `| json`, `| json name="a.b[0]"` and `| unpack`. `json` takes the fields before a mistake, such as a cut. */
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { invalidQuery } from '../common/errors.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { Line } from './needle.js';
@@ -13,17 +14,25 @@ const nestingMax = 200;
 const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
 const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
+/** A metric query uses such a line. */
+export const partlyRead: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON to its end' };
+
+interface Leniency {
+  readonly allowsArray?: boolean;
+  /** Text may follow the object. */
+  readonly allowsRest?: boolean;
+}
 
 /** Calls `read` with the scanner at the start of the line. */
-function scan(scanner: JsonScanner, line: Line, allowsArray: boolean, read: () => void): Failure | undefined {
+function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Leniency): Failure | undefined {
   const { bytes, end } = line;
   scanner.reset(bytes, textStart(line), end);
   // Plain text is told by its first character, because an exception costs more than a line of JSON.
   const first = scanner.isAtEnd() ? 0 : bytes[scanner.position];
-  if (first !== 0x7b && !(allowsArray && first === 0x5b)) return notAnObject;
+  if (first !== 0x7b && !(leniency?.allowsArray === true && first === 0x5b)) return notAnObject;
   try {
     read();
-    scanner.finish();
+    if (leniency?.allowsRest !== true) scanner.finish();
     return undefined;
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
@@ -32,16 +41,20 @@ function scan(scanner: JsonScanner, line: Line, allowsArray: boolean, read: () =
 }
 
 /** All strings, numbers and booleans outside arrays, under their keys joined by `_`. */
-export function jsonParser(): Parser {
+export function jsonParser({ text }: Place): Parser {
+  const leniency = { allowsRest: isLokiMode(text) };
   const fields = new JsonFields(nestingMax);
   const readFields = (): void => fields.read();
   let count = 0;
   return {
     canFail: true,
     read(line) {
-      const failure = scan(fields.scanner, line, false, readFields);
-      count = failure === undefined ? fields.count : 0;
-      return failure;
+      const failure = scan(fields.scanner, line, readFields, leniency);
+      count = failure === undefined || failure === invalidJson ? fields.count : 0;
+      if (failure !== invalidJson || count === 0) return failure;
+      // A number at the very end may have lost digits.
+      if (fields.valueBytes(count - 1) === line.bytes && fields.valueEnd(count - 1) === line.end) count -= 1;
+      return count === 0 ? failure : partlyRead;
     },
     count: () => count,
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
@@ -70,6 +83,8 @@ export function jsonExtractor(extractions: readonly Extraction[], place: Place):
   const root = pathTree(extractions.map(({ expression }) => parsePath(expression, place)));
   const scanner = new JsonScanner(nestingMax);
   const values = names.map(() => '');
+  const leniency = { allowsArray: root.items.size > 0, allowsRest: isLokiMode(place.text) };
+  let lineEnd = 0;
 
   function visit(node: PathNode | undefined): void {
     if (node === undefined) return void scanner.readValue();
@@ -80,7 +95,8 @@ export function jsonExtractor(extractions: readonly Extraction[], place: Place):
       scanner.enterArray();
       for (let index = 0; scanner.nextItem(); index += 1) visit(node.items.get(index));
     } else scanner.readValue();
-    if (kind === 'null') return;
+    // A number at the very end may have lost digits.
+    if (kind === 'null' || (kind === 'number' && scanner.position === lineEnd)) return;
     let text: string | undefined;
     for (const target of node.targets)
       values[target] ||= text ??=
@@ -93,7 +109,9 @@ export function jsonExtractor(extractions: readonly Extraction[], place: Place):
     canFail: true,
     read(line) {
       values.fill('');
-      const failure = scan(scanner, line, root.items.size > 0, visitRoot);
+      lineEnd = line.end;
+      const failure = scan(scanner, line, visitRoot, leniency);
+      if (failure === invalidJson && values.some((value) => value !== '')) return partlyRead;
       if (failure !== undefined) values.fill('');
       return failure;
     },
@@ -170,7 +188,7 @@ export function unpackParser(): Parser {
     read(line) {
       fields = [];
       entry = undefined;
-      const failure = scan(scanner, line, false, readObject);
+      const failure = scan(scanner, line, readObject);
       if (failure !== undefined) entry = undefined;
       return failure;
     },

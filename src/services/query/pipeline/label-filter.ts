@@ -1,6 +1,8 @@
 /** `| status >= 500 and method = "GET"`. */
 import type { Requirements } from '../common/records.js';
+import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
+import { compileIp } from './ip.js';
 import { both, compileMatcher, equalitiesOf } from './matcher.js';
 import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
 import { addFailure, compilationOf, failureLabel, isErrorLabel, Layer } from './stage.js';
@@ -91,12 +93,32 @@ function compileCondition(filter: LabelFilter, place: Place): Condition {
         canFail: false,
       };
     }
+    case 'ip':
+      return compileIpCondition(filter, place);
     case 'and':
     case 'or':
       return combine(filter.type, compileCondition(filter.left, place), compileCondition(filter.right, place));
     default:
       return compileComparison(filter);
   }
+}
+
+/** The value may have more than the address, such as a port. A record without the label passes neither operator. */
+function compileIpCondition(
+  { name, isNegated, network }: LabelFilter & { readonly type: 'ip' },
+  place: Place,
+): Condition {
+  const test = compileIp(network, place);
+  const passes = (value: string): boolean => value !== '' && test.testLine(textOfField(value)) !== isNegated;
+  return {
+    holds: (subject) => passes(subject.label(name)),
+    judge(known) {
+      const value = known(name);
+      if (value === undefined) return 'some';
+      return passes(value) ? 'all' : 'none';
+    },
+    canFail: false,
+  };
 }
 
 function combine(operator: 'and' | 'or', left: Condition, right: Condition): Condition {

@@ -1,9 +1,10 @@
-/** `|= "text"`, `|~ "regexp"`, `|> "pattern"` and their negations. */
+/** `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { FieldKind } from '../common/searched-text.js';
 import { isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
+import { compileIp } from './ip.js';
 import type { Line } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
@@ -20,8 +21,11 @@ export interface LineTest {
 }
 
 export function compileLineFilter(filter: LineFilter, place: Place, input: View): CompiledStage {
-  const { kind, values, isNegated, scope } = filter;
-  const tests = values.map((value) => compileTest(kind, value, place));
+  const { kind, values, networks = [], isNegated, scope } = filter;
+  const tests = [
+    ...values.map((value) => compileTest(kind, value, place)),
+    ...networks.map((network) => compileIp(network, place)),
+  ];
   if (tests.some((test) => test.matchesEverything))
     return { enter: () => !isNegated, judge: () => (isNegated ? 'none' : 'all') };
   if (scope !== undefined) return compileWideFilter(filter, tests, input);

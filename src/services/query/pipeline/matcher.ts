@@ -2,6 +2,7 @@
 import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
+import { isDerived } from './implied.js';
 import { compileRegexp } from './regexp.js';
 import type { Known, Place, Verdict } from './stage.js';
 import { isErrorLabel } from './stage.js';
@@ -52,7 +53,7 @@ function wholeMatch(source: string, place: Place): (value: string) => boolean {
 /** What a record that it matches has stored. */
 export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
   const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
-  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name);
+  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name) && !isDerived(name);
   return isEquality && isStored ? [{ name, value }] : [];
 }
 

@@ -1,11 +1,10 @@
 /** What the stages that take labels from the line have in common. */
 import { labelName } from '../common/records.js';
 import { detectedLevelLabel } from './detected-level.js';
+import type { ImpliedNames } from './implied.js';
 import type { Line } from './needle.js';
 import type { CompiledStage, Failure, Fields, View } from './stage.js';
-import { addFailure, failureLabel, isErrorLabel, Layer } from './stage.js';
-
-const suffix = '_extracted';
+import { addFailure, extractedSuffix as suffix, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
 
 /** Reads one line at a time into numbered fields. A name may occur twice. */
 export interface Parser {
@@ -28,14 +27,14 @@ export function textStart({ bytes, start, end }: Line): number {
   return isMarked ? start + 3 : start;
 }
 
-export function parserStage(parser: Parser, input: View): CompiledStage {
-  const output = new ParserLayer(parser, input);
+export function parserStage(parser: Parser, input: View, implied: ImpliedNames): CompiledStage {
+  const output = new ParserLayer(parser, input, implied);
   const maySet = (name: string): boolean => (isErrorLabel(name) ? parser.canFail : mayGive(parser, name));
   return {
     output,
     enter: () => output.forget(),
     judge: () => 'some',
-    // A parser never replaces a value.
+    // A parser replaces no value that is known.
     knownAfter: (known) => (name) => {
       const value = known(name);
       return maySet(name) && (value === '' || isErrorLabel(name)) ? undefined : value;
@@ -51,11 +50,13 @@ function mayGive(parser: Parser, name: string): boolean {
 
 class ParserLayer extends Layer {
   readonly #parser: Parser;
+  readonly #implied: ImpliedNames;
   #isRead = false;
   #failure: Failure | undefined;
 
-  constructor(parser: Parser, input: View) {
+  constructor(parser: Parser, input: View, implied: ImpliedNames) {
     super(input);
+    this.#implied = implied;
     this.#parser = parser;
   }
 
@@ -80,7 +81,17 @@ class ParserLayer extends Layer {
     const parser = this.#parser;
     if (isErrorLabel(name)) return parser.canFail ? failureLabel(this.input, name, this.#read) : this.input.label(name);
     const before = this.input.label(name);
-    if (before !== '' || !mayGive(parser, name)) return before;
+    if (before !== '' && !this.input.yields(name)) return before;
+    return this.#valueOf(name) || before;
+  }
+
+  override yields(name: string): boolean {
+    return this.input.yields(name) && this.#valueOf(name) === '';
+  }
+
+  #valueOf(name: string): string {
+    const parser = this.#parser;
+    if (!mayGive(parser, name)) return '';
     const isPlain = !name.endsWith(suffix);
     if (isPlain && this.#isTaken(name)) return '';
     this.#read();
@@ -97,9 +108,12 @@ class ParserLayer extends Layer {
     const { labels, attributes, parsed } = fields;
     for (let index = 0, count = this.#parser.count(); index < count; index += 1) {
       const name = this.#nameOf(index);
-      if (parsed.has(name) || labels.has(name) || attributes.has(name)) continue;
+      const isThere = labels.has(name) || attributes.has(name);
+      if (parsed.has(name) || (isThere && !this.input.yields(name))) continue;
       const value = this.#parser.value(index);
-      if (value !== '') parsed.set(name, value);
+      if (value === '') continue;
+      if (isThere) removeField(fields, name);
+      parsed.set(name, value);
     }
     return fields;
   }
@@ -112,9 +126,9 @@ class ParserLayer extends Layer {
   /** By the stored record, even where a stage has dropped the label. */
   #isTaken(name: string): boolean {
     const record = this.record();
-    return (
-      name === detectedLevelLabel || isErrorLabel(name) || record.labels.has(name) || record.attributes().has(name)
-    );
+    if (name === detectedLevelLabel || isErrorLabel(name)) return true;
+    if (record.labels.has(name) || record.attributes().has(name)) return true;
+    return this.#implied.isFirm(name) && this.#implied.of(record, name) !== '';
   }
 }
 

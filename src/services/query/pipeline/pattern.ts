@@ -1,5 +1,6 @@
 /** Patterns such as `<ip> - <_> "<method> <path>"`: the `pattern` parser, and the line filter `|>`. */
 import { invalidQuery } from '../common/errors.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import type { Literal } from '../common/records.js';
 import type { Line } from './needle.js';
 import { literalOf, Needle } from './needle.js';
@@ -67,7 +68,7 @@ export function patternParser(expression: string, place: Place): Parser {
   };
 }
 
-/** It must match the whole line, and `<_>` stands for any text. */
+/** It must match the whole line, and `<_>` stands for any text: in Loki mode, for one byte at least. */
 export function compilePatternFilter(
   expression: string,
   place: Place,
@@ -78,23 +79,24 @@ export function compilePatternFilter(
     throw invalidPattern(place, `of a line filter cannot name a capture. Write <_> for <${named}>.`);
   const [prefix, ...inner] = literals.map((literal) => new Needle(literal)) as [Needle, ...Needle[]];
   const suffix = inner.pop();
+  const gap = isLokiMode(place.text) ? 1 : 0;
   return {
     testLine({ bytes, start, end }) {
       if (!prefix.isAt(bytes, start, end)) return false;
       let at = start + prefix.length;
       if (suffix === undefined) return at === end;
       for (const needle of inner) {
-        const found = needle.find(bytes, at, end);
+        const found = at + gap > end ? -1 : needle.find(bytes, at + gap, end);
         if (found < 0) return false;
         at = found + needle.length;
       }
-      return end - suffix.length >= at && suffix.isAt(bytes, end - suffix.length, end);
+      return end - suffix.length >= at + gap && suffix.isAt(bytes, end - suffix.length, end);
     },
     required: literals
       .filter(({ bytes }) => bytes.length > 0)
       .sort((a, b) => b.bytes.length - a.bytes.length)
       .slice(0, 4)
       .map((literal) => [literal]),
-    matchesEverything: expression === '<_>',
+    matchesEverything: expression === '<_>' && gap === 0,
   };
 }

@@ -1,15 +1,18 @@
 /** Compiles the selector and the stages of a log query. */
-import type { Entry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
+import type { Entry, IndexedRecords, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
+import { topicLabel } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
 import { compileLabelFormat, compileLineFormat } from './format.js';
+import { ImpliedNames, scopeAttributeOf } from './implied.js';
 import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
 import { logfmtParser } from './logfmt.js';
 import { both } from './matcher.js';
+import type { Parser } from './parser.js';
 import { parserStage } from './parser.js';
 import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
@@ -29,17 +32,26 @@ export function compilePipeline(text: string, log: LogQuery, query = compilation
   return new CompiledPipeline(query, log);
 }
 
+const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'pattern', 'unpack'];
+
 class CompiledPipeline implements QueryPipeline {
   readonly requirements: Requirements;
-  readonly #stored = new StoredView();
+  /** For each required field, what a record has in which OTLP's scope gives that field. */
+  readonly #scoped: readonly { readonly name: string; readonly requirements: Requirements }[];
+  readonly #implied: ImpliedNames;
+  readonly #hasParser: boolean;
+  readonly #stored: StoredView;
   readonly #stages: CompiledStage[];
   readonly #entry: Entry;
 
   constructor(query: Compilation, { selector, stages }: LogQuery) {
+    this.#implied = new ImpliedNames(query.text, selector);
+    this.#hasParser = stages.some((stage) => parserTypes.includes(stage.type));
+    this.#stored = new StoredView(this.#implied);
     let view: View = this.#stored;
     this.#stages = [compileSelector(selector, query, view)];
     for (const stage of stages) {
-      const compiled = compileStage(stage, { ...query, position: stage.position }, view);
+      const compiled = compileStage(stage, { ...query, position: stage.position }, view, this.#implied);
       this.#stages.push(compiled);
       view = compiled.output ?? view;
     }
@@ -48,12 +60,27 @@ class CompiledPipeline implements QueryPipeline {
       literals: before(this.#stages, (stage) => stage.changesLine).flatMap(({ literals = [] }) => literals),
       fields: before(this.#stages, (stage) => stage.setsLabels).flatMap(({ equalities = [] }) => equalities),
     };
+    const { literals, fields } = this.requirements;
+    this.#scoped = fields.flatMap(({ name: plain, value }) => {
+      const name = plain === topicLabel ? undefined : scopeAttributeOf(plain);
+      return name === undefined ? [] : [{ name, requirements: { literals, fields: [{ name, value }] } }];
+    });
+  }
+
+  mayMatch(records: IndexedRecords): boolean {
+    if (records.mayMeet(this.requirements)) return true;
+    return this.#scoped.some(
+      ({ name, requirements }) => records.mayMeet(requirements) && records.mayHaveAttribute(name),
+    );
   }
 
   judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): Verdict {
     let known: Known = (name) => {
       if (isErrorLabel(name)) return '';
-      return labels.get(name) ?? (name === detectedLevelLabel || mayHaveAttribute(name) ? undefined : '');
+      const stored = labels.get(name);
+      if (stored !== undefined || name === detectedLevelLabel || mayHaveAttribute(name)) return stored;
+      const implied = this.#implied.ofSource(labels, name, mayHaveAttribute);
+      return implied !== '' && this.#hasParser && !this.#implied.isFirm(name) ? undefined : implied;
     };
     // A stored label with the name of an error is hidden, which is a change.
     let verdict: Verdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
@@ -77,22 +104,23 @@ function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolea
   return end < 0 ? stages : stages.slice(0, end);
 }
 
-function compileStage(stage: Stage, place: Place, input: View): CompiledStage {
+function compileStage(stage: Stage, place: Place, input: View, implied: ImpliedNames): CompiledStage {
+  const parsing = (parser: Parser): CompiledStage => parserStage(parser, input, implied);
   switch (stage.type) {
     case 'line-filter':
       return compileLineFilter(stage, place, input);
     case 'label-filter':
       return compileLabelFilterStage(stage.filter, place, input);
     case 'json':
-      return parserStage(stage.extractions.length > 0 ? jsonExtractor(stage.extractions, place) : jsonParser(), input);
+      return parsing(stage.extractions.length > 0 ? jsonExtractor(stage.extractions, place) : jsonParser(place));
     case 'logfmt':
-      return parserStage(logfmtParser(stage), input);
+      return parsing(logfmtParser(stage));
     case 'regexp':
-      return parserStage(regexpParser(stage.expression, place), input);
+      return parsing(regexpParser(stage.expression, place));
     case 'pattern':
-      return parserStage(patternParser(stage.expression, place), input);
+      return parsing(patternParser(stage.expression, place));
     case 'unpack':
-      return parserStage(unpackParser(), input);
+      return parsing(unpackParser());
     case 'decolorize':
       return compileDecolorize(input);
     case 'drop':

@@ -3,6 +3,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Entry, RecordView } from '../common/records.js';
 import { detectedLevelLabel, detectLevel } from './detected-level.js';
+import type { ImpliedNames } from './implied.js';
 import type { Line } from './needle.js';
 import { bytesOf } from './needle.js';
 import type { Fields, View } from './stage.js';
@@ -21,6 +22,11 @@ export class StoredView implements View {
   #record: RecordView | undefined;
   #level = '';
   #budget: Budget | undefined;
+  readonly #implied: ImpliedNames | undefined;
+
+  constructor(implied?: ImpliedNames) {
+    this.#implied = implied;
+  }
 
   show(record: RecordView): void {
     this.#record = record;
@@ -41,7 +47,16 @@ export class StoredView implements View {
     if (isErrorLabel(name)) return '';
     const record = this.record();
     const value = record.labels.get(name) ?? record.attributes().get(name);
-    return value ?? (name === detectedLevelLabel ? (this.#level ||= detectLevel(record)) : '');
+    if (value !== undefined) return value;
+    return name === detectedLevelLabel
+      ? (this.#level ||= detectLevel(record))
+      : (this.#implied?.of(record, name) ?? '');
+  }
+
+  yields(name: string): boolean {
+    const record = this.record();
+    if (record.labels.has(name) || record.attributes().has(name) || name === detectedLevelLabel) return false;
+    return this.#implied?.isFirm(name) === false && this.#implied.of(record, name) !== '';
   }
 
   fields(): Fields {
@@ -51,6 +66,7 @@ export class StoredView implements View {
     removeField(fields, errorDetailsLabel);
     if (!fields.labels.has(detectedLevelLabel))
       fields.attributes.set(detectedLevelLabel, this.label(detectedLevelLabel));
+    this.#implied?.addTo(fields, record);
     return fields;
   }
 

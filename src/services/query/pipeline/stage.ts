@@ -11,6 +11,9 @@ import type { Budget } from './templates/values.js';
 export const errorLabel = '__error__';
 export const errorDetailsLabel = '__error_details__';
 
+/** A parser adds it to a name that the record has already. */
+export const extractedSuffix = '_extracted';
+
 export function isErrorLabel(name: string): boolean {
   return name === errorLabel || name === errorDetailsLabel;
 }
@@ -29,6 +32,8 @@ export interface View {
   line(): Line;
   /** '' when there is none. */
   label(name: string): string;
+  /** For a name that has a value: whether that is implied (implied.ts), and a parser may replace it. */
+  yields(name: string): boolean;
   /** New maps, which the caller may change. They agree with `label`. */
   fields(): Fields;
   /** What is left for the record's templates, all of which share it. */
@@ -53,6 +58,10 @@ export abstract class Layer implements View {
 
   label(name: string): string {
     return this.input.label(name);
+  }
+
+  yields(name: string): boolean {
+    return this.input.yields(name);
   }
 
   fields(): Fields {

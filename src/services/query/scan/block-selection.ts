@@ -110,7 +110,7 @@ type Times = Pick<Span, 'minNanos' | 'maxNanos'>;
 
 /** Times when the block has to be scanned. */
 function settle(block: Block, isWhole: boolean, { pipeline, time, collector }: Goal): 'skipped' | 'counted' | Times {
-  if (!touches(block, time) || !block.mayMeet(pipeline.requirements)) return 'skipped';
+  if (!touches(block, time) || !pipeline.mayMatch(block)) return 'skipped';
   const all = block.sources();
   if (all === undefined) return { minNanos: block.minNanos, maxNanos: block.maxNanos };
 

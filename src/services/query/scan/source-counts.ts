@@ -2,7 +2,9 @@
 import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Entry, Labels, SourceCount, TimeRange } from '../common/records.js';
+import { serviceLabel, withService } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
+import { namesIn } from '../pipeline/implied.js';
 import { isIn } from './spans.js';
 
 /** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
@@ -65,20 +67,26 @@ export class SourceCollector {
   readonly #search: SourcesSearch;
   readonly #list: SourceList;
   readonly #tallies = new WeakMap<Labels, Tally>();
+  readonly #showsService: boolean;
+  #last: { readonly labels: Labels; readonly shown: Labels } | undefined;
 
   constructor(search: SourcesSearch) {
     this.time = search.time;
     this.#search = search;
     this.#list = new SourceList(search.limit);
+    this.#showsService =
+      search.by.length > 0 ? search.by.includes(serviceLabel) : namesIn(search.selector).has(serviceLabel);
   }
 
   add({ record }: Entry): void {
-    const tally = this.#tallyOf(record.labels);
+    const service = this.#needsAttribute(record.labels) ? record.attributes().get(serviceLabel) : undefined;
+    const tally = this.#tallyOf(service === undefined ? record.labels : this.#withAttribute(record.labels, service));
     tally.records += 1;
     tally.bytes += record.end - record.start;
   }
 
-  canCount({ minNanos, maxNanos }: SourceCount): boolean {
+  canCount({ labels, minNanos, maxNanos }: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
+    if (this.#needsAttribute(labels) && mayHaveAttribute(serviceLabel)) return false;
     const [isFirstIn, isLastIn] = [isIn(minNanos, this.time), isIn(maxNanos, this.time)];
     return this.#search.namesOnly ? isFirstIn || isLastIn : isFirstIn && isLastIn;
   }
@@ -93,15 +101,27 @@ export class SourceCollector {
     return this.#list.encode();
   }
 
+  /** A selector finds a record by its attribute `service_name`, so the record is listed under that. */
+  #needsAttribute(labels: Labels): boolean {
+    return this.#showsService && !this.#search.namesOnly && !labels.has(serviceLabel);
+  }
+
+  #withAttribute(labels: Labels, service: string): Labels {
+    if (this.#last?.labels !== labels || this.#last.shown.get(serviceLabel) !== service)
+      this.#last = { labels, shown: new Map(labels).set(serviceLabel, service) };
+    return this.#last.shown;
+  }
+
   #tallyOf(labels: Labels): Tally {
     let tally = this.#tallies.get(labels);
     if (tally !== undefined) return tally;
     const { by, namesOnly } = this.#search;
-    const names = [...labels.keys()].filter((name) => by.length === 0 || by.includes(name)).sort();
+    const shown = this.#showsService ? withService(labels) : labels;
+    const names = [...shown.keys()].filter((name) => by.length === 0 || by.includes(name)).sort();
     if (namesOnly) for (const name of names) this.#list.names.add(name);
     tally = namesOnly
       ? { labels: [], records: 0, bytes: 0 }
-      : this.#list.tally(names.map((key) => ({ key, value: labels.get(key) ?? '' })));
+      : this.#list.tally(names.map((key) => ({ key, value: shown.get(key) ?? '' })));
     this.#tallies.set(labels, tally);
     return tally;
   }

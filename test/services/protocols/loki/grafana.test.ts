@@ -18,6 +18,7 @@ const t0 = 1_767_225_600;
 const at = (seconds: number, nanos = 0): bigint => BigInt(t0 + seconds) * 1_000_000_000n + BigInt(nanos);
 const range = { start: at(0), end: at(60) };
 const web = { app: 'web', host: 'a' };
+const added = { topic: 'shop', service_name: 'web' };
 const paid = '{"level":"info","msg":"paid","order":{"id":7},"took":"15ms","app":"shop"}';
 const failed = '{"level":"error","msg":"failed","order":{"id":8},"took":"1.5s"}';
 const slow = 'level=warn msg="slow query" share=0.5 size=12KB cached=true';
@@ -48,7 +49,7 @@ describe('Explore', () => {
     expect(answer.warnings).toBeUndefined();
     const categories = { structuredMetadata: { trace_id: 't1', detected_level: 'info' }, parsed: { msg: 'paid' } };
     expect(answer.data.result).toEqual([
-      { stream: { ...web, topic: 'shop' }, values: [['1767225601123456789', paid, categories]] },
+      { stream: { ...web, ...added }, values: [['1767225601123456789', paid, categories]] },
     ]);
     expect(answer.data.stats).toMatchObject({ summary: { totalEntriesReturned: 1 } });
   });
@@ -116,7 +117,7 @@ describe('Explore', () => {
     const instant = { start: rowMs * 1e6, end: rowMs * 1e6 };
     const { data: names } = await shop.get('labels', instant);
     const ofSeries = await shop.get<{ data: Labels[] }>('series', { 'match[]': '{app="web"}', ...instant });
-    expect(ofSeries.data).toContainEqual({ ...web, topic: 'shop' });
+    expect(ofSeries.data).toContainEqual({ ...web, ...added });
     const row = Object.entries({ ...web, topic: 'shop', detected_level: 'error' });
     const query = `{${row.flatMap(([name, value]) => (names.includes(name) ? [`${name}="${value}"`] : [])).join()}}`;
     expect(query).toBe('{app="web",host="a",topic="shop"}');
@@ -149,38 +150,46 @@ describe('the label browser and completion', () => {
     expect(await (await fetch(`${served.node.addresses.api}/loki/api/v1/series`, init)).json()).toEqual({
       status: 'success',
       data: [
-        { ...web, topic: 'shop' },
-        { app: 'web', host: 'b', topic: 'shop' },
+        { ...web, ...added },
+        { app: 'web', host: 'b', ...added },
       ],
     });
     expect(await shop.get('detected_labels', { ...range, query: '{app="web"}' })).toEqual({
       detectedLabels: [
         { label: 'app', cardinality: 1 },
         { label: 'host', cardinality: 2 },
+        { label: 'service_name', cardinality: 1 },
         { label: 'topic', cardinality: 1 },
       ],
     });
   });
 
   it('get detected fields under the names that queries know them by', async () => {
-    const field = (label: string, type: string, cardinality: number, parsers: string[] | null): object => ({
+    const field = (
+      label: string,
+      type: string,
+      cardinality: number,
+      parsers: string[] | null,
+      jsonPath?: string[],
+    ): object => ({
       label,
       type,
       cardinality,
       parsers,
+      jsonPath,
     });
     expect(await shop.get('detected_fields', { ...range, query: '{app=~".+"}', limit: 1000 })).toEqual({
       limit: 1000,
       fields: [
-        field('app_extracted', 'string', 1, ['json']),
+        field('app_extracted', 'string', 1, ['json'], ['app']),
         field('cached', 'boolean', 1, ['logfmt']),
         field('detected_level', 'string', 3, null),
-        field('level', 'string', 3, ['json', 'logfmt']),
-        field('msg', 'string', 3, ['json', 'logfmt']),
-        field('order_id', 'int', 2, ['json']),
+        field('level', 'string', 3, ['json', 'logfmt'], ['level']),
+        field('msg', 'string', 3, ['json', 'logfmt'], ['msg']),
+        field('order_id', 'int', 2, ['json'], ['order', 'id']),
         field('share', 'float', 1, ['logfmt']),
         field('size', 'bytes', 1, ['logfmt']),
-        field('took', 'duration', 2, ['json']),
+        field('took', 'duration', 2, ['json'], ['took']),
         field('trace_id', 'string', 1, null),
       ],
     });
@@ -277,7 +286,9 @@ it("reads Loki's times and steps, and has its defaults", async () => {
     return data.result[0]?.values?.map(([seconds]) => Math.round((seconds - t0) * 1000));
   };
   expect(await times({ start: `${t0}`, end: `${t0}.5`, step: '0.25' })).toEqual([0, 250, 500]);
-  expect(await times({ start: '2026-01-01T01:00:00.001+01:00', end: `${at(130)}`, step: '1m5s' })).toEqual([1, 65_001]);
+  expect(await times({ start: '2026-01-01T01:00:00.001+01:00', end: `${at(130)}`, step: '1m5s' })).toEqual([
+    1, 65_001, 130_001,
+  ]);
   expect(await times({ since: '2s', end: `${t0}`, step: '', other: 'ignored' })).toEqual([-2000, -1000, 0]);
   expect((await times({ end: `${t0}` }))?.slice(0, 2)).toEqual([-3_600_000, -3_586_000]);
   const recent = tenant('recent');

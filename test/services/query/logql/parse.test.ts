@@ -219,9 +219,6 @@ describe('refusals', () => {
   }
 
   test.each([
-    ['{} |= ⌖ip("10.0.0.1")', 'ip() is not supported'],
-    ['{} | logfmt\n | address != ⌖ip("10.0.0.0/8")', 'ip() is not supported'],
-    ['rate({} | unwrap a | b = ⌖ip("::1") [1m])', 'ip() is not supported'],
     ['1 + ⌖approx_topk(3, rate({}[1m]))', 'approx_topk is not supported'],
     ['⌖variants(rate({}[1m])) of ({}[1m])', 'variants is not supported'],
     ['{} |= "a⌖\\xff"', 'not UTF-8'],

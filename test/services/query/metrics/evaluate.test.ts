@@ -53,8 +53,8 @@ describe('range aggregations', () => {
     [`quantile_over_time(0.75, ${values})`, 5.75],
     [`quantile_over_time(1, ${values})`, 8],
     [`quantile_over_time(2, ${values})`, Infinity],
-    // Up by 6, reset and up by 1, up by 4.
-    [`rate_counter(${values})`, 11 / 60],
+    // Up by 6, reset and up by 1, up by 4, in 50 s. Before that, up by 2 from zero.
+    [`rate_counter(${values})`, 13 / 60],
     [`sum_over_time(${webA} | logfmt | unwrap v | v > 2 [1m])`, 13],
   ])('%s is %d', async (text, value) => {
     expect(await instant(text)).toEqual([`app=web,host=a: ${value}`]);

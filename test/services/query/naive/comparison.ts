@@ -7,7 +7,7 @@ import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { packageDefinition } from '../../../support/proto-codecs.js';
 import { type ServerStream, type TestNode, collect, detailsOf, unary } from '../../../support/test-node.js';
 import { type Metric, Unanswerable } from './metrics.js';
-import { type Pairs, type Row, type StoredRecord, inOrder, keyOf } from './model.js';
+import { type Pairs, type Row, type StoredRecord, inOrder, keyOf, namingOf } from './model.js';
 import { RandomQueries } from './random-queries.js';
 import { type NewBatch, firstMs, randomBatches, spanMs, times } from './random-records.js';
 import { logQuery } from './stages.js';
@@ -243,7 +243,7 @@ export class Comparison {
     const answer = await this.#ask(request).catch(explained(request));
     const actual = answer.series.flatMap(({ labels, timesUnixMs, values }) =>
       values.map((value, index) => {
-        const key = `${keyOf(objectOf(labels))} at ${timesUnixMs[index]}`;
+        const key = `${keyOf(objectOf(withoutDetails(labels)))} at ${timesUnixMs[index]}`;
         const wanted = expected.get(key) ?? NaN;
         // Sums of fractions depend on the order of their terms.
         const isClose = !metric.isExact && Math.abs(value - wanted) <= 1e-6 * Math.max(1e-3, Math.abs(wanted));
@@ -259,7 +259,7 @@ export class Comparison {
   async #compareSources(random: SeededRandom): Promise<void> {
     const scope = this.#scope(random);
     const query = logQuery(new RandomQueries(random, this.#records).matchers(), []);
-    const by = random.pick([[], [], ['app'], ['topic', 'env']]);
+    const by = random.pick([[], [], ['app'], ['topic', 'env'], ['service_name']]);
     const request = {
       ...scope.request,
       selector: query.selector,
@@ -268,8 +268,11 @@ export class Comparison {
     };
     const sources = new Map<string, { records: number; bytes: number }>();
     const names = new Set<string>();
-    for (const row of query.rows(scope.records)) {
-      const labels = Object.entries(row.values('labels')).filter(([name]) => by.length === 0 || by.includes(name));
+    const whole = `${query.selector} ${by.join()}`;
+    const showsService = namingOf(whole, '').uses('service_name');
+    for (const row of query.rows(scope.records, whole)) {
+      const shown = { ...row.values('labels'), ...(showsService && { service_name: row.get('service_name') }) };
+      const labels = Object.entries(shown).filter(([name]) => by.length === 0 || by.includes(name));
       for (const [name] of labels) names.add(name);
       const key = keyOf(Object.fromEntries(labels));
       const { records, bytes } = sources.get(key) ?? { records: 0, bytes: 0 };
@@ -317,9 +320,11 @@ const explained = (request: object) => (cause: Error) => {
 
 const placeOf = ({ topic, shard, seq }: Hit | StoredRecord): string => `${topic}#${shard}@${seq}`;
 
+/** The evaluator does not know the words of an error's details. */
+const withoutDetails = (fields: Attributes): Attributes => fields.filter(({ key }) => key !== '__error_details__');
+
 function describeHit({ timeUnixNanos, line, labels, attributes, parsed }: Hit): string {
-  // The evaluator does not know the words of an error's details.
-  const fields = [labels, attributes, parsed.filter(({ key }) => key !== '__error_details__')];
+  const fields = [labels, attributes, withoutDetails(parsed)];
   return [timeUnixNanos, line.toString('latin1'), ...fields.map((each) => keyOf(objectOf(each)))].join('\n');
 }
 
@@ -333,7 +338,7 @@ function samplesOf(
   records: readonly StoredRecord[],
   moments: number[],
 ): Map<string, number> | undefined {
-  const at = metric.over(records);
+  const at = metric.over(records, metric.text);
   try {
     return new Map(
       moments.flatMap((ms) => at(ms).map(({ labels, value }) => [`${keyOf(labels)} at ${ms}`, value] as const)),

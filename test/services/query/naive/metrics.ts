@@ -15,7 +15,7 @@ export interface Metric {
   readonly binding: number;
   /** Its values are whole numbers, so no order of additions can change how they compare. */
   readonly isExact: boolean;
-  readonly over: (records: readonly StoredRecord[]) => (timeMs: number) => Sample[];
+  readonly over: (records: readonly StoredRecord[], whole: string) => (timeMs: number) => Sample[];
 }
 
 export interface Grouping {
@@ -72,7 +72,8 @@ function reduce(samples: readonly Sample[], grouping: Grouping, statistic: (valu
 }
 
 export interface Range {
-  readonly operation: `${Statistic | 'bytes' | 'first' | 'last' | 'quantile'}_over_time` | 'rate' | 'bytes_rate';
+  readonly operation:
+    `${Statistic | 'bytes' | 'first' | 'last' | 'quantile'}_over_time` | 'rate' | 'rate_counter' | 'bytes_rate';
   readonly log: LogQuery;
   readonly unwrap?:
     { readonly name: string; readonly conversion: Conversion; readonly dropsErrors: boolean } | undefined;
@@ -96,6 +97,27 @@ function rangeText({ operation, log, unwrap, rangeMs, offsetMs, share, grouping,
   return `${operation}(${parameter}${log.selector} ${rest})${groupingText(grouping)}`;
 }
 
+interface Reading {
+  readonly value: number;
+  readonly timeNanos: bigint;
+}
+
+/** The slope between the first and the last reading, times the part of the window in which the series is taken to exist. */
+function counterRate(readings: readonly Reading[], start: bigint, end: bigint): number {
+  const values = readings.map(({ value }) => value);
+  const [firstValue = NaN] = values;
+  const rises = values
+    .slice(1)
+    .map((value, index) => (value < (values[index] ?? 0) ? value : value - (values[index] ?? 0)));
+  const [from = 0, to = from] = [readings[0], readings.at(-1)].map((each) => Number((each?.timeNanos ?? 0n) - start));
+  const length = Number(end - start);
+  if (from === to) return sum(rises) / (length / 1e9);
+  const [slope, pace] = [sum(rises) / (to - from), (to - from) / rises.length];
+  const begins = Math.max(from < 1.1 * pace ? 0 : from - pace / 2, slope > 0 ? from - firstValue / slope : -Infinity);
+  const ends = length - to < 1.1 * pace ? length : to + pace / 2;
+  return (slope * (ends - begins)) / (length / 1e9);
+}
+
 export function overTime(range: Range): Metric {
   const { operation, unwrap, rangeMs, offsetMs } = range;
   const valueOf = (row: Row): number | undefined => {
@@ -103,7 +125,10 @@ export function overTime(range: Range): Metric {
     const text = row.get(unwrap.name);
     if (text === '') return undefined;
     const value = convert(text, unwrap.conversion);
-    if (value === undefined) row.fail('SampleExtractionErr');
+    if (value === undefined) {
+      row.fail('SampleExtractionErr');
+      row.isPartlyRead = false;
+    }
     row.fields.delete(unwrap.name);
     return unwrap.dropsErrors && row.get('__error__') !== '' ? undefined : (value ?? NaN);
   };
@@ -118,17 +143,28 @@ export function overTime(range: Range): Metric {
     text: rangeText(range),
     binding: atom,
     isExact: /^(count|bytes|sum|min|max|first|last)_over/.test(operation) && unwrap?.conversion !== 'duration',
-    over(records) {
-      const rows = range.log.rows(records).sort((one, other) => inOrder(one.record, other.record));
+    over(records, whole) {
+      const rows = range.log.rows(records, whole).sort((one, other) => inOrder(one.record, other.record));
       const samples = rows.flatMap((row) => {
         const value = valueOf(row);
-        return value === undefined ? [] : [{ value, labels: row.values(), timeNanos: row.record.timeNanos }];
+        const hasFailed = row.get('__error__') !== '' && !row.isPartlyRead;
+        return value === undefined ? [] : [{ value, hasFailed, labels: row.values(), timeNanos: row.record.timeNanos }];
       });
       return (timeMs) => {
         const end = BigInt(timeMs - offsetMs) * 1_000_000n;
         const start = end - BigInt(rangeMs) * 1_000_000n;
         const window = samples.filter(({ timeNanos }) => timeNanos > start && timeNanos <= end);
-        if (window.some(({ labels }) => '__error__' in labels)) throw new Unanswerable('a sample has an error');
+        if (window.some(({ hasFailed }) => hasFailed)) throw new Unanswerable('a sample has an error');
+        if (operation === 'rate_counter') {
+          const places = window.map(({ labels }, value) => ({ labels, value }));
+          const rateOf = (some: number[]): number =>
+            counterRate(
+              some.map((place) => window[place] as Reading),
+              start,
+              end,
+            );
+          return reduce(places, { mode: 'without', names: [] }, rateOf);
+        }
         return reduce(window, range.grouping ?? { mode: 'without', names: [] }, statistic);
       };
     },
@@ -138,8 +174,8 @@ export function overTime(range: Range): Metric {
 function derived(operand: Metric, facts: Omit<Metric, 'over'>, change: (samples: Sample[]) => Sample[]): Metric {
   return {
     ...facts,
-    over(records) {
-      const at = operand.over(records);
+    over(records, whole) {
+      const at = operand.over(records, whole);
       return (timeMs) => change(at(timeMs));
     },
   };
@@ -239,8 +275,8 @@ export function withScalar(operand: Metric, operator: Operator, scalar: number, 
 }
 
 function paired(left: Metric, right: Metric, join: (left: Sample[], right: Sample[]) => Sample[]): Metric['over'] {
-  return (records) => {
-    const [leftAt, rightAt] = [left.over(records), right.over(records)];
+  return (records, whole) => {
+    const [leftAt, rightAt] = [left.over(records, whole), right.over(records, whole)];
     return (timeMs) => join(leftAt(timeMs), rightAt(timeMs));
   };
 }

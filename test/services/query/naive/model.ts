@@ -21,14 +21,38 @@ export interface StoredRecord extends NewRecord {
 
 export type FieldKind = 'labels' | 'attributes' | 'parsed';
 
+/** What the text of a whole query says of names. */
+export interface Naming {
+  readonly uses: (name: string) => boolean;
+  readonly selects: (name: string) => boolean;
+}
+
+const anyName: Naming = { uses: () => true, selects: () => false };
+
+/** Of strings, only templates and the source of `label_replace` name labels. */
+export function namingOf(query: string, selector: string): Naming {
+  const wordsOf = (text: string): string[] =>
+    text
+      .replaceAll(/"(?:[^"\\]|\\.)*"|`[^`]*`/gsu, (string) =>
+        string.includes('{{') || string === '"service_name"' ? string : '',
+      )
+      .match(/\w+/g) ?? [];
+  const [used, selected] = [wordsOf(query), wordsOf(selector)];
+  return { uses: (name) => used.includes(name), selects: (name) => selected.includes(name) };
+}
+
 /** A record on its way through the stages. */
 export class Row {
   readonly record: StoredRecord;
   readonly fields = new Map<string, { value: string; kind: FieldKind }>();
-  readonly #storedNames: ReadonlySet<string>;
+  readonly #storedNames: Set<string>;
+  /** Implied values that a parser may still replace. */
+  readonly #yielding = new Set<string>();
   line: Buffer;
+  /** Its error is that of a line of JSON which gave fields before it broke off. */
+  isPartlyRead = false;
 
-  constructor(record: StoredRecord) {
+  constructor(record: StoredRecord, naming = anyName) {
     this.record = record;
     this.line = record.value;
     this.set('topic', record.topic, 'labels');
@@ -40,6 +64,17 @@ export class Row {
     const level = /level(?:=|":")(info|warn|error)/.exec(record.value.toString('latin1'))?.[1];
     this.set('detected_level', level ?? 'unknown', 'attributes');
     this.#storedNames = new Set(this.fields.keys());
+    const labels = this.values('labels');
+    const attributes = this.values('attributes');
+    const imply = (name: string, value: string | undefined, kind: FieldKind): void => {
+      if (value === undefined || this.fields.has(name) || !naming.uses(name)) return;
+      this.set(name, value, kind);
+      (naming.selects(name) ? this.#storedNames : this.#yielding).add(name);
+    };
+    imply('service_name', labels['app'] ?? labels['job'] ?? 'unknown_service', 'labels');
+    imply('severity_text', attributes['level'], 'attributes');
+    if ('scope_name' in attributes)
+      for (const name of ['team', 'user']) imply(name, attributes[`scope_${name}`], 'attributes');
   }
 
   get(name: string): string {
@@ -47,17 +82,20 @@ export class Row {
   }
 
   set(name: string, value: string, kind: FieldKind = 'parsed'): void {
+    this.#yielding.delete(name);
     if (value === '') this.fields.delete(name);
     else this.fields.set(name, { value, kind });
   }
 
-  /** A parser's finding replaces nothing. */
+  /** A parser's finding replaces nothing but an implied value. */
   extract(key: string, value: string): void {
     this.#add(key, value, 'parsed', (name) => this.#storedNames.has(name));
   }
 
-  fail(error: string): void {
-    if (this.get('__error__') === '') this.set('__error__', error);
+  fail(error: string, isPartlyRead = false): void {
+    if (this.get('__error__') !== '') return;
+    this.set('__error__', error);
+    this.isPartlyRead = isPartlyRead;
   }
 
   values(kind?: FieldKind): Record<string, string> {
@@ -70,7 +108,7 @@ export class Row {
     if (/^\d/.test(name)) name = `_${name}`;
     if (kind === 'attributes' && name === 'topic') name += '_extracted';
     if (isTaken(name)) name += '_extracted';
-    if (!this.fields.has(name)) this.set(name, value, kind);
+    if (!this.fields.has(name) || (this.#yielding.has(name) && value !== '')) this.set(name, value, kind);
   }
 }
 

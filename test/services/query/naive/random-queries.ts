@@ -18,6 +18,8 @@ const storedNames = [
   'topic_extracted',
   'app_extracted',
   '_2xx',
+  'team',
+  'severity_text',
 ];
 const parsedNames = [
   'level',
@@ -30,7 +32,28 @@ const parsedNames = [
   'picked',
   'detected_level',
 ];
-const groupNames = ['app', 'app', 'topic', 'env', 'service_name', 'user', 'level', 'status', 'detected_level'];
+const groupNames = [
+  'app',
+  'app',
+  'topic',
+  'env',
+  'service_name',
+  'user',
+  'level',
+  'status',
+  'detected_level',
+  'team',
+  'severity_text',
+];
+const networks = [
+  '10.0.1.2',
+  '10.0.1.0/24',
+  '10.0.0.0/23',
+  '10.0.1.3-10.0.2.0',
+  '0.0.0.0/0',
+  'fd00::/48',
+  'fd00::2-fd01::',
+];
 const quantities: readonly (readonly [name: string, conversion: Conversion, limit: string])[] = [
   ['status', 'number', '404'],
   ['took', 'duration', '1.5s'],
@@ -120,6 +143,11 @@ export class RandomQueries {
   #lineFilter(): Step {
     const count = this.#oneIn(5) ? 3 : 1;
     const isNegated = this.#oneIn(7);
+    if (this.#oneIn(10))
+      return stages.containsAddress(
+        times(count, () => this.#random.pick(networks)),
+        isNegated,
+      );
     const needles = times(count, () => this.#needle());
     if (this.#oneIn(10)) {
       const line = [...this.#model.value.toString()];
@@ -152,6 +180,8 @@ export class RandomQueries {
         ? stages.either(left, right)
         : stages.both(left, this.#random.pick([' and ', ', ', ' '] as const), right);
     }
+    if (this.#oneIn(8))
+      return stages.isAddress(this.#random.pick(['peer', 'peer', 'ip']), this.#random.pick(networks), this.#oneIn(3));
     if (!this.#oneIn(4)) return this.#matcher(row, [...storedNames, ...parsedNames, '__error__']);
     const [name, conversion, limit] = this.#random.pick(quantities);
     return stages.compares(name, this.#random.pick(comparisons), limit, conversion);
@@ -230,12 +260,17 @@ export class RandomQueries {
       'first',
       'last',
       'rate',
+      'rate_counter',
+      'rate_counter',
     ] as const);
-    const isGrouped = statistic !== 'sum' && statistic !== 'rate' && !this.#oneIn(4);
+    const isRate = statistic === 'rate' || statistic === 'rate_counter';
+    const isGrouped = statistic !== 'sum' && !isRate && !this.#oneIn(4);
     const steps = [...this.#some(0, 1, () => this.#lineFilter()), random.pick([stages.json, stages.logfmt])];
+    // Otherwise hardly any series has two samples.
+    if (statistic === 'rate_counter') steps.push(stages.dropOrKeep('keep', [[name], ['app']]));
     return metrics.overTime({
       ...window,
-      operation: statistic === 'rate' ? statistic : `${statistic}_over_time`,
+      operation: isRate ? statistic : `${statistic}_over_time`,
       log: stages.logQuery(this.matchers(), steps),
       unwrap: { name, conversion, dropsErrors: !this.#oneIn(8) },
       grouping: isGrouped ? { mode: 'by', names: this.#names().filter((each) => each !== name) } : undefined,
@@ -271,7 +306,7 @@ export class RandomQueries {
         return metrics.aggregate(
           'sum',
           count,
-          { mode: 'by', names: random.pick([[], ['app'], ['topic', 'env']]) },
+          { mode: 'by', names: random.pick([[], ['app'], ['topic', 'env'], ['service_name'], ['team']]) },
           true,
         );
       }

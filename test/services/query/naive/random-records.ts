@@ -22,6 +22,14 @@ const words =
 const chinese = [...'数据库连接超时用户登录失败订单已创建支付成功正在重试磁盘空间不足'];
 const invalidBytes = [[0xff], [0xc0, 0xaf], [0xe4, 0xb8], [0x80], [0x00], [0x0a]];
 
+const peers = ['10.0.1.2', '10.0.1.200:443', '110.0.1.2', '10.0.2.0', 'fd00::1', '[fd00:0:1::a]:80', 'nobody'];
+
+/** Some are cut short inside their first message. */
+function jsonLine(random: SeededRandom, object: object): Buffer {
+  const text = JSON.stringify(object);
+  return Buffer.from(random.below(6) === 0 ? `${text.slice(0, text.indexOf('"msg":"'))}"msg":"cut` : text);
+}
+
 function lineOf(random: SeededRandom): Buffer {
   const id = random.bytes(random.pick([4, 16, 16])).toString('hex');
   const message = times(random.between(1, 5), () => random.pick(words)).join(' ');
@@ -32,20 +40,20 @@ function lineOf(random: SeededRandom): Buffer {
     took: `${random.between(1, 2000)}${random.pick(['ms', 'ms', 's'])}`,
     size: `${random.between(1, 40)}${random.pick(['B', 'KB', 'KiB'])}`,
     ...(random.below(4) === 0 && { app: 'inner' }),
+    ...(random.below(4) === 0 && { service_name: 'of-line', team: 'of-line' }),
+    peer: random.pick(peers),
     msg: message,
   };
   switch (random.below(10)) {
     case 0:
     case 1:
     case 2:
-      return Buffer.from(
-        JSON.stringify({
-          ...fields,
-          req: { id, 'user.name': random.pick(words), ok: status === 200 },
-          tags: ['a', status],
-          none: null,
-        }),
-      );
+      return jsonLine(random, {
+        ...fields,
+        req: { id, 'user.name': random.pick(words), ok: status === 200 },
+        tags: ['a', status],
+        none: null,
+      });
     case 3:
     case 4: {
       const pairs = Object.entries({ ...fields, 'req.id': id });
@@ -85,7 +93,7 @@ function labelsOf(random: SeededRandom): Pairs {
     ['2xx', 'yes'],
   ];
   return [
-    ['app', random.pick(['web-1', 'web-2', 'db', 'Cache'])],
+    [random.pick(['app', 'app', 'app', 'job']), random.pick(['web-1', 'web-2', 'db', 'Cache'])],
     ...optional.filter((_, index) => random.below(2 + 2 * index) === 0),
   ];
 }
@@ -99,7 +107,17 @@ function attributesOf(random: SeededRandom): Pairs {
     ['topic', 'other'],
     ['trace-id', 'second'],
   ];
-  return optional.filter((_, index) => random.below(2 + 2 * index) === 0);
+  // The severity is no level that the evaluator would have to know.
+  const ofOtlp: Pairs = [
+    ['scope_name', 'library'],
+    ['scope.team', random.pick(['red', 'blue'])],
+    ['scope.user', 'cy'],
+    ['level', random.pick(['LOUD', 'QUIET'])],
+  ];
+  return [
+    ...optional.filter((_, index) => random.below(2 + 2 * index) === 0),
+    ...ofOtlp.filter(() => random.below(2) === 0),
+  ];
 }
 
 /** One shard's. Sources and habits last for a while, as in real logs, so that the index has blocks to skip and to count. */

@@ -1,6 +1,7 @@
 /** The parts of a log query: each has its text, and what LogQL's documentation says that it does. */
 import { isUtf8 } from 'node:buffer';
-import { Row, type StoredRecord } from './model.js';
+import { BlockList, isIP } from 'node:net';
+import { Row, namingOf, type StoredRecord } from './model.js';
 
 export interface Step {
   readonly text: string;
@@ -11,7 +12,8 @@ export interface Step {
 export interface LogQuery {
   readonly selector: string;
   readonly stages: string;
-  readonly rows: (records: readonly StoredRecord[]) => Row[];
+  /** @param whole the metric query that it is a part of */
+  readonly rows: (records: readonly StoredRecord[], whole?: string) => Row[];
 }
 
 /** The same regular expression in two syntaxes. */
@@ -34,11 +36,15 @@ export function quoted(text: string): string {
 
 export function logQuery(matchers: readonly Step[], stages: readonly Step[]): LogQuery {
   const steps = [...matchers, ...stages];
+  const selector = `{${matchers.map(({ text }) => text).join(', ')}}`;
+  const rest = stages.map(({ text }) => text).join(' ');
   return {
-    selector: `{${matchers.map(({ text }) => text).join(', ')}}`,
-    stages: stages.map(({ text }) => text).join(' '),
-    rows: (records) =>
-      records.map((record) => new Row(record)).filter((row) => steps.every((step) => step.passes(row))),
+    selector,
+    stages: rest,
+    rows(records, whole = selector + rest) {
+      const naming = namingOf(whole, selector);
+      return records.map((record) => new Row(record, naming)).filter((row) => steps.every((step) => step.passes(row)));
+    },
   };
 }
 
@@ -99,6 +105,31 @@ export function hasForm(pieces: readonly string[], isNegated: boolean): Step {
   };
 }
 
+/** Node's own list of addresses decides, for each word that is one. */
+function hasAddress(text: string, network: string): boolean {
+  const [from = '', other] = network.split(/[/-]/);
+  const family = isIP(from) === 4 ? 'ipv4' : 'ipv6';
+  const list = new BlockList();
+  if (network.includes('/')) list.addSubnet(from, Number(other), family);
+  else list.addRange(from, other ?? from, family);
+  const words = text.split(family === 'ipv4' ? /[^\d.]/ : /[^\da-f:]/);
+  return words.some((word) => isIP(word) === isIP(from) && list.check(word, family));
+}
+
+export function containsAddress(networks: readonly string[], isNegated: boolean): Step {
+  return {
+    text: `${isNegated ? '!=' : '|='} ${networks.map((network) => `ip(${quoted(network)})`).join(' or ')}`,
+    passes: (row) => networks.some((network) => hasAddress(row.line.toString('latin1'), network)) !== isNegated,
+  };
+}
+
+export function isAddress(name: string, network: string, isNegated: boolean): Step {
+  return {
+    text: `${name} ${isNegated ? '!=' : '='} ip(${quoted(network)})`,
+    passes: (row) => row.get(name) !== '' && hasAddress(row.get(name), network) !== isNegated,
+  };
+}
+
 export type Conversion = 'number' | 'duration' | 'bytes';
 
 const units: Record<Conversion, Record<string, number>> = {
@@ -143,7 +174,14 @@ export function labelFilter({ text, passes }: Step): Step {
 const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-function objectOf(row: Row): Record<string, unknown> {
+/** @param gives whether the stage takes anything from an object */
+function objectOf(row: Row, gives: (object: object) => boolean = () => true): Record<string, unknown> {
+  const [, beforeCut] = /^(\{.*),"msg":"cut$/su.exec(row.line.toString()) ?? [];
+  if (beforeCut !== undefined) {
+    const object = JSON.parse(`${beforeCut}}`) as Record<string, unknown>;
+    row.fail('JSONParserErr', gives(object));
+    return object;
+  }
   try {
     const value: unknown = JSON.parse(row.line.toString());
     if (isObject(value)) return value;
@@ -172,7 +210,7 @@ export function jsonPath(name: string, path: readonly (string | number)[]): Step
     typeof part === 'string' && /^\w+$/.test(part) ? `.${part}` : `[${JSON.stringify(part)}]`,
   );
   return changing(`| json ${name}=${quoted(parts.join('').replace(/^\./, ''))}`, (row) => {
-    let value: unknown = objectOf(row);
+    let value: unknown = objectOf(row, (object) => String(path[0]) in object);
     for (const part of path) value = (value as Record<string, unknown> | undefined)?.[part];
     row.extract(name, plain(value));
   });

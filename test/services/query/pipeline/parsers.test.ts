@@ -4,6 +4,7 @@ import { labelsOf, lineOf, refusalOf, run } from './records.js';
 
 const notJson = { __error__: 'JSONParserErr', __error_details__: 'the line is not a JSON object' };
 const badJson = { __error__: 'JSONParserErr', __error_details__: 'the line is not valid JSON' };
+const partJson = { ...badJson, __error_details__: 'the line is not valid JSON to its end' };
 const badLogfmt = (details: string): Values => ({ __error__: 'LogfmtParserErr', __error_details__: details });
 const nested = '{"a":{"b":[{"c d":"x"},2], "e":null},"f":"\\u00e9"}';
 
@@ -25,15 +26,20 @@ describe('parsers', () => {
     ['| json', 'plain', notJson],
     ['| json', '', notJson],
     ['| json', '[1]', notJson],
-    ['| json', '{"a":1,"b":"cut', badJson],
-    ['| json', '{"a":1} x', badJson],
+    ['| json', '{"a":1,"b":"cut', { a: '1', ...partJson }],
+    ['| json', '{"a":{"b":1,"c":20', { a_b: '1', ...partJson }],
+    ['| json', '{"a":"whole"', { a: 'whole', ...partJson }],
+    ['| json', '{"a":20', badJson],
+    ['| json', '{"a":"cut', badJson],
+    ['| json', '{"a":1} x', { a: '1', ...partJson }],
     ['| json | drop __error__', 'plain', {}],
     ['| json | logfmt', 'a=1', { ...notJson, a: '1' }],
     ['| json x=`a.b[0]["c d"]`, y="a.b[1]", f', nested, { x: 'x', y: '2', f: 'é' }],
     ['| json x="a.b", y="a.b[0]", z="a.e", w="a.b[2]", v="f.g"', nested, { x: '[{"c d":"x"},2]', y: '{"c d":"x"}' }],
     ['| json x=`["a.b"]`, y="a-b"', '{"a.b":1,"a-b":2}', { x: '1', y: '2' }],
     ['| json x="[1].a"', '[0,{"a":1}]', { x: '1' }],
-    ['| json a', '{"a":1,', badJson],
+    ['| json a', '{"a":1,', { a: '1', ...partJson }],
+    ['| json b', '{"a":1,"b":20', badJson],
     [
       '| logfmt',
       'at=info  path=/a?b fwd="1 \\"2\\"\\n\\u00e9"\tx.y=z',

@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, it } from 'vitest';
-import type { Literal } from '../../../../src/services/query/common/records.js';
+import type { Literal, RecordView } from '../../../../src/services/query/common/records.js';
 import { Needle } from '../../../../src/services/query/pipeline/needle.js';
-import { plainEntry } from '../../../../src/services/query/pipeline/plain-entry.js';
+import { ImpliedNames } from '../../../../src/services/query/pipeline/implied.js';
+import { StoredView } from '../../../../src/services/query/pipeline/plain-entry.js';
 import { compileRegexp } from '../../../../src/services/query/pipeline/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
 import { rounds } from '../../../support/rounds.js';
@@ -142,16 +143,34 @@ describe('judge', () => {
   });
 });
 
+/** The record before the first stage of a query. */
+function withImplied(record: RecordView, query: string): StoredView {
+  const view = new StoredView(new ImpliedNames(query));
+  view.show(record);
+  return view;
+}
+
 describe('any pipeline', () => {
-  const names = ['a', 'b', 'a_extracted', 'a_b', 'detected_level', '__error__', '__error_details__'];
+  const names = [
+    'a',
+    'b',
+    'a_extracted',
+    'a_b',
+    'detected_level',
+    '__error__',
+    '__error_details__',
+    'service_name',
+    'severity_text',
+  ];
   const name = fc.constantFrom(...names);
-  const value = wordsOf('1 2 x info');
+  const value = wordsOf('1 2 x info 10.0.0.1');
   const matcher = fc
     .tuple(name, wordsOf('= = != =~ !~'), fc.oneof(value, wordsOf(' .* .+ 1|x JSONParserErr LabelFilterErr')))
     .map(([left, operator, right]) => `${left}${operator}"${right}"`);
   const condition = fc.oneof(
     matcher,
     name.map((it) => `${it} > 1`),
+    fc.tuple(name, wordsOf('= !=')).map(([left, operator]) => `${left} ${operator} ip("10.0.0.0/8")`),
   );
   const filter = fc.oneof(
     condition,
@@ -167,7 +186,13 @@ describe('any pipeline', () => {
     fc.tuple(wordsOf('a b'), name).map(([to, from]) => `| label_format ${to}=${from}`),
     fc.constantFrom(
       ...['| json |= ""', '| json b="a"', '| logfmt |= ""', '| logfmt --strict a="b"', '| unpack', '| decolorize'],
-      ...['| regexp "(?P<a>[12])"', '| pattern "<_>=<b>"', '|> "<_>=1<_>"', '| line_format "a={{.b}}"'],
+      ...[
+        '| regexp "(?P<a>[12])"',
+        '| pattern "<_>=<b>"',
+        '|> "<_>=1<_>"',
+        '|= ip("10.0.0.0/9")',
+        '| line_format "a={{.b}}"',
+      ],
       ...['| line_format "{{div 1 .a}}"', '| label_format b="{{div 2 .a}}", a=__error__'],
     ),
   );
@@ -177,9 +202,10 @@ describe('any pipeline', () => {
   const line = fc.oneof(
     pairs.map((all) => JSON.stringify(Object.fromEntries(all))),
     pairs.map((all) => all.map((pair) => pair.join('=')).join(' ')),
+    pairs.map((all) => JSON.stringify(Object.fromEntries(all)).slice(0, -2)),
     joined(wordsOf('a = 1 " { \u001b[m'), 5),
   );
-  const values = fc.dictionary(name, value, { maxKeys: 2 });
+  const values = fc.dictionary(fc.oneof(name, wordsOf('app level')), value, { maxKeys: 2 });
   const records = fc.array(fc.tuple(line, values, values), { minLength: 8 });
 
   it('keeps to its requirements and its verdict, and shows the same labels one by one as together', () => {
@@ -203,7 +229,7 @@ describe('any pipeline', () => {
         expect(new Map(together.filter(([, it]) => it !== '')).size).toBe(together.length);
         // Nothing is left of the records before.
         expect(pipelineOf(text).run(record)?.fields()).toEqual(fields);
-        if (verdict === 'all') expect([lineOf(entry), fields]).toEqual([content, plainEntry(record).fields()]);
+        if (verdict === 'all') expect([lineOf(entry), fields]).toEqual([content, withImplied(record, text).fields()]);
       }
     });
     fc.assert(property, { numRuns });

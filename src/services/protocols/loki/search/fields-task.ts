@@ -1,10 +1,14 @@
 /** Runs in the query pool: the fields of a sample of lines, under the names that `| json` and `| logfmt` give them. */
 import { QueryResponse, type Hit } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../../../lib/proto/generated/logboom/v1/streams.js';
+import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
+import { labelName } from '../../../query/common/records.js';
 import type { Labels, QueryPipeline, RecordView } from '../../../query/common/records.js';
 import type { LogQuery } from '../../../query/common/syntax.js';
 import { parseQuery } from '../../../query/logql/parse.js';
+import { textStart } from '../../../query/pipeline/parser.js';
 import { compilePipeline } from '../../../query/pipeline/pipeline.js';
+import { extractedSuffix } from '../../../query/pipeline/stage.js';
 import { parseBytes, parseDurationSeconds } from '../../../query/pipeline/units.js';
 import { renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
@@ -20,11 +24,14 @@ export interface FieldsJob extends Messages {
 interface Field {
   readonly values: Set<string>;
   readonly parsers: Set<string>;
+  /** The keys that lead to it in the first line of JSON that has it. Logs Drilldown extracts it by them. */
+  jsonPath?: readonly string[] | undefined;
 }
 
 /** Where keys are ids, a sample has millions of fields, which would fill the heap. */
 const fieldsMax = 20_000;
 const valuesMax = 500_000;
+const nestingMax = 200;
 
 /** A field has the first type that all of its values fit. */
 const types: readonly (readonly [string, (value: string) => boolean])[] = [
@@ -40,9 +47,15 @@ export const lokiFieldsTask = renderingTask('loki-fields', ({ messages, name, li
   const all = [...(name === undefined ? fields.keys() : (fields.get(name)?.values ?? []))].sort();
   const shown = all.slice(0, limit);
   const describe = (label: string): object => {
-    const { values, parsers } = fields.get(label) as Field;
+    const { values, parsers, jsonPath } = fields.get(label) as Field;
     const [type = 'string'] = types.find(([, fits]) => [...values].every(fits)) ?? [];
-    return { label, type, cardinality: values.size, parsers: parsers.size === 0 ? null : [...parsers].sort() };
+    return {
+      label,
+      type,
+      cardinality: values.size,
+      parsers: parsers.size === 0 ? null : [...parsers].sort(),
+      jsonPath,
+    };
   };
   return JSON.stringify({
     ...(name === undefined ? { fields: shown.map(describe) } : { values: shown }),
@@ -78,11 +91,47 @@ function fieldsOf(hits: Iterable<Hit>, only: string | undefined): { fields: Map<
   for (const hit of hits) {
     if (fields.size > fieldsMax || values > valuesMax) return { fields, isCut: true };
     add(mapOf([...hit.attributes, ...hit.parsed]));
-    const parser = /^\s*\{/.test(hit.line.toString('latin1', 0, 100)) ? 'json' : 'logfmt';
-    const parsed = pipelines[parser].run(recordOf(hit))?.fields().parsed;
-    if (parsed !== undefined) add(parsed, parser);
+    const record = recordOf(hit);
+    const parsedBy = (parser: 'json' | 'logfmt'): Labels => pipelines[parser].run(record)?.fields().parsed ?? mapOf([]);
+    if (!/^\s*\{/.test(hit.line.toString('utf8', 0, 100))) {
+      add(parsedBy('logfmt'), 'logfmt');
+      continue;
+    }
+    const parsed = parsedBy('json');
+    add(parsed, 'json');
+    addPaths(record, parsed, fields);
+    // A query with both parsers also finds pairs inside the strings. Without a parser they would pass for attributes.
+    const others = hit.parsed.filter(({ key }) => !parsed.has(key) && !key.startsWith('__error'));
+    const pairs = others.length === 0 ? undefined : parsedBy('logfmt');
+    add(mapOf(others.filter(({ key }) => pairs?.has(key))), 'logfmt');
   }
   return { fields, isCut: false };
+}
+
+function addPaths(record: RecordView, parsed: Labels, fields: ReadonlyMap<string, Field>): void {
+  if ([...parsed.keys()].every((name) => !fields.has(name) || fields.get(name)?.jsonPath !== undefined)) return;
+  const scanner = new JsonScanner(nestingMax);
+  const visit = (parents: readonly string[]): void => {
+    for (scanner.enterObject(); scanner.nextKey();) {
+      const path = [...parents, scanner.text()];
+      if (scanner.peek() === 'object') {
+        visit(path);
+        continue;
+      }
+      scanner.readValue();
+      const plain = labelName(path.join('_'));
+      const name = [plain, plain + extractedSuffix].find((each) => parsed.has(each));
+      const field = name === undefined ? undefined : fields.get(name);
+      if (field !== undefined) field.jsonPath ??= path;
+    }
+  };
+  try {
+    scanner.reset(record.bytes, textStart(record), record.end);
+    visit([]);
+  } catch (error) {
+    // The fields before a mistake have their paths.
+    if (!(error instanceof JsonError)) throw error;
+  }
 }
 
 function pipelineOf(text: string): QueryPipeline {

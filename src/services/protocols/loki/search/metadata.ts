@@ -1,6 +1,7 @@
 /** What there is to query: labels, series, sizes and fields. */
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
+import { inLokiMode } from '../../../query/common/loki-mode.js';
 import { labelName, topicLabel } from '../../../query/common/records.js';
 import type { Answer, Searches } from '../../http/search/searches.js';
 import { nanosOfMs } from '../../http/search/time-range.js';
@@ -34,7 +35,7 @@ export async function series(searches: Searches, request: LokiRequest): Promise<
   if (selectors.length > selectorsMax) throw badParameter('match[]', `may be given ${selectorsMax} times at most`);
   const range = browsedRange(request);
   const found: Sources[] = [];
-  for (const selector of selectors.length === 0 ? [''] : selectors)
+  for (const selector of selectors.length === 0 ? ['{}'] : selectors)
     found.push(await sourcesOf(searches, request, range, { selector }));
   await sendList(searches, request, 'series', found);
 }
@@ -68,7 +69,7 @@ export async function volumeRange(searches: Searches, request: LokiRequest): Pro
   const startNanos = range.startNanos + nanosOfMs(stepMs);
   const endNanos = range.endNanos > range.startNanos ? range.endNanos + nanosOfMs(stepMs) - 1n : startNanos;
   const { messages, rest } = await searches.query(request.exchange, {
-    query: `sum by (${by.join(', ')}) (${bytes})`,
+    query: inLokiMode(`sum by (${by.join(', ')}) (${bytes})`),
     ...request.tenants,
     ...rangeFields({ startNanos, endNanos }),
     stepMs,
@@ -82,7 +83,7 @@ export async function detectedFields(searches: Searches, request: LokiRequest): 
   const { exchange, parameters } = request;
   const limit = request.limit('limit', request.limit('field_limit', 1000));
   const { messages, rest } = await searches.query(exchange, {
-    query: parameters.text('query') ?? '{}',
+    query: inLokiMode(parameters.text('query') ?? '{}'),
     ...request.tenants,
     ...rangeFields(request.range()),
     direction: 1,
@@ -108,8 +109,9 @@ function sourcesOf(
   range: Range,
   more: RequestInit<'ListSources'> = {},
 ): Promise<Sources> {
-  const selector = request.parameters.text('query');
-  return searches.sources(request.exchange, { selector, ...request.tenants, ...rangeFields(range), ...more });
+  const given = more.selector ?? request.parameters.text('query') ?? '';
+  const selector = inLokiMode(given.trim() === '' ? '{}' : given);
+  return searches.sources(request.exchange, { ...request.tenants, ...rangeFields(range), ...more, selector });
 }
 
 async function aggregationOf(

@@ -1,11 +1,14 @@
 /** `query` and `query_range` */
 import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
+import { inLokiMode } from '../../../query/common/loki-mode.js';
+import { stepsMax } from '../../../query/fan-out/requests.js';
 import type { Searches } from '../../http/search/searches.js';
-import { asField } from '../../http/search/time-range.js';
+import { asField, nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
-import { rangeFields, type LokiRequest } from './request.js';
+import { topicWarning } from './hidden-topic.js';
+import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
 import type { lokiResultTask, ResultJob } from './result-task.js';
 import { warningsOf } from './warnings.js';
 
@@ -16,19 +19,43 @@ const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
 };
 
 export function instantQuery(searches: Searches, request: LokiRequest): Promise<void> {
-  return answer(searches, request, { endUnixNanos: asField(request.time('time') ?? request.nowNanos) });
+  const endNanos = request.time('time') ?? request.nowNanos;
+  const startNanos = endNanos - (isLogQuery(request.query()) ? nanosOfMs(hourMs) : 0n);
+  return answer(searches, request, { startNanos, endNanos }, { endUnixNanos: asField(endNanos) });
 }
 
 export function rangeQuery(searches: Searches, request: LokiRequest): Promise<void> {
   if ((request.durationMs('interval') ?? 0) > 0) throw badParameter('interval', 'is not supported: leave it out');
-  const range = request.range();
-  return answer(searches, request, { ...rangeFields(range), stepMs: request.stepMs(range) });
+  const asked = request.range();
+  const stepMs = request.stepMs(asked);
+  const range = isLogQuery(request.query()) ? asked : withLastStep(asked, nanosOfMs(stepMs));
+  return answer(searches, request, range, { ...rangeFields(range), stepMs });
 }
 
-async function answer(searches: Searches, request: LokiRequest, time: RequestInit<'Query'>): Promise<void> {
+/** Only a log query begins with a selector. */
+const isLogQuery = (query: string): boolean => /^[\s(]*\{/.test(query.replaceAll(/#[^\n]*/g, ''));
+
+/** Grafana leaves it to the server to round the end up to a step. Without that a graph lacks the newest lines. */
+function withLastStep({ startNanos, endNanos }: Range, stepNanos: bigint): Range {
+  const steps = (endNanos - startNanos + stepNanos - 1n) / stepNanos;
+  return { startNanos, endNanos: steps > stepsMax ? endNanos : startNanos + steps * stepNanos };
+}
+
+async function answer(
+  searches: Searches,
+  request: LokiRequest,
+  range: Range,
+  time: RequestInit<'Query'>,
+): Promise<void> {
   const { exchange, isCategorized } = request;
   const limit = request.limit('limit', 100);
-  const asked = { query: request.query(), ...request.tenants, ...time, direction: request.direction(), limit };
+  const asked = {
+    query: inLokiMode(request.query()),
+    ...request.tenants,
+    ...time,
+    direction: request.direction(),
+    limit,
+  };
   const { messages, count, rest } = await searches.query(exchange, asked);
   const type = metricTypes[rest.type] ?? 'streams';
   const warnings = warningsOf(
@@ -36,6 +63,7 @@ async function answer(searches: Searches, request: LokiRequest, time: RequestIni
     rest.nextPageToken !== '' &&
       count < limit &&
       `The answer ends after ${count} lines, at query.resultBytes. Choose a shorter time to see the others.`,
+    await topicWarning(searches, request, range, rest.stats?.shards === 0),
   );
   // Grafana reads in one pass: the flags must come before the result, and the statistics behind it.
   const flags = isCategorized ? '"encodingFlags":["categorize-labels"],' : '';

@@ -7,6 +7,7 @@ import * as metadata from './metadata.js';
 import { instantQuery, rangeQuery } from './queries.js';
 import { LokiRequest } from './request.js';
 import { tail } from './tail.js';
+import { drilldownLimits, formatQuery } from './tools.js';
 
 type Handler = (searches: Searches, request: LokiRequest) => Promise<void>;
 
@@ -23,6 +24,8 @@ const handlers: Readonly<Record<string, Handler>> = {
   detected_labels: metadata.detectedLabels,
   detected_fields: metadata.detectedFields,
   'detected_field/:name/values': metadata.detectedFields,
+  format_query: formatQuery,
+  'drilldown-limits': drilldownLimits,
 };
 
 export function lokiSearchRoutes(parts: ListenerParts): Route[] {

@@ -1,6 +1,7 @@
 /** `tail`: the newest lines so far, and then exactly those that came after them, over a WebSocket. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
+import { inLokiMode } from '../../../query/common/loki-mode.js';
 import type { Searches } from '../../http/search/searches.js';
 import { asField } from '../../http/search/time-range.js';
 import { forEachMessage } from '../../http/server/following.js';
@@ -12,7 +13,7 @@ export async function tail(searches: Searches, request: LokiRequest): Promise<vo
   const { exchange, isCategorized } = request;
   const { clock } = searches.parts.environment;
   requireWebSocket(exchange);
-  const asked = { query: request.query(), ...request.tenants };
+  const asked = { query: inLokiMode(request.query()), ...request.tenants };
   const startUnixNanos = asField(request.time('start') ?? request.range().startNanos);
   const limit = request.limit('limit', 100);
   const history = await searches.query(exchange, { ...asked, startUnixNanos, limit, direction: 1 });

@@ -2,5 +2,14 @@
 import { lokiFieldsTask } from './fields-task.js';
 import { lokiResultTask } from './result-task.js';
 import { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
+import { lokiFormatTask, lokiTopicTask } from './text-tasks.js';
 
-export const lokiTasks = [lokiResultTask, lokiSourcesTask, lokiSelectorTask, lokiVolumeTask, lokiFieldsTask];
+export const lokiTasks = [
+  lokiResultTask,
+  lokiSourcesTask,
+  lokiSelectorTask,
+  lokiVolumeTask,
+  lokiFieldsTask,
+  lokiFormatTask,
+  lokiTopicTask,
+];

@@ -1,0 +1,33 @@
+/** `service_name`, which Loki gives every stream that comes without one. */
+import type { Labels } from './records.js';
+
+export const serviceLabel = 'service_name';
+
+/** The first of these labels that a source has names its service. */
+export const serviceSources: readonly string[] = [
+  'service',
+  'app',
+  'application',
+  'app_name',
+  'name',
+  'app_kubernetes_io_name',
+  'container',
+  'container_name',
+  'k8s_container_name',
+  'component',
+  'workload',
+  'job',
+  'k8s_job_name',
+];
+
+export function serviceOf(labels: Labels): string {
+  for (const name of serviceSources) {
+    const value = labels.get(name);
+    if (value !== undefined) return value;
+  }
+  return 'unknown_service';
+}
+
+export function withService(labels: Labels): Labels {
+  return labels.has(serviceLabel) ? labels : new Map(labels).set(serviceLabel, serviceOf(labels));
+}

@@ -1,0 +1,126 @@
+/**
+ * Names that Loki stores and Logboom works out from what a record has: `service_name`, and Loki's names for the fields of OTLP.
+ *
+ * They exist only for a query that uses them, or in Loki mode, so that no other answer has more labels than were stored.
+ */
+import { isLokiMode, withoutMode } from '../common/loki-mode.js';
+import type { Labels, RecordView } from '../common/records.js';
+import { rememberingLast } from '../common/records.js';
+import { serviceLabel, serviceOf } from '../common/service-name.js';
+import type { LogQuery } from '../common/syntax.js';
+import { tokenize } from '../logql/tokens.js';
+import { detectedLevelLabel } from './detected-level.js';
+import type { Fields } from './stage.js';
+import { extractedSuffix, isErrorLabel } from './stage.js';
+
+/** The attributes in which OTLP's listener stores a field. It takes the first where the record has the second itself. */
+const storedAs: ReadonlyMap<string, readonly string[]> = new Map([
+  ['severity_text', ['otel_level', 'level']],
+  ['observed_timestamp', ['otel_observed_time_unix_nano', 'observed_time_unix_nano']],
+]);
+
+const scopePrefix = 'scope_';
+/** These describe the scope itself, and have the same names in Loki. */
+const scopeFields = ['scope_name', 'scope_version', 'scope_schema_url', 'scope_dropped_attributes_count'];
+const otlpSigns = [...scopeFields, 'severity_number', 'observed_time_unix_nano'];
+
+const isOtlp = (attributes: Labels): boolean => otlpSigns.some((name) => attributes.has(name));
+const serviceOfLast = rememberingLast(serviceOf);
+
+/** Whether a record can have this name although it stores neither the name nor `scopeAttributeOf` it. */
+export const isDerived = (name: string): boolean => name === serviceLabel || storedAs.has(name);
+
+/** The attribute in which OTLP's listener stores the scope's attribute of this name. */
+export function scopeAttributeOf(name: string): string | undefined {
+  const attribute = scopePrefix + name;
+  const isReserved = scopeFields.includes(attribute) || name === detectedLevelLabel || isErrorLabel(name);
+  return isReserved || isDerived(name) || !/^\D/.test(name) ? undefined : attribute;
+}
+
+let last: { readonly text: string; readonly names: ReadonlySet<string> } | undefined;
+
+/** Every word that may be the name of a label. Each range aggregation of a query asks for them. */
+export function namesIn(text: string): ReadonlySet<string> {
+  if (last?.text === text) return last.names;
+  const tokens = tokenize(withoutMode(text));
+  const replacesLabels = tokens.some((token) => token.text.toLowerCase() === 'label_replace');
+  const names = new Set(
+    tokens.flatMap((token) => {
+      if (token.kind !== 'string') return token.kind === 'word' ? [token.text] : [];
+      return replacesLabels || token.value.includes('{{') ? (token.value.match(/\w+/g) ?? []) : [];
+    }),
+  );
+  if (isLokiMode(text)) names.add(serviceLabel);
+  last = { text, names };
+  return names;
+}
+
+/** Its methods are for names that the record does not store. */
+export class ImpliedNames {
+  readonly #isLokiMode: boolean;
+  readonly #names: ReadonlySet<string>;
+  readonly #hasService: boolean;
+  readonly #firm: ReadonlySet<string>;
+  /** The attributes that may give a name, filled as names are asked for. */
+  readonly #sources = new Map<string, readonly string[]>();
+
+  constructor(text: string, selector: LogQuery['selector'] = []) {
+    this.#isLokiMode = isLokiMode(text);
+    this.#names = namesIn(text);
+    const extracted = [...this.#names].filter((name) => name.endsWith(extractedSuffix));
+    const displaced = extracted.map((name) => name.slice(0, -extractedSuffix.length));
+    this.#firm = new Set([...selector.map(({ name }) => name), ...displaced]);
+    this.#hasService = this.#names.has(serviceLabel) || this.#firm.has(serviceLabel);
+  }
+
+  /**
+   * A parser replaces an implied value, since a field of the line has always had that name. But a query that selects by the name, or
+   * uses it with `_extracted`, takes it for a stored one.
+   */
+  isFirm(name: string): boolean {
+    return this.#firm.has(name);
+  }
+
+  /** '' when there is none. */
+  of(record: RecordView, name: string): string {
+    if (name === serviceLabel) return this.#hasService ? serviceOfLast(record.labels) : '';
+    const attributes = record.attributes();
+    if (attributes.size === 0) return '';
+    for (const source of this.#sourcesOf(name)) {
+      const value = attributes.get(source);
+      if (value === undefined) continue;
+      const isUsed = this.#names.has(name) || this.#firm.has(name);
+      // A severity may be all that shows a record to be OTLP's.
+      return (isUsed && storedAs.has(name)) || ((isUsed || this.#isLokiMode) && isOtlp(attributes)) ? value : '';
+    }
+    return '';
+  }
+
+  /** The value in all records with these labels; undefined when their attributes decide. */
+  ofSource(labels: Labels, name: string, mayHaveAttribute: (name: string) => boolean): string | undefined {
+    if (name === serviceLabel) return this.#hasService ? serviceOfLast(labels) : '';
+    return this.#sourcesOf(name).some(mayHaveAttribute) ? undefined : '';
+  }
+
+  addTo({ labels, attributes }: Fields, record: RecordView): void {
+    const add = (to: Map<string, string>, name: string): void => {
+      const value = labels.has(name) || attributes.has(name) ? '' : this.of(record, name);
+      if (value !== '') to.set(name, value);
+    };
+    if (this.#hasService) add(labels, serviceLabel);
+    const stored = record.attributes();
+    if (stored.size === 0) return;
+    for (const name of storedAs.keys()) add(attributes, name);
+    for (const name of stored.keys()) if (name.startsWith(scopePrefix)) add(attributes, name.slice(scopePrefix.length));
+  }
+
+  #sourcesOf(name: string): readonly string[] {
+    let sources = this.#sources.get(name);
+    if (sources !== undefined) return sources;
+    const scoped = scopeAttributeOf(name);
+    sources = storedAs.get(name) ?? (scoped === undefined ? [] : [scoped]);
+    // Other names come from records, and have no limit.
+    if (this.#names.has(name) || storedAs.has(name)) this.#sources.set(name, sources);
+    return sources;
+  }
+}
