@@ -66,11 +66,11 @@ export class ImpliedNames {
 
   constructor(text: string, selector: LogQuery['selector'] = []) {
     this.#isLokiMode = isLokiMode(text);
-    this.#names = namesIn(text);
-    const extracted = [...this.#names].filter((name) => name.endsWith(extractedSuffix));
+    const extracted = [...namesIn(text)].filter((name) => name.endsWith(extractedSuffix));
     const displaced = extracted.map((name) => name.slice(0, -extractedSuffix.length));
     this.#firm = new Set([...selector.map(({ name }) => name), ...displaced]);
-    this.#hasService = this.#names.has(serviceLabel) || this.#firm.has(serviceLabel);
+    this.#names = new Set([...namesIn(text), ...displaced]);
+    this.#hasService = this.#names.has(serviceLabel);
   }
 
   /**
@@ -86,12 +86,13 @@ export class ImpliedNames {
     if (name === serviceLabel) return this.#hasService ? serviceOfLast(record.labels) : '';
     const attributes = record.attributes();
     if (attributes.size === 0) return '';
+    const isUsed = this.#names.has(name);
+    if (!isUsed && !this.#isLokiMode) return '';
     for (const source of this.#sourcesOf(name)) {
       const value = attributes.get(source);
       if (value === undefined) continue;
-      const isUsed = this.#names.has(name) || this.#firm.has(name);
       // A severity may be all that shows a record to be OTLP's.
-      return (isUsed && storedAs.has(name)) || ((isUsed || this.#isLokiMode) && isOtlp(attributes)) ? value : '';
+      return (isUsed && storedAs.has(name)) || isOtlp(attributes) ? value : '';
     }
     return '';
   }

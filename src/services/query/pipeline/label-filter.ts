@@ -3,9 +3,10 @@ import type { Requirements } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
+import { partlyRead } from './json.js';
 import { both, compileMatcher, equalitiesOf } from './matcher.js';
 import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
-import { addFailure, compilationOf, failureLabel, isErrorLabel, Layer } from './stage.js';
+import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
 import { parseBytes, parseDurationSeconds, parseNumber } from './units.js';
 
 const conversions = {
@@ -150,6 +151,8 @@ function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'du
       if (text === '') return false;
       const number = parse(text);
       if (number !== undefined) return compare(number, value);
+      // The error of a line that is cut short would hide this one, and a metric query would count the record.
+      if (subject.label(errorDetailsLabel) === partlyRead.details) return false;
       subject.fail({ error: 'LabelFilterErr', details: `the value of ${name} is not ${what}` });
       return true;
     },

@@ -77,6 +77,7 @@ describe('a dashboard or an alert', () => {
     expect(await total('| json | code="500"')).toEqual([': 3']);
     expect(await total('| json code | code > 0')).toEqual([': 3']);
     expect(await total('| json | __error__=""')).toEqual([': 2']);
+    expect(await total('| json | app > 1 | __error__!="LabelFilterErr" | code="500"')).toEqual([]);
     expect(await total('| json')).toEqual([': 5']);
     const grouped = await cut.fetch('query', {
       query: 'sum by (code) (rate({} |= "panic" | json [1m]))',

@@ -153,6 +153,7 @@ export function compares(name: string, operator: Comparison, limit: string, conv
     passes(row) {
       if (row.get(name) === '') return false;
       const value = convert(row.get(name), conversion);
+      if (value === undefined && row.isPartlyRead && row.get('__error__') !== '') return false;
       if (value === undefined) row.fail('LabelFilterErr');
       return value === undefined || compare(value, operator, convert(limit, conversion) ?? NaN);
     },
