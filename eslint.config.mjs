@@ -149,7 +149,8 @@ export default defineConfig(
   },
   {
     files: behindPorts,
-    ignores: ['src/server/api/wire/descriptors.ts'],
+    // The last two do the I/O that an SDK does for S3. The simulator has a store of its own.
+    ignores: ['src/server/api/wire/descriptors.ts', 'src/core/object-store/gcs-{http,tokens}.ts'],
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, usePort),
       'no-restricted-properties': restrictProperties(usePort),

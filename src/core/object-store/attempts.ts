@@ -20,6 +20,17 @@ export interface AttemptLimits {
   readonly throttled: { readonly attemptsMax: number; readonly minMs: number; readonly maxMs: number };
 }
 
+export const defaultAttemptLimits: AttemptLimits = {
+  attemptTimeoutMs: 30_000,
+  overallTimeoutMs: 120_000,
+  bytesPerSecondMin: 64 * 1024,
+  attemptsMax: 5,
+  backoffMsMin: 100,
+  backoffMsMax: 5_000,
+  // 44 to 89 s in all. The first wait is a second or more: R2 and Google take one write a second to a name.
+  throttled: { attemptsMax: 9, minMs: 2_000, maxMs: 15_000 },
+};
+
 export interface Failure {
   readonly error: ObjectStoreError;
   /** Whether the same request may succeed when it is sent again. */

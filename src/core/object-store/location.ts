@@ -1,4 +1,4 @@
-/** Where objects are, as a setting says it: a path, `file:///path`, or `s3://bucket/prefix?region=...`. */
+/** Where objects are, as a setting says it: a path, `file:///path`, `s3://bucket/prefix?region=...` or `gs://bucket/prefix`. */
 import path from 'node:path/posix';
 import { LogboomError } from '../../lib/base/errors.js';
 
@@ -21,14 +21,30 @@ export interface S3Location {
   readonly pathStyle: boolean;
 }
 
-export type ObjectStoreLocation = FileLocation | S3Location;
+export interface GcsLocation extends Pick<S3Location, 'bucket' | 'prefix'> {
+  readonly kind: 'gcs';
+  /** Undefined: Google's public one. */
+  readonly endpoint?: string;
+}
 
-const bucketPattern = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
+export type ObjectStoreLocation = FileLocation | S3Location | GcsLocation;
+
+/** What the URL of a bucket may have, by its scheme. */
+const schemes = {
+  s3: {
+    bucketPattern: /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
+    bucketRule: '3 to 63 characters of a-z 0-9 . -',
+    parameters: ['region', 'endpoint', 'path-style'],
+  },
+  gs: {
+    bucketPattern: /^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$/,
+    bucketRule: '3 to 222 characters of a-z 0-9 . _ -',
+    parameters: ['endpoint'],
+  },
+};
 const prefixPattern = /^([A-Za-z0-9_-][A-Za-z0-9._-]*\/)*[A-Za-z0-9_-][A-Za-z0-9._-]*$/;
 const prefixCharactersMax = 256;
 const regionPattern = /^[a-z0-9-]{1,64}$/;
-const parameters = ['region', 'endpoint', 'path-style'] as const;
-type Parameter = (typeof parameters)[number];
 
 /**
  * @param field the setting, for errors
@@ -45,9 +61,17 @@ export function parseObjectStoreLocation(field: string, value: string, baseDirec
     case 'file':
       return { kind: 'file', directory: pathOfFileUrl(field, value) };
     case 's3':
-      return parseS3(field, value);
+      return { kind: 's3', ...parseBucketUrl(field, value, scheme) };
+    case 'gs': {
+      const { bucket, prefix, endpoint } = parseBucketUrl(field, value, scheme);
+      return { kind: 'gcs', bucket, prefix, ...(endpoint === undefined ? {} : { endpoint }) };
+    }
     default:
-      throw invalid(field, `${scheme}://...`, 'is neither a path, nor file:///path, nor s3://bucket/prefix');
+      throw invalid(
+        field,
+        `${scheme}://...`,
+        'is neither a path, nor file:///path, nor s3://bucket/prefix, nor gs://bucket/prefix',
+      );
   }
 }
 
@@ -68,19 +92,20 @@ function pathOfFileUrl(field: string, value: string): string {
   }
 }
 
-function parseS3(field: string, value: string): S3Location {
+function parseBucketUrl(field: string, value: string, scheme: keyof typeof schemes): Omit<S3Location, 'kind'> {
+  const { bucketPattern, bucketRule, parameters } = schemes[scheme];
   // Parameters are not repeated: someone may have tried to give a secret as one.
   const shown = value.split(/[?#]/)[0] as string;
   if (value.includes('@'))
     throw invalid(
       field,
-      's3://...',
+      `${scheme}://...`,
       'holds credentials or an @; credentials come from the environment, a profile or a role, never from the URL',
     );
   const url = parseUrl(field, value, shown);
   const bucket = url.host;
-  if (!bucketPattern.test(bucket) || !value.startsWith(`s3://${bucket}`))
-    throw invalid(field, shown, 'has an invalid bucket name: use 3 to 63 characters of a-z 0-9 . -');
+  if (!bucketPattern.test(bucket) || !value.startsWith(`${scheme}://${bucket}`))
+    throw invalid(field, shown, `has an invalid bucket name: use ${bucketRule}`);
   if (url.hash !== '') throw invalid(field, shown, 'has a fragment (#)');
   const prefix = url.pathname.replace(/^\/+|\/+$/g, '');
   if (prefix !== '' && (!prefixPattern.test(prefix) || prefix.length > prefixCharactersMax))
@@ -89,12 +114,16 @@ function parseS3(field: string, value: string): S3Location {
       shown,
       `has a bad prefix: parts of A-Z a-z 0-9 . _ - that do not begin with a dot, up to ${prefixCharactersMax} characters`,
     );
-  return { kind: 's3', bucket, prefix, ...parseParameters(field, url.searchParams) };
+  return { bucket, prefix, ...parseParameters(field, url.searchParams, parameters) };
 }
 
-function parseParameters(field: string, given: URLSearchParams): Pick<S3Location, 'region' | 'endpoint' | 'pathStyle'> {
+function parseParameters(
+  field: string,
+  given: URLSearchParams,
+  parameters: readonly string[],
+): Pick<S3Location, 'region' | 'endpoint' | 'pathStyle'> {
   for (const name of given.keys()) {
-    if (!parameters.includes(name as Parameter))
+    if (!parameters.includes(name))
       throw invalid(`${field}, parameter ${name}`, undefined, `is not known; there are ${parameters.join(', ')}`);
     if (given.getAll(name).length > 1) throw invalid(`${field}, parameter ${name}`, undefined, 'is given twice');
   }

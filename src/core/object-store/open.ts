@@ -1,9 +1,10 @@
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { FileObjectStore } from './file.js';
-import type { FileLocation, ObjectStoreLocation, S3Location } from './location.js';
+import { GcsObjectStore, type GcsOptions } from './gcs.js';
+import type { FileLocation, GcsLocation, ObjectStoreLocation, S3Location } from './location.js';
 import { probePutIfAbsent } from './probe.js';
 import type { S3Options } from './s3.js';
-import { isObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
+import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 import { UnprobedObjectStore } from './unprobed.js';
 
 export type ObjectStoreSurroundings = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
@@ -14,6 +15,7 @@ export interface OpeningOptions extends ObjectOptions {
   /** The beginning of the names that the probe uses. */
   readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
+  readonly gcs?: Pick<GcsOptions, 'limits' | 'variables'>;
 }
 
 /**
@@ -29,7 +31,9 @@ export async function openObjectStore(
   const { store, probe } =
     location.kind === 's3'
       ? await makeS3(location, surroundings, options)
-      : await openDirectory(location, surroundings, options);
+      : location.kind === 'gcs'
+        ? makeGcs(location, surroundings, options)
+        : await openDirectory(location, surroundings, options);
   if (options.withoutProbe === true) return store;
   try {
     await probe(options.signal === undefined ? {} : { signal: options.signal });
@@ -37,8 +41,15 @@ export async function openObjectStore(
   } catch (error) {
     if (isObjectStoreError(error, 'FULL')) return new UnprobedObjectStore(store, () => probe({}));
     await store.close();
-    throw error;
+    throw withAdviceOnGoogle(location, error);
   }
+}
+
+function withAdviceOnGoogle(location: ObjectStoreLocation, error: unknown): unknown {
+  if (location.kind !== 's3' || !location.endpoint?.endsWith('.googleapis.com') || !isObjectStoreError(error))
+    return error;
+  const advice = `Google Cloud Storage has no put-if-absent over the protocol of S3: use gs://${location.bucket}/${location.prefix}`;
+  return new ObjectStoreError(error.code, `${error.message} ${advice}`);
 }
 
 interface ProbedStore {
@@ -54,6 +65,15 @@ async function openDirectory(
   const onlyRead = options.withoutProbe === true;
   const store = await FileObjectStore.open({ directory, ...surroundings, onlyRead }, options);
   return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request, options.probePrefix) };
+}
+
+function makeGcs(
+  location: GcsLocation,
+  { clock, random }: ObjectStoreSurroundings,
+  options: OpeningOptions,
+): ProbedStore {
+  const store = new GcsObjectStore({ location, clock, random, ...options.gcs });
+  return { store, probe: (request) => probePutIfAbsent(store, random, request, options.probePrefix) };
 }
 
 /** For a caller that knows that it will open a store of S3, and cannot wait for the SDK then. */

@@ -24,7 +24,7 @@ import {
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { Random } from '../../lib/base/ports/random.js';
-import { Attempts, type AttemptLimits, type Failure } from './attempts.js';
+import { Attempts, defaultAttemptLimits, type AttemptLimits, type Failure } from './attempts.js';
 import type { S3Location } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { joined, pieces, totalBytes } from './parts.js';
@@ -63,15 +63,8 @@ export interface S3Limits extends AttemptLimits {
 }
 
 export const defaultS3Limits: S3Limits = {
+  ...defaultAttemptLimits,
   connectTimeoutMs: 5_000,
-  attemptTimeoutMs: 30_000,
-  overallTimeoutMs: 120_000,
-  bytesPerSecondMin: 64 * 1024,
-  attemptsMax: 5,
-  backoffMsMin: 100,
-  backoffMsMax: 5_000,
-  // 44 to 89 s in all. The first wait is a second or more: R2 takes one write a second to a name.
-  throttled: { attemptsMax: 9, minMs: 2_000, maxMs: 15_000 },
   partBytes: 8 * 1024 * 1024,
 };
 

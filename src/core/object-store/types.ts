@@ -1,5 +1,5 @@
 /**
- * Objects by name: a file system, S3, or a simulated store with every fault that one has. Its contract is the suite in
+ * Objects by name: a file system, S3, Google Cloud Storage, or a simulated store with every fault that one has. Its contract is the suite in
  * test/contracts/object-store.ts, which every implementation passes.
  *
  * Names are relative to where the store was opened, 1 to 512 of `A-Z a-z 0-9 . _ = - /`; of the parts between the `/` none

@@ -86,7 +86,7 @@ function withDefinitionOptions(command: Command): Command {
     new Option(flags, description).choices(choices);
   return command
     .addOption(new NameOption('--topic <name>', 'the topic', 'topic').makeOptionMandatory())
-    .requiredOption('--to <location>', 'an absolute path on the servers, or s3://BUCKET/PREFIX')
+    .requiredOption('--to <location>', 'an absolute path on the servers, s3://BUCKET/PREFIX or gs://BUCKET/PREFIX')
     .addOption(choice('--format <format>', 'file format', 'parquet', 'csv', 'json').default('parquet'))
     .addOption(
       choice('--compression <codec>', 'compression (default: depends on the format)', 'none', 'gzip', 'snappy', 'zstd'),

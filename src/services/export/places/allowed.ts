@@ -1,4 +1,5 @@
 /** Decides whether a location is within `export.allowedLocations`. Only parsed forms are compared, and only they are opened. */
+import { isDeepStrictEqual } from 'node:util';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { parseObjectStoreLocation, type ObjectStoreLocation } from '../../../core/object-store/location.js';
 
@@ -31,7 +32,7 @@ export function parseLocation(text: string): ObjectStoreLocation {
     new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'location' } });
   if (text.length > locationCharactersMax || !/^(\/|[a-z0-9]+:\/\/)/i.test(text)) {
     throw invalid(
-      `location must be an absolute path, file:///path or s3://bucket/prefix, of at most ${locationCharactersMax} characters`,
+      `location must be an absolute path, file:///path, s3://bucket/prefix or gs://bucket/prefix, of at most ${locationCharactersMax} characters`,
     );
   }
   let location: ObjectStoreLocation;
@@ -45,7 +46,7 @@ export function parseLocation(text: string): ObjectStoreLocation {
 }
 
 /**
- * An S3 location gets the options of its entry. It may repeat them, but not change them: another endpoint would be sent the
+ * A location in a bucket gets the options of its entry. It may repeat them, but not change them: another endpoint would be sent the
  * records, in requests that are signed with the server's credentials.
  *
  * @throws LogboomError INVALID_ARGUMENT, EXPORT_LOCATION_NOT_ALLOWED
@@ -56,8 +57,7 @@ export function requireAllowed(text: string, entries: readonly ObjectStoreLocati
   // The most specific entry knows best where the prefix is.
   for (const entry of holding.toSorted((left, right) => partsOf(right).length - partsOf(left).length)) {
     if (given.kind === 'file' || entry.kind === 'file') return { location: given, entry };
-    const isSame =
-      given.region === entry.region && given.endpoint === entry.endpoint && given.pathStyle === entry.pathStyle;
+    const isSame = isDeepStrictEqual({ ...given, prefix: entry.prefix }, entry);
     if (isSame || !text.includes('?')) return { location: { ...entry, prefix: given.prefix }, entry };
   }
   if (entries.length === 0) throw notAllowed('export.allowedLocations is empty; set it on every node');

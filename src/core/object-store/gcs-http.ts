@@ -1,0 +1,89 @@
+/** Requests to Google's servers: Cloud Storage, and those that hand out tokens for it. */
+import http from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { joined, totalBytes } from './parts.js';
+
+export interface HttpRequest {
+  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly url: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: readonly Uint8Array[];
+  /** Of a successful answer. */
+  readonly bytesMax?: number;
+  /** Told how long a successful answer is, before it is read. */
+  readonly onLength?: (bytes: number) => void;
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Undefined: it is longer than allowed. */
+  readonly body: Uint8Array | undefined;
+}
+
+/** A page of a list has up to 1,000 names of 1,024 bytes. */
+const documentBytesMax = 4 * 1024 * 1024;
+
+export class HttpClient {
+  readonly #plain = new http.Agent({ keepAlive: true });
+  readonly #secure = new https.Agent({ keepAlive: true });
+
+  async send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+    const response = await this.#open(request, signal);
+    const { statusCode: status = 0, headers } = response;
+    const bytesMax = (status < 300 ? request.bytesMax : undefined) ?? documentBytesMax;
+    const tooLong = { status, headers, body: undefined };
+    try {
+      const declared = headers['content-length'];
+      if (Number(declared) > bytesMax) return tooLong;
+      if (status < 300) request.onLength?.(Number(declared ?? bytesMax));
+      const parts: Uint8Array[] = [];
+      let bytes = 0;
+      for await (const part of response as AsyncIterable<Uint8Array>) {
+        bytes += part.length;
+        if (bytes > bytesMax) return tooLong;
+        parts.push(part);
+      }
+      // A single part may be a view of the socket's memory.
+      return { status, headers, body: parts.length === 1 ? new Uint8Array(joined(parts)) : joined(parts) };
+    } finally {
+      response.destroy();
+    }
+  }
+
+  close(): void {
+    this.#plain.destroy();
+    this.#secure.destroy();
+  }
+
+  #open({ method, url, headers, body = [] }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
+    const isSecure = url.startsWith('https:');
+    const length = method === 'POST' ? { 'content-length': totalBytes(body) } : {};
+    const options = {
+      method,
+      signal,
+      headers: { ...headers, ...length },
+      agent: isSecure ? this.#secure : this.#plain,
+    };
+    return new Promise((resolve, reject) => {
+      const request = (isSecure ? https : http).request(url, options, (response) => {
+        // An answer may come before the whole body has gone, and the caller then takes its bytes back.
+        response.on('close', () => request.writableFinished || request.destroy());
+        resolve(response);
+      });
+      request.on('error', reject);
+      for (const part of body) request.write(part);
+      request.end();
+    });
+  }
+}
+
+/** Empty for an answer that is no JSON object, such as a proxy's page. */
+export function documentOf<Document extends object>({ body }: HttpAnswer): Partial<Document> {
+  try {
+    return { ...(JSON.parse(new TextDecoder().decode(body)) as Document) };
+  } catch {
+    return {};
+  }
+}

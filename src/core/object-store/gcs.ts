@@ -1,0 +1,237 @@
+/**
+ * {@link ObjectStore} in a bucket of Google Cloud Storage, through its JSON API. Its imitation of S3 will not do: that ignores
+ * `If-None-Match` on writes, and has no condition for uploads in parts.
+ *
+ * An object of any size goes up in one request, on the condition that its generation is 0, which means that there is none. The
+ * store checks the CRC-32C of an upload and keeps it, and every get of a whole object checks it again.
+ */
+import { crc32c } from '@node-rs/crc32';
+import { inParallel } from '../../lib/async/in-parallel.js';
+import type { Clock } from '../../lib/base/ports/clock.js';
+import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
+import { Attempts, defaultAttemptLimits, type AttemptLimits, type Failure } from './attempts.js';
+import { GcsRefusal } from './gcs-errors.js';
+import { documentOf, HttpClient, type HttpAnswer, type HttpRequest } from './gcs-http.js';
+import { GoogleTokens, type Variables } from './gcs-tokens.js';
+import type { GcsLocation } from './location.js';
+import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
+import { totalBytes } from './parts.js';
+import {
+  isObjectStoreError,
+  ObjectStoreError,
+  type GetOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+} from './types.js';
+
+const namesAPage = 1000;
+/** Each object is deleted by a request of its own. */
+const deletionsAtOnce = 16;
+
+export interface GcsOptions {
+  readonly location: GcsLocation;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits?: Partial<AttemptLimits>;
+  /** They say where tokens come from. Default: those of the process. */
+  readonly variables?: Variables;
+}
+
+interface Page {
+  readonly kind: string;
+  readonly items: readonly { readonly name: string; readonly size: string; readonly updated: string }[];
+  readonly nextPageToken: string;
+}
+
+export class GcsObjectStore implements ObjectStore {
+  readonly description: string;
+  readonly #options: GcsOptions;
+  readonly #http = new HttpClient();
+  readonly #tokens: GoogleTokens;
+  readonly #objectsUrl: string;
+  readonly #uploadUrl: string;
+  /** What every name in the bucket begins with: empty, or with a `/` at its end. */
+  readonly #above: string;
+
+  constructor(options: GcsOptions) {
+    const { bucket, prefix, endpoint = 'https://storage.googleapis.com' } = options.location;
+    this.description = `gs://${bucket}${prefix === '' ? '' : `/${prefix}`}`;
+    this.#options = options;
+    this.#tokens = new GoogleTokens(this.#http, options.clock, options.variables);
+    this.#objectsUrl = `${endpoint}/storage/v1/b/${bucket}/o`;
+    this.#uploadUrl = `${endpoint}/upload/storage/v1/b/${bucket}/o`;
+    this.#above = prefix === '' ? '' : `${prefix}/`;
+  }
+
+  async putIfAbsent(
+    name: string,
+    parts: readonly Uint8Array[],
+    { signal }: ObjectOptions = {},
+  ): Promise<'created' | 'exists'> {
+    const attempts = this.#begin(signal);
+    checkObjectName(name);
+    const resource = JSON.stringify({ name: this.#above + name, crc32c: checksumOf(parts) });
+    return attempts.run(
+      async (abortSignal, transfers) => {
+        transfers(totalBytes(parts));
+        try {
+          await this.#send(this.#upload(resource, parts), abortSignal);
+          return 'created';
+        } catch (error) {
+          if (!(error instanceof GcsRefusal) || error.status !== 412) throw error;
+          // A policy of the organization refuses with the same status, and nothing is stored then.
+          if (await this.#ask('GET', name, abortSignal)) return 'exists';
+          throw new ObjectStoreError('UNAVAILABLE', `it was refused, though there is no such object: ${error.message}`);
+        }
+      },
+      (error) => this.#judge(`put ${name}`, error),
+    );
+  }
+
+  async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
+    const attempts = this.#begin(signal);
+    checkObjectName(name);
+    const url = `${this.#urlOf(name)}?alt=media`;
+    const headers = offset === undefined ? {} : { range: `bytes=${offset}-${offset + bytesMax - 1}` };
+    return attempts.run(
+      async (abortSignal, onLength) => {
+        const request = { method: 'GET', url, headers, bytesMax, onLength } as const;
+        const answer = await this.#send(request, abortSignal).catch((error: unknown) => {
+          // The range begins beyond the object's end.
+          if (offset === undefined || !(error instanceof GcsRefusal) || error.status !== 416) throw error;
+        });
+        return answer === undefined ? new Uint8Array(0) : contentOf(answer, bytesMax, offset);
+      },
+      (error) => this.#judge(`get ${name}`, error),
+    );
+  }
+
+  async list(
+    prefix: string,
+    { signal, after = '', limit }: ObjectOptions & { readonly after?: string; readonly limit: number },
+  ): Promise<ObjectEntry[]> {
+    const attempts = this.#begin(signal);
+    checkNameBeginning('prefix', prefix);
+    checkNameBeginning('after', after);
+    checkListLimit(limit);
+    const entries: ObjectEntry[] = [];
+    const query = new URLSearchParams({
+      prefix: this.#above + prefix,
+      // The list includes this name, so it is asked for one more.
+      startOffset: this.#above + after,
+      maxResults: String(Math.min(limit + 1, namesAPage)),
+      fields: 'kind,items(name,size,updated),nextPageToken',
+    });
+    for (;;) {
+      const { items = [], nextPageToken } = await attempts.run(
+        async (abortSignal) => {
+          const url = `${this.#objectsUrl}?${query.toString()}`;
+          const page = documentOf<Page>(await this.#send({ method: 'GET', url }, abortSignal));
+          // Any other answer would pass for an empty bucket.
+          if (page.kind !== 'storage#objects') throw new Error('the answer is not a list of objects');
+          return page;
+        },
+        (error) => this.#judge(`list ${prefix}`, error),
+      );
+      for (const item of items) {
+        const name = item.name.slice(this.#above.length);
+        // What others put into the bucket is no object of ours.
+        if (name !== after && isObjectName(name))
+          entries.push({ name, bytes: Number(item.size), modifiedUnixMs: Date.parse(item.updated) });
+      }
+      if (!nextPageToken || entries.length >= limit) return entries.slice(0, limit);
+      query.set('pageToken', nextPageToken);
+    }
+  }
+
+  async delete(names: readonly string[], { signal }: ObjectOptions = {}): Promise<void> {
+    signal?.throwIfAborted();
+    for (const name of names) checkObjectName(name);
+    await inParallel(names, { width: deletionsAtOnce, ...(signal && { signal }) }, (name, laneSignal) =>
+      this.#begin(laneSignal).run(
+        (abortSignal) => this.#ask('DELETE', name, abortSignal),
+        (error) => this.#judge(`delete ${name}`, error),
+      ),
+    );
+  }
+
+  close(): Promise<void> {
+    this.#http.close();
+    return Promise.resolve();
+  }
+
+  #begin(signal: AbortSignal | undefined): Attempts {
+    signal?.throwIfAborted();
+    return new Attempts({ ...this.#options, limits: { ...defaultAttemptLimits, ...this.#options.limits }, signal });
+  }
+
+  #urlOf(name: string): string {
+    return `${this.#objectsUrl}/${encodeURIComponent(this.#above + name)}`;
+  }
+
+  #upload(resource: string, parts: readonly Uint8Array[]): HttpRequest {
+    const { random } = this.#options;
+    // Content that had it by chance would be cut short, fail its checksum, and go up again with another.
+    const boundary = `logboom-${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
+    const head = (type: string): string => `--${boundary}\r\nContent-Type: ${type}\r\n\r\n`;
+    const before = `${head('application/json; charset=UTF-8')}${resource}\r\n${head('application/octet-stream')}`;
+    return {
+      method: 'POST',
+      url: `${this.#uploadUrl}?uploadType=multipart&ifGenerationMatch=0`,
+      headers: { 'content-type': `multipart/related; boundary=${boundary}` },
+      body: [Buffer.from(before), ...parts, Buffer.from(`\r\n--${boundary}--\r\n`)],
+    };
+  }
+
+  /** @returns whether there was such an object */
+  async #ask(method: 'GET' | 'DELETE', name: string, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#send({ method, url: this.#urlOf(name) }, signal);
+      return true;
+    } catch (error) {
+      if (error instanceof GcsRefusal && error.meaning.code === 'NOT_FOUND') return false;
+      throw error;
+    }
+  }
+
+  /** @throws GcsRefusal for an answer that is no success */
+  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+    const authorization = `Bearer ${await this.#tokens.get(signal)}`;
+    const answer = await this.#http.send({ ...request, headers: { ...request.headers, authorization } }, signal);
+    if (answer.status >= 300) throw new GcsRefusal(answer);
+    return answer;
+  }
+
+  #judge(what: string, error: unknown): Failure {
+    const text = `${this.description}: ${what}: ${(error as Error).message}`;
+    if (!(error instanceof GcsRefusal)) {
+      const code = isObjectStoreError(error) ? error.code : 'UNAVAILABLE';
+      return { error: new ObjectStoreError(code, text), passes: code === 'UNAVAILABLE' || code === 'CORRUPT' };
+    }
+    const { code, advice, ...how } = error.meaning;
+    const failure = { ...how, error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`) };
+    return code === 'DENIED' ? { ...failure, remedy: async () => this.#tokens.forget() } : failure;
+  }
+}
+
+function contentOf({ status, headers, body }: HttpAnswer, bytesMax: number, offset: number | undefined): Uint8Array {
+  if (offset !== undefined && offset > 0 && status !== 206)
+    throw new ObjectStoreError('INVALID', 'the store ignored the range, as it does for an object that it decompresses');
+  if (body === undefined) {
+    const bytes = headers['content-length'] ?? `over ${bytesMax}`;
+    throw new ObjectStoreError('TOO_LARGE', `it has ${bytes} bytes, more than ${bytesMax}`);
+  }
+  const stored = /crc32c=([^,\s]+)/.exec(String(headers['x-goog-hash']))?.[1];
+  if (offset !== undefined || stored === undefined || stored === checksumOf([body])) return body;
+  throw new ObjectStoreError('CORRUPT', `its bytes have the CRC-32C ${checksumOf([body])}, not the stored ${stored}`);
+}
+
+/** As the API writes it: the four bytes in base64, the highest first. */
+function checksumOf(parts: readonly Uint8Array[]): string {
+  let checksum = 0;
+  for (const part of parts) checksum = crc32c(part, checksum);
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32BE(checksum);
+  return bytes.toString('base64');
+}
