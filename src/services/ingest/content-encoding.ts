@@ -1,7 +1,9 @@
 /** The compressions that senders put around a body, by their names in HTTP's Content-Encoding. */
 import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
+import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { decompressZstd } from '../../lib/zstd/sync.js';
+import { loadCodec, unlz4, unsnappy } from './block-codecs.js';
 import { bodyTooLarge } from './errors.js';
 
 /** Answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */
@@ -33,6 +35,9 @@ const deflate: Decompress = (bytes, bytesMax) => {
   return withZlib(hasHeader ? inflateSync : inflateRawSync)(bytes, bytesMax);
 };
 
+/** OpenTelemetry's Collector has given both its block and its framed form this name. */
+const snappy: Decompress = (bytes, bytesMax) => unsnappy(asBuffer(bytes), bytesMax);
+
 const decompressors = new Map<string, Decompress>([
   ['identity', (bytes) => bytes],
   ['gzip', gunzip],
@@ -40,6 +45,9 @@ const decompressors = new Map<string, Decompress>([
   ['deflate', deflate],
   ['zlib', deflate],
   ['zstd', decompressZstd],
+  ['snappy', snappy],
+  ['x-snappy-framed', snappy],
+  ['lz4', (bytes, bytesMax) => unlz4(asBuffer(bytes), bytesMax)],
 ]);
 
 /** Each takes time and memory up to the limit of a body. */
@@ -70,6 +78,8 @@ function decompress(bytes: Uint8Array, name: string, bytesMax: number): Uint8Arr
     );
   }
   if (bytes.length === 0) return bytes;
+  // Outside the `try`: a library that cannot be loaded is not the body's fault.
+  loadCodec(name.toLowerCase());
   let content: Uint8Array | undefined;
   try {
     content = decompressor(bytes, bytesMax);
