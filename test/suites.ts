@@ -51,7 +51,7 @@ export const slow = [
   'cluster-sim/{shrink,simulation}',
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
   'contracts/{disks,object-stores}',
-  'core/object-store/file',
+  'core/object-store/{file,gcs}',
   'core/partition/archive/{snapshot-failures,snapshots}',
   'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
   'core/partition/{apply/store-failures,replica/crashes}',
@@ -73,7 +73,7 @@ export const slow = [
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,otlp/server}',
   'services/query/{fan-out/fan-out,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer}',
-  'services/sql/{against-duckdb,archive,guard,limits,tables}',
+  'services/sql/{against-duckdb,archive,container-memory,guard,limits,tables}',
   'tooling/{layers,lint}',
   '{console,integration,kubernetes,released}/**',
 ];

@@ -7,8 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
+import { groupKilledTogether } from './common/container-memory.js';
 import { outOfMemory } from './common/errors.js';
-import { channelDescriptor, frameOf, lengthBytes, memoryMarker } from './common/messages.js';
+import { channelDescriptor, containerMemoryMarker, frameOf, lengthBytes, memoryMarker } from './common/messages.js';
 import type { Answer, ChildOptions, Job, Outcome, Question } from './common/messages.js';
 
 /** The same from src/ and dist/: the child cannot load TypeScript. */
@@ -31,8 +32,11 @@ export class EngineProcess {
   #failure: LogboomError | undefined;
   #wake: () => void = () => {};
 
-  constructor({ memoryBytes, threads }: Omit<ChildOptions, 'parentPid'>, logger: Logger) {
-    const options: ChildOptions = { memoryBytes, threads, parentPid: process.pid };
+  constructor(
+    { memoryBytes, threads, group = groupKilledTogether() }: Omit<ChildOptions, 'parentPid'>,
+    logger: Logger,
+  ) {
+    const options: ChildOptions = { memoryBytes, threads, group, parentPid: process.pid };
     const flags = [`--max-old-space-size=${Math.ceil(memoryBytes / 2 ** 20)}`, '--max-semi-space-size=4'];
     // The library assigns the fields of a struct to a plain object, where one named __proto__ would be lost.
     flags.push('--disable-proto=delete');
@@ -101,6 +105,11 @@ export class EngineProcess {
 
   #failureOf(how: string, memoryBytes: number, logger: Logger): LogboomError {
     if (this.#errorText.includes(memoryMarker)) return outOfMemory(memoryBytes);
+    if (this.#errorText.includes(containerMemoryMarker))
+      return new LogboomError(
+        'WORKER_FAILED',
+        "The statement was ended near the container's memory limit, which would kill the node too. Raise the limit, or lower sql.memoryBytes or sql.concurrent.",
+      );
     if (!this.#isKilled) logger.warn('SQL child process exited unexpectedly', { how, output: this.#errorText });
     const advice =
       "If the machine is short of memory, lower sql.memoryBytes or sql.concurrent. The node's log has more.";

@@ -13,12 +13,15 @@ export const channelDescriptor = 3;
 export const lengthBytes = 4;
 /** What the child writes to standard error before it ends itself at its limit. */
 export const memoryMarker = 'logboom: past sql.memoryBytes';
+export const containerMemoryMarker = "logboom: near the container's memory limit";
 
 /** The child's only argument, as JSON. */
 export interface ChildOptions {
   readonly memoryBytes: number;
   readonly threads: number;
   readonly parentPid: number;
+  /** The directory of a control group whose limit the process must not reach. */
+  readonly group?: string | undefined;
 }
 
 export type Job = ({ readonly type: 'describe' } & Statement) | ({ readonly type: 'execute' } & Execution);
