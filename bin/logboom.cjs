@@ -25,6 +25,12 @@ if (version[0] < 20 || (version[0] === 20 && version[1] < 15)) {
   process.exit(1);
 }
 
+// The loaders of native packages know Alpine by this file. For it they pick glibc's builds of zstd (x64) and LevelDB (arm64).
+if (/^(server|dev)$/.test(process.argv[2]) && require('node:fs').existsSync('/etc/alpine-release'))
+  console.error(
+    'logboom: warning: Alpine is not supported, because some native packages are built for glibc. Use a system with glibc, such as Debian.',
+  );
+
 // These flags, often set in NODE_OPTIONS, have sized the main thread's heap by now. V8 would also apply them to every worker
 // thread, in place of `workers.heapBytes` and `query.heapBytes`.
 require('node:v8').setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');

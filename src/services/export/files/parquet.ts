@@ -76,7 +76,8 @@ function columnsOf(rows: readonly RowToWrite[], shard: number, fields: readonly 
   });
   const fixed: Record<ColumnName, Omit<ColumnSource, 'name'>> = {
     shard: { data: new Int32Array(length).fill(shard), encoding: 'PLAIN' },
-    seq: { data: seqs, encoding: 'DELTA_BINARY_PACKED' },
+    // Deltas would be smaller, but Spark reads them only since 3.3.
+    seq: { data: seqs, encoding: 'PLAIN' },
     time: { data: times, encoding: 'PLAIN' },
     time_unix_nanos: { data: rows.map(({ nanos }) => nanos), encoding: 'PLAIN' },
     append_time: { data: appendTimes, encoding: 'PLAIN' },

@@ -276,3 +276,11 @@ test('a batch that is added in parts gives each record once', async () => {
     expect(text.match(/line \d+/g)).toEqual(Array.from({ length: 22 }, (_, index) => `line ${index + 3}`));
   }
 });
+
+test('Parquet has no encoding that Spark before 3.3 lacks', async () => {
+  const file = await fileOf({ format: 'parquet' }, [recordOf('a'), recordOf('b')]);
+  const { row_groups: groups } = parquetMetadata(new Uint8Array(file).buffer);
+  const encodings = groups.flatMap(({ columns }) => columns.flatMap((column) => column.meta_data?.encodings ?? []));
+  expect(encodings).toContain('PLAIN');
+  expect(encodings.filter((name) => !['PLAIN', 'RLE', 'RLE_DICTIONARY'].includes(name))).toEqual([]);
+});
