@@ -298,6 +298,20 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     });
   });
 
+  test('every pod listens on IPv6 too', async () => {
+    const chart = await renderChart({ ...ownTls, operator: { enabled: true } });
+    expect(configurationOf(chart, 1)).toMatchObject({ host: '::', httpHost: '::' });
+    expect(agentSettingsOf(chart).metrics).toBe('[::]:7401');
+    expect(podOf(chart, 'Deployment', 'logboom-operator')).toMatchObject({
+      containers: [{ args: expect.arrayContaining(['--metrics=[::]:7401']) as string[] }],
+    });
+  });
+
+  test('the repository may be in Google Cloud Storage', async () => {
+    const snapshots = { repository: 'gs://bucket/logboom' };
+    expect(configurationOf(await renderChart({ ...ownTls, snapshots }), 1)).toMatchObject({ snapshots });
+  });
+
   test('it takes `enabled`, which a chart that depends on it passes down', async () => {
     expect(namesOf(await renderChart({ ...ownTls, enabled: true }), 'StatefulSet')).toEqual(['logboom']);
   });

@@ -10,7 +10,7 @@ export interface IssuedCertificate {
 }
 
 export interface CertificateOptions {
-  /** Host names and IPv4 addresses. */
+  /** Host names, IPv4 addresses and `::1`. */
   readonly hosts?: readonly string[];
   readonly validFrom?: Date;
   readonly validTo?: Date;
@@ -54,6 +54,7 @@ const nameOf = (commonName: string): Buffer =>
 const timeOf = (date: Date): Buffer => der(0x18, Buffer.from(`${date.toISOString().replaceAll(/[-:T]|\.\d+/g, '')}`));
 
 function hostName(host: string): Buffer {
+  if (host === '::1') return der(0x87, Buffer.from('1'.padStart(32, '0'), 'hex'));
   return isIPv4(host) ? der(0x87, Buffer.from(host.split('.').map(Number))) : der(0x82, Buffer.from(host));
 }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { listenHost } from '../base/address.js';
 import { LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 
@@ -75,7 +76,7 @@ export class HealthServer {
   async run(): Promise<number> {
     const { host, port, logger, explainListenError } = this.#parts;
     try {
-      await once(this.#server.listen(port, host.replace(/^\[(.*)\]$/, '$1')), 'listening');
+      await once(this.#server.listen(port, listenHost(host)), 'listening');
     } catch (cause) {
       throw explainListenError(cause as Error);
     }

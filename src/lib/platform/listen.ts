@@ -1,17 +1,13 @@
 /** Addresses and what goes wrong with them. */
 import { hostname } from 'node:os';
+import { formatAddress, isEverywhere } from '../base/address.js';
 import { LogboomError } from '../base/errors.js';
 
-/** `127.0.0.1:7400`, `[::1]:7400` */
-export function formatAddress(host: string, port: number): string {
-  const bare = host.replace(/^\[(.*)\]$/, '$1');
-  return bare.includes(':') ? `[${bare}]:${port}` : `${bare}:${port}`;
-}
+export { formatAddress };
 
 /** Where others reach a node that listens there. */
 export function reachableAddress(host: string, port: number): string {
-  const everywhere = ['0.0.0.0', '::', '[::]'].includes(host);
-  return formatAddress(everywhere ? hostname() : host, port);
+  return formatAddress(isEverywhere(host) ? hostname() : host, port);
 }
 
 /** The error of a failed bind, naming the setting that changes the address. */

@@ -56,6 +56,13 @@ export const listenerSettings = {
       description:
         'Comma-separated host names that the HTTP API accepts in the Host header, in addition to localhost and IP addresses. Applies only if the API has neither tokens nor TLS.',
     }),
+    keepAliveMs: durationMs({
+      default: 620_000,
+      min: 1000,
+      max: 24 * 60 * minuteMs,
+      description:
+        "How long the HTTP API keeps an idle connection. Keep it above a load balancer's own time (Google's is 600 s), or that will now and then answer 502.",
+    }),
   },
   otlp: {
     grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),

@@ -65,7 +65,7 @@ export const settings = {
     default: '127.0.0.1',
     min: 1,
     description:
-      'Listen address for gRPC. A non-loopback address requires tls.certificateFile, and security.tokensFile or tls.clientCaFile.',
+      'Listen address for gRPC; :: is all addresses, of IPv6 and IPv4. A non-loopback address requires tls.certificateFile, and security.tokensFile or tls.clientCaFile.',
   }),
   port: integer({ default: 7400, min: 0, max: 65_535, description: 'Port for gRPC; 0 picks a free port.' }),
   httpHost: text({
@@ -414,7 +414,7 @@ export const settings = {
       lengthMax: 2048,
       isPath: true,
       description:
-        'Snapshot repository: a directory that all nodes can access, file:///path, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Use the same repository on every node. Empty disables snapshots.',
+        'Snapshot repository: a directory that all nodes can access, file:///path, gs://bucket/prefix, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Use the same repository on every node. Empty disables snapshots.',
     }),
     automatic: flag({
       default: true,

@@ -1,5 +1,6 @@
 /** Settings that are right by themselves and wrong together. */
 import path from 'node:path';
+import { formatAddress, isEverywhere, withoutBrackets } from '../../lib/base/address.js';
 import { formatBytes } from '../../lib/base/units.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
@@ -185,7 +186,7 @@ function exportViolations(configuration: Configuration): Violation[] {
   const key = 'export.allowedLocations';
   return configuration.export.allowedLocations.flatMap((text) => {
     try {
-      if (parseObjectStoreLocation(key, text, '/').kind === 's3' || /^(\/|file:\/\/)/.test(text)) return [];
+      if (parseObjectStoreLocation(key, text, '/').kind !== 'file' || /^(\/|file:\/\/)/.test(text)) return [];
       return [{ keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` }];
     } catch (error) {
       return [{ keys: [key], message: error instanceof Error ? error.message : String(error) }];
@@ -310,7 +311,7 @@ export function linkListenAddress(
 ): { readonly host: string; readonly port: number } | undefined {
   const { cluster, host, port, security, tls } = configuration;
   const address = {
-    host: cluster.linkHost === '' ? host : cluster.linkHost,
+    host: withoutBrackets(cluster.linkHost === '' ? host : cluster.linkHost),
     port: cluster.linkPort ?? (port === 0 ? 0 : port + linkPortOffset),
   };
   const isAskedFor = isListed({ cluster }) || cluster.linkHost !== '' || cluster.linkPort !== undefined;
@@ -329,8 +330,7 @@ export function advertisedLinkAddress(configuration: Configuration, advertised: 
   if (listens === undefined || listens.port === 0) return '';
   const { host, port } = listens;
   const [first = ''] = [...configuration.advertisedAddresses, ...advertised];
-  const isEverywhere = ['0.0.0.0', '::', '[::]'].includes(host);
-  return `${isEverywhere && first !== '' ? first.slice(0, first.lastIndexOf(':')) : host}:${port}`;
+  return formatAddress(isEverywhere(host) && first !== '' ? first.slice(0, first.lastIndexOf(':')) : host, port);
 }
 
 /** What a cluster is formed with; of a node alone, what it is to have when others have joined it. */

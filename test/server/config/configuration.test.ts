@@ -51,6 +51,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'api.enabled': ['yes', true],
   'api.host': ['127.0.0.2', '127.0.0.2'],
   'api.allowedHosts': ['logs.test', 'logs.test'],
+  'api.keepAliveMs': ['20m', 1_200_000],
   'api.port': ['5514', 5514],
   'syslog.enabled': ['Auto', 'auto'],
   'syslog.host': ['127.0.0.2', '127.0.0.2'],

@@ -9,8 +9,9 @@
 {{- end -}}
 # Below the volume's root, which may have lost+found.
 dataDir: /var/lib/logboom/data
-host: 0.0.0.0
-httpHost: 0.0.0.0
+# All addresses, of IPv6 and of IPv4.
+host: '::'
+httpHost: '::'
 api: { enabled: true }
 otlp: { grpc: true }
 kafka: { enabled: true }
@@ -54,7 +55,7 @@ log:
 {{- $pipelines = append $pipelines (dict "name" "other-pods" "topic" .Values.agent.topic "containers" "all") -}}
 {{- end -}}
 {{- $containers := dict "hostRoot" "/host" "podLogDirectory" .Values.agent.podLogDirectory -}}
-{{- $settings := dict "stateDir" "/state" "metrics" "0.0.0.0:7401" "log" (dict "format" "json") "containers" $containers -}}
+{{- $settings := dict "stateDir" "/state" "metrics" "[::]:7401" "log" (dict "format" "json") "containers" $containers -}}
 {{- $settings = merge $settings (dict "group" .Values.agent.group "allowedPaths" .Values.agent.allowedPaths "pipelines" $pipelines) -}}
 {{- mustMergeOverwrite $settings (deepCopy .Values.agent.config) | toYaml -}}
 {{- end -}}

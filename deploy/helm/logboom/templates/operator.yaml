@@ -70,7 +70,7 @@ spec:
             {{- end }}
             - {{ printf "--retention-age=%s" $operator.retentionAge | quote }}
             - --max-per-namespace={{ $operator.maxPerNamespace }}
-            - --metrics=0.0.0.0:7401
+            - "--metrics=[::]:7401"
             - --json
           workingDir: /
           env:

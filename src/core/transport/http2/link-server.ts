@@ -6,6 +6,7 @@ import type {
   ServerHttp2Session,
   ServerHttp2Stream,
 } from 'node:http2';
+import { listenHost } from '../../../lib/base/address.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
@@ -100,7 +101,7 @@ export class LinkServer {
     return new Promise((resolve, reject) => {
       const onError = (error: Error): void => reject(listenError(error, this.#listenAddress));
       this.#server.once('error', onError);
-      this.#server.listen(port, host, () => {
+      this.#server.listen(port, listenHost(host), () => {
         this.#server.off('error', onError);
         const { logger } = this.#parts.environment;
         this.#server.on('error', (error) => logger.error('peer listener error', { error }));

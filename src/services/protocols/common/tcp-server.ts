@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
+import { listenHost } from '../../../lib/base/address.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
@@ -185,7 +186,7 @@ export class TcpServer {
   async listen(): Promise<AddressInfo> {
     const { host, port } = this.#parts;
     try {
-      await once(this.#server.listen({ host: host.replace(/^\[(.*)\]$/, '$1'), port }), 'listening');
+      await once(this.#server.listen({ host: listenHost(host), port }), 'listening');
     } catch (error) {
       throw listenError(error, formatAddress(host, port), `${this.#name}.port`);
     }

@@ -2,6 +2,7 @@
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../../client/common/pings.js';
+import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
@@ -75,8 +76,18 @@ export class GrpcServer implements ServesGrpc {
     addReflection(this.#server);
   }
 
-  run(): Promise<number> {
-    const address = formatAddress(this.#parts.host, this.#parts.port);
+  async run(): Promise<number> {
+    const { host, port } = this.#parts;
+    try {
+      return await this.#bind(formatAddress(host, port));
+    } catch (error) {
+      // A kernel without IPv6 still has all its addresses of IPv4, as for the other listeners.
+      if (!isEverywhere(host) || !(error as Error).message.includes('EAFNOSUPPORT')) throw error;
+      return this.#bind(formatAddress('0.0.0.0', port));
+    }
+  }
+
+  #bind(address: string): Promise<number> {
     // What fails is told through callbacks; grpc-js would print it on standard error besides.
     setLogVerbosity(logVerbosity.NONE);
     return new Promise((resolve, reject) => {

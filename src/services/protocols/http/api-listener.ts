@@ -41,6 +41,7 @@ export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[])
     port,
     allowedHosts: api.allowedHosts.split(',').map((name) => name.trim()),
     connectionsMax: ingest.connections,
+    keepAliveMs: api.keepAliveMs,
     defaultTopic: ingest.topic,
     bodyBytesMax: ingest.bodyBytes,
     receiveTimeoutMs: ingest.receiveTimeoutMs,

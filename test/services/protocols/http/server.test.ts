@@ -41,7 +41,14 @@ async function start(parts: Partial<HttpServerParts> = {}) {
   const seen = { reservedBytes: 0, refusals: [] as string[] };
   const server = new HttpServer({
     environment: { clock, logger: noLogger, random: seededRandom(1) },
-    ...{ host: '127.0.0.1', port: 0, tls: undefined, allowedHosts: ['Logs.Example'], defaultTopic: 'logs' },
+    ...{
+      host: '127.0.0.1',
+      port: 0,
+      tls: undefined,
+      allowedHosts: ['Logs.Example'],
+      defaultTopic: 'logs',
+      keepAliveMs: 620_000,
+    },
     ...{ connectionsMax: 100, bodyBytesMax: 200_000, receiveTimeoutMs: 60_000 },
     authenticator: openAuthenticator,
     routes,

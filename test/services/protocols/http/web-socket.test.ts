@@ -24,7 +24,7 @@ async function greet(exchange: Exchange): Promise<void> {
 async function start(serve: (exchange: Exchange) => Promise<void> = greet, parts: Partial<HttpServerParts> = {}) {
   const server = new HttpServer({
     environment: { clock: new ManualClock(), logger: noLogger, random: seededRandom(1) },
-    ...{ host: '127.0.0.1', port: 0, tls: undefined, allowedHosts: [], defaultTopic: 'logs' },
+    ...{ host: '127.0.0.1', port: 0, tls: undefined, allowedHosts: [], defaultTopic: 'logs', keepAliveMs: 620_000 },
     ...{ connectionsMax: 100, bodyBytesMax: 1000, receiveTimeoutMs: 60_000 },
     authenticator: openAuthenticator,
     routes: [

@@ -19,7 +19,9 @@ export function refuseForeignPages(headers: IncomingHttpHeaders, policy: Browser
   const { origin, host } = headers;
   // Behind a proxy `Host` may not be what the browser asked for, but a page cannot forge `Sec-Fetch-Site`.
   if (origin !== undefined && headers['sec-fetch-site'] !== 'same-origin' && !isSameOrigin(origin, host)) {
-    throw new LogboomError('PERMISSION_DENIED', 'web pages of other origins may not call this node', {
+    // A Host without its port cannot be let in: a page on any other port of that name would send the same.
+    const advice = `if the page is this node's own, a proxy must pass on the header Host with its port (nginx: $http_host)`;
+    throw new LogboomError('PERMISSION_DENIED', `web pages of other origins may not call this node; ${advice}`, {
       facts: { origin: origin.slice(0, 300) },
     });
   }

@@ -8,6 +8,7 @@ import findMyWay from 'find-my-way';
 import { shuttingDown } from '../../../../server/api/common/admission.js';
 import { ErrorReporter } from '../../../../server/api/common/error-reporter.js';
 import type { Authenticator } from '../../../../server/auth/authenticator.js';
+import { listenHost } from '../../../../lib/base/address.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { isLoopback } from '../../../../lib/base/loopback.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
@@ -25,6 +26,7 @@ export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   readonly port: number;
   readonly allowedHosts: readonly string[];
   readonly connectionsMax: number;
+  readonly keepAliveMs: number;
   /** Undefined: plain HTTP. */
   readonly tls: TlsOptions | undefined;
   readonly authenticator: Pick<Authenticator, 'isOpen' | 'refusalOf'>;
@@ -33,8 +35,6 @@ export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   readonly onRefused: (protocol: string, error: LogboomError) => void;
 }
 
-/** Longer than senders and load balancers keep an idle connection, so that it is they who close it. */
-const keepAliveMs = 120_000;
 /** Page tokens of topics with many shards travel in the URL. */
 const headerBytesMax = 64 * 1024;
 /** Connections beyond the limit that are kept for long enough to be told so; further ones are closed at once. */
@@ -89,7 +89,7 @@ export class HttpServer {
       requestTimeout: 0,
       headersTimeout: receiveTimeoutMs,
       connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
-      keepAliveTimeout: keepAliveMs,
+      keepAliveTimeout: parts.keepAliveMs,
       maxHeaderSize: headerBytesMax,
       IncomingMessage: requestClass((request) => this.#isForWebSocket(request)),
     };
@@ -118,7 +118,7 @@ export class HttpServer {
     return new Promise((resolve, reject) => {
       const onError = (error: Error): void => reject(listenError(error, formatAddress(host, port), 'api.port'));
       server.once('error', onError);
-      server.listen(port, host.replace(/^\[(.*)\]$/, '$1'), () => {
+      server.listen(port, listenHost(host), () => {
         server.off('error', onError);
         server.on('error', (error) => environment.logger.error('HTTP API listener error', { error }));
         resolve((server.address() as AddressInfo).port);
@@ -230,7 +230,9 @@ export class HttpServer {
     const shown = path.slice(0, 300);
     const allowed = methods.filter((method) => this.#router.find(method, path) !== null).join(', ');
     if (allowed === '') {
-      const hint = path.startsWith('/v1/topics/') ? ", and a / in a topic's name is written %2F" : '';
+      const hint = path.startsWith('/v1/topics/')
+        ? ", and a / in a topic's name is written %2F, which a proxy must not decode"
+        : '';
       return new HttpError(404, 'INVALID_ARGUMENT', `there is no route ${shown}: /v1/openapi.json lists them${hint}`);
     }
     response.setHeader('allow', allowed);

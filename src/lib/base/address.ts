@@ -1,0 +1,15 @@
+/** Hosts and ports as text. An IPv6 address has brackets in front of a port, and a setting may give it with or without them. */
+
+export const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
+
+/** `127.0.0.1:7400`, `[::1]:7400` */
+export function formatAddress(host: string, port: number): string {
+  const bare = withoutBrackets(host);
+  return bare.includes(':') ? `[${bare}]:${port}` : `${bare}:${port}`;
+}
+
+export const isEverywhere = (host: string): boolean => ['0.0.0.0', '::'].includes(withoutBrackets(host));
+
+/** The host for Node's `listen`. Without one, Node listens on `::`, or on `0.0.0.0` where the kernel has no IPv6. */
+export const listenHost = (host: string): string | undefined =>
+  withoutBrackets(host) === '::' ? undefined : withoutBrackets(host);
