@@ -42,6 +42,8 @@ export interface DeliveryPorts {
 const savedMsMax = 2000;
 /** More new sources than this get their positions together. */
 const singleClaimsMax = 32;
+/** Thousands of sources that close at once would wait in queues, which takes much memory and time to collect it. */
+const closing = { sources: 64, patienceMs: 500 };
 
 /** Takes the records of all sources to their topics, each once and in order. docs/send/agent-guarantees.md says how. */
 export class Delivery implements SourceRegistry {
@@ -170,10 +172,28 @@ export class Delivery implements SourceRegistry {
     await this.#until(isAllStored, graceMs / 2);
     this.#stop();
     const feeds = [...this.#feeds.values()].flat().filter((feed) => feed !== this.#ledgerFeed);
-    await Promise.all(feeds.map((feed) => feed.close()));
+    await this.#closeAll(feeds);
     // Last, since a source that closes may report what it leaves unread.
     await this.#ledgerFeed.close();
     await this.#positions.close();
+  }
+
+  async #closeAll(feeds: Feed[]): Promise<void> {
+    const closings: Promise<void>[] = [];
+    // Once a group hangs, the others do not wait for each other any more.
+    for (let isPrompt = true; isPrompt && feeds.length > closing.sources;) {
+      const group = Promise.all(feeds.splice(0, closing.sources).map((feed) => feed.close()));
+      let isClosed = false;
+      closings.push(
+        group.then(() => {
+          isClosed = true;
+          this.#tellWatchers();
+        }),
+      );
+      await this.#until(() => isClosed, closing.patienceMs);
+      isPrompt = isClosed;
+    }
+    await Promise.all([...closings, ...feeds.map((feed) => feed.close())]);
   }
 
   #stop(): void {

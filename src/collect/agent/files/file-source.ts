@@ -353,6 +353,7 @@ export class FileSource implements AgentSource {
     const { holdsDeletedFiles } = follower.tracker;
     if (holdsDeletedFiles) follower.doubt();
     const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
+    if (deleted.length === 0 && follower.losses.isEmpty) return;
     const { generations } = this.#startOf(filesOf(this.#stored, path));
     for (const loss of follower.losses.abandon(generations, deleted)) this.#user.lose(loss);
   }

@@ -39,8 +39,9 @@ export class Losses {
   /** By inode. */
   #unreadable: Map<string, Obstacle> | undefined;
 
+  /** `abandon` would find nothing here. */
   get isEmpty(): boolean {
-    return this.#pending.length === 0;
+    return this.#pending.length === 0 && this.#passed.length === 0;
   }
 
   add({ file, cause, bytes, offset, detail }: TailerLoss, record: GenerationRecord | undefined): void {

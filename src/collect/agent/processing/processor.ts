@@ -39,6 +39,8 @@ const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the l
 
 /** Shared by all sources: a line is processed in one go. */
 const container = new ContainerLineParser();
+/** With one for each source, each would keep the chunk of its last line in memory. */
+const currentLine = new Entry();
 const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
 
 export class Processor implements LineProcessor {
@@ -46,7 +48,6 @@ export class Processor implements LineProcessor {
   readonly #options: LineProcessorOptions;
   /** By the number of the stream: lines without one, then stdout and stderr of a container. */
   readonly #outputs: Output[] = [];
-  readonly #line = new Entry();
   /** Writes what a saved state held that cannot be continued. It comes before anything else. */
   #writeForeign: ((out: RecordOutput) => void) | undefined;
   #state: Buffer | undefined;
@@ -154,7 +155,7 @@ export class Processor implements LineProcessor {
   }
 
   #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: Line): Entry {
-    const entry = this.#line;
+    const entry = currentLine;
     entry.buffer = buffer;
     entry.start = start;
     entry.end = end;

@@ -33,6 +33,17 @@ describe('turns', () => {
     expect(busySource.isClosed).toBe(true);
   });
 
+  test.each([undefined, 0, 100])('hundreds of sources are all closed when the one at %s hangs', async (hanging) => {
+    const world = new World();
+    const delivery = await world.start();
+    const logs = Array.from({ length: 200 }, (_, index) => new LineLog(`log${index}`).write(1));
+    const sources = logs.map((log) => log.addTo(delivery, 'logs'));
+    await world.until(() => world.records.length === logs.length);
+    for (const source of sources.filter((_, index) => index === hanging)) source.close = () => new Promise(() => {});
+    await world.during(delivery.close());
+    expect(sources.filter(({ isClosed }) => !isClosed)).toHaveLength(hanging === undefined ? 0 : 1);
+  });
+
   test('memory is bounded while topics take nothing, and another topic goes on', async () => {
     const world = new World();
     const delivery = await world.start();
