@@ -91,9 +91,10 @@ export const parts = {
     commands: [`${fullRounds} --project collector`],
   },
   kafka: {
-    about: "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests",
+    about:
+      "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests; Kafka's tools",
     lane: 'rest',
-    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests'],
+    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests', 'kafkatools'],
     commands: [`${fullRounds} --project kafka --maxWorkers 1`],
   },
   engines: {

@@ -1,44 +1,10 @@
 // The OpenTelemetry SDK for JavaScript, and winston-loki. They are too large to make everybody install them with the project.
-import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { cache } from './cache.mjs';
+import { npmPackages } from './npm-packages.mjs';
 
 export const name = 'JavaScript senders';
 export const consequence = 'OTLP and Loki push are not tested with senders from npm';
 
 const source = path.resolve(import.meta.dirname, '../../test/integration/third-party/testdata/senders');
 
-function modules() {
-  const hash = createHash('sha256').update(readFileSync(path.join(source, 'package-lock.json')));
-  return path.join(cache, `npm-${hash.digest('hex').slice(0, 12)}-${process.platform}-${process.arch}`, 'node_modules');
-}
-
-/** The folder for NODE_PATH; undefined when it is not installed. */
-export const where = () => (existsSync(modules()) ? modules() : undefined);
-
-/** Answers why not, or undefined when it is there. */
-export function install() {
-  if (where() === undefined) {
-    mkdirSync(cache, { recursive: true });
-    // In a directory of its own until it is whole.
-    const staging = mkdtempSync(path.join(cache, '.staging-'));
-    try {
-      for (const file of ['package.json', 'package-lock.json'])
-        copyFileSync(path.join(source, file), path.join(staging, file));
-      const options = { cwd: staging, encoding: 'utf8', timeout: 10 * 60_000 };
-      const { status, error, stderr } = spawnSync(
-        'npm',
-        ['ci', '--ignore-scripts', '--no-audit', '--no-fund'],
-        options,
-      );
-      if (status !== 0) return `npm ci failed: ${error?.message ?? stderr.trim().split('\n').slice(-3).join('; ')}`;
-      renameSync(staging, path.dirname(modules()));
-    } finally {
-      rmSync(staging, { recursive: true, force: true });
-    }
-  }
-  console.log(`${name}: the packages are there: ${where()}`);
-  return undefined;
-}
+export const { where, install } = npmPackages(name, source);

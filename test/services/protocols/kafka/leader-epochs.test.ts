@@ -2,7 +2,6 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
-import { loadConfiguration, restoreNode, withRepository } from '../../../../src/node/index.js';
 import { endOfEpoch, leaderEpochsOf } from '../../../../src/services/protocols/kafka/cluster/leader-epochs.js';
 import { metadata } from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { offsetCommit, offsetFetch } from '../../../../src/services/protocols/kafka/groups/messages.js';
@@ -10,7 +9,7 @@ import { fetchApi, offsetForLeaderEpochApi } from '../../../../src/services/prot
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { commit } from './groups/support.js';
-import { startKafkaNode } from './support/kafka-node.js';
+import { restoredDirectory, startKafkaNode } from './support/kafka-node.js';
 import { fetchOne, listOffset } from './support/record-calls.js';
 import type { KafkaClient } from './support/kafka-client.js';
 
@@ -37,17 +36,6 @@ async function afterSecondOf(epoch: number): Promise<void> {
   await expect.poll(() => Date.now(), { timeout: 30_000 }).toBeGreaterThan(Date.UTC(2020, 0) + (epoch + 1) * 1000);
 }
 
-async function restore(url: string): Promise<string> {
-  const directory = path.join(await temporaryDirectory(), 'data');
-  const { signal } = new AbortController();
-  const flags = [`--data-dir=${directory}`, '--partitions=2', '--wal-segment-bytes=32MiB'];
-  const options = { sourceClusterId: undefined, joinPlan: undefined, without: [], allowMissing: false, signal };
-  await withRepository(url, { signal, writes: true }, (repository, environment) =>
-    restoreNode(environment, repository, loadConfiguration({ flags }).configuration, options),
-  );
-  return directory;
-}
-
 test('each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot', async () => {
   const url = pathToFileURL(path.join(await temporaryDirectory(), 'snapshots')).href;
   const first = await startKafkaNode([`--snapshots-repository=${url}`]);
@@ -61,7 +49,7 @@ test('each restore from a snapshot raises the epoch, and ends the earlier ones a
   let before = original;
   for (let time = 0; time < 2; time += 1) {
     await afterSecondOf(before);
-    const { append, connect, stop } = await startKafkaNode([], await restore(url));
+    const { append, connect, stop } = await startKafkaNode([], await restoredDirectory(url));
     await append('web', ['new', 'new', 'new']);
     const client = await connect();
     const epoch = await epochOf(client);
