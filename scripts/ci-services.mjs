@@ -11,7 +11,7 @@
 import * as chromium from './services/chromium.mjs';
 import { actionlint, grpcurl } from './services/conda-programs.mjs';
 import * as containerEngine from './services/container-engine.mjs';
-import { journal, kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import { journal, kcat, nginx, postgresServer, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
@@ -60,7 +60,9 @@ const services = new Map([
   ['pyarrow', exportReaders.pyarrow],
   ['sparks3', exportReaders.sparkS3],
   ['psql', psql],
+  ['postgresql', postgresServer],
   ['psycopg', postgres.psycopg],
+  ['postgresjs', postgres.postgresJs],
   ['jdbc', postgres.jdbc],
   ['helm', kubernetes.helm],
   ['apiserver', kubernetes.apiServer],

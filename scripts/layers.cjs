@@ -248,7 +248,7 @@ const rooms = {
   groups: ['table', 'shards', 'members'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   export: ['files', 'archive', 'common', 'places', 'shard', 'control'],
-  sql: ['common', 'postgres', 'catalog', 'syntax', 'encoding', 'child', 'feed'],
+  sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka', 'postgres'],
   agent: [
     'common',

@@ -69,7 +69,7 @@ export const slow = [
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
   'services/protocols/kafka/{access,administration,groups/membership,leader-epochs,records/fetch,records/produce}',
-  'services/protocols/postgres/{connections,queries}',
+  'services/protocols/postgres/{connections,dialect,queries}',
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,otlp/server}',
   'services/query/{fan-out/fan-out,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer}',

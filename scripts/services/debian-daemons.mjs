@@ -1,4 +1,4 @@
-// rsyslog, syslog-ng, nginx, kcat, psql and the journal's tools from Debian's packages. They are unpacked into the cache, not
+// rsyslog, syslog-ng, nginx, kcat, PostgreSQL and the journal's tools from Debian's packages. They are unpacked into the cache, not
 // installed: each daemon would become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
@@ -58,6 +58,14 @@ export const psql = unpackedDaemon(
   'the PostgreSQL listener',
   ['postgresql-client'],
   '"$(ls "$root"/usr/lib/postgresql/*/bin/psql /usr/lib/postgresql/*/bin/psql 2>/dev/null | head -n 1)"',
+);
+
+/** It prints the directory of `initdb` and `postgres`, and that of the libraries which they need. */
+export const postgresServer = unpackedDaemon(
+  'postgresql',
+  'the dialect of the PostgreSQL listener',
+  ['postgresql'],
+  'printf "%s\\n" "$(dirname "$(ls "$root"/usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql/*/bin/initdb 2>/dev/null | head -n 1)")" "$LD_LIBRARY_PATH"',
 );
 
 /** Its first argument names the tool: `journalctl`, or `systemd-journal-remote`, which makes journal files. */

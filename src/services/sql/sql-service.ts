@@ -7,9 +7,9 @@ import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
 import type { BlockIndex } from '../query/common/blocks.js';
 import { invalidField } from '../query/fan-out/requests.js';
-import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement, TableName } from './common/sql.js';
+import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement } from './common/sql.js';
 import { loadBytes, LocalShards } from './feed/local-shards.js';
-import { listTables, type TableParts } from './feed/tables.js';
+import type { TableParts } from './feed/tables.js';
 import { Statements } from './statements.js';
 
 const encodings: Readonly<Partial<Record<number, Encoding>>> = {
@@ -45,11 +45,9 @@ export class SqlService implements Sql {
     };
   }
 
-  describe({ text, parameters }: Statement, request: RequestContext): Promise<Description> {
+  describe(statement: Statement, request: RequestContext): Promise<Description> {
     return this.#call(request, async (context) => {
-      const outcome = await this.#statements.run({ type: 'describe', text, parameters }, context, () =>
-        Promise.resolve(),
-      );
+      const outcome = await this.#statements.run({ ...statement, type: 'describe' }, context, () => Promise.resolve());
       assert(outcome.type === 'described', () => `a statement was ${outcome.type}, not described`);
       return outcome.description;
     });
@@ -70,10 +68,6 @@ export class SqlService implements Sql {
     } finally {
       call.end();
     }
-  }
-
-  tables(request: RequestContext): Promise<TableName[]> {
-    return this.#call(request, (context) => listTables(this.#parts, context));
   }
 
   stop(): Promise<void> {

@@ -17,7 +17,7 @@ test("an export's files are a table with the rows of its topic, also after reten
   const [owner, other] = [{ authorization: 'Bearer owner' }, { authorization: 'Bearer other' }];
   const client = clientOf(node, 'owner');
   const appended = await appendRandomRows(client, new SeededRandom(testSeed()), { web: 2 });
-  const { api, sql } = node.node;
+  const { api } = node.node;
   await api.call('CreateExport', { definition: { name: 'web-files', topic: 'web', location: directory } }, owner);
   await api.call('FlushExport', { name: 'web-files' }, owner);
 
@@ -35,8 +35,8 @@ test("an export's files are a table with the rows of its topic, also after reten
   await expect.poll(deleted).toBe(appended.length);
   expect(await answers('archive."web-files"')).toEqual(live);
 
-  expect(await sql.tables(owner)).toContainEqual({ schema: 'archive', name: 'web-files' });
-  expect(await sql.tables(other)).toEqual([]);
+  expect(await rowsOf(node, 'SHOW TABLES', owner)).toContainEqual(['archive', 'web-files']);
+  expect(await rowsOf(node, 'SHOW TABLES', other)).toEqual([]);
   expect((await failureOf(ask(node, 'FROM archive."web-files"', other))).reason).toMatch(
     /^(PERMISSION_DENIED|EXPORT_NOT_FOUND)$/,
   );

@@ -88,8 +88,8 @@ test('a statement only reads, and only what its token may', async () => {
   ];
   for (const statement of denied) expect(await reasonOf(statement), statement).toBe('PERMISSION_DENIED');
   expect(await rowsOf(node, 'WITH secret AS (FROM web) SELECT line FROM secret', reader)).toEqual([['a line of web']]);
-  expect(await node.node.sql.tables(reader)).toEqual([{ schema: 'public', name: 'web' }]);
-  expect((await failureOf(node.node.sql.tables({}))).reason).toBe('TOKEN_MISSING');
+  expect(await rowsOf(node, 'SHOW TABLES', reader)).toEqual([['public', 'web']]);
+  expect((await failureOf(ask(node, 'SHOW TABLES'))).reason).toBe('TOKEN_MISSING');
   expect((await failureOf(ask(node, 'FROM "@groups"', owner))).reason).toBe('STREAM_NOT_FOUND');
   // A process for each token.
   expect(await metricOf(node, 'logboom_sql_process_starts_total')).toBe(2);

@@ -1,25 +1,33 @@
-/** A session's way to the SQL engine: with its token, and with PostgreSQL's catalog. */
-import { tablesParameter } from '../../sql/catalog/relations.js';
-import { rewrite } from '../../sql/catalog/rewrite.js';
+/** A session's way to the SQL engine: with its token, and with PostgreSQL's dialect and catalog. */
 import { isKey, tokenize } from '../../sql/catalog/tokens.js';
+import { postgresType } from '../../sql/postgres/types.js';
 import { Rows } from './rows.js';
-import type { RequestContext } from '../../../server/api/api.js';
-import type { SessionFacts } from '../../sql/catalog/functions.js';
 import type { Token } from '../../sql/catalog/tokens.js';
-import type { Description, Parameter, Sql, SqlEvent, Statement } from '../../sql/common/sql.js';
+import type { Description, Parameter, SessionFacts, Sql, SqlEvent, Statement } from '../../sql/common/sql.js';
 import type { Formats } from './wire/frontend.js';
 
 /** The highest n of a `$n`. */
 export const parameterCountOf = (tokens: readonly Token[]): number =>
   tokens.reduce((count, { kind, text }) => (kind === 'parameter' ? Math.max(count, Number(text.slice(1))) : count), 0);
 
-/** The n of each `$n` that stands for a whole array, as in `ANY($n)`. DuckDB finds no type for these. */
-export function arrayParametersOf(sql: string): Set<number> {
+/**
+ * The OIDs of the parameters for which the engine finds no type, or another one, by their numbers. DuckDB has no `oid`, and asyncpg
+ * can send no array of other integers until it has asked the catalog with one of these. In DuckDB's dialect, `ANY($n)` has no type.
+ */
+export function writtenTypesOf(sql: string, isOfDuckdb: boolean): Map<number, number> {
   const tokens = tokenize(sql);
-  const isArrayAt = (at: number): boolean =>
-    isKey(tokens[at - 2], 'any', 'all', 'some', 'unnest') && isKey(tokens[at - 1], '(') && isKey(tokens[at + 1], ')');
-  return new Set(
-    tokens.flatMap(({ kind, text }, at) => (kind === 'parameter' && isArrayAt(at) ? [Number(text.slice(1))] : [])),
+  const typeAt = (at: number): number | undefined => {
+    const cast = tokens.slice(at + 1, at + 7).map(({ value }) => value);
+    if (/^::(pg_catalog\.)?oid\[\]/.test(cast.join(''))) return postgresType('oid', true).oid;
+    const isArray =
+      isKey(tokens[at - 2], 'any', 'all', 'some', 'unnest') && isKey(tokens[at - 1], '(') && isKey(tokens[at + 1], ')');
+    return isOfDuckdb && isArray ? postgresType('text', true).oid : undefined;
+  };
+  return new Map(
+    tokens.flatMap(({ kind, text }, at) => {
+      const oid = kind === 'parameter' ? typeAt(at) : undefined;
+      return oid === undefined ? [] : [[Number(text.slice(1)), oid]];
+    }),
   );
 }
 
@@ -34,9 +42,9 @@ export class Queries {
     this.#facts = facts;
   }
 
-  async describe(text: string, parameters: readonly Parameter[], signal: AbortSignal): Promise<Description> {
+  describe(text: string, parameters: readonly Parameter[], signal: AbortSignal): Promise<Description> {
     const context = { authorization: this.#authorization, signal };
-    return this.#sql.describe(await this.#statement(text, parameters, context), context);
+    return this.#sql.describe(this.#statement(text, parameters), context);
   }
 
   open(text: string, parameters: readonly Parameter[], formats: Formats): Rows {
@@ -51,16 +59,12 @@ export class Queries {
     signal: AbortSignal,
   ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
-    const statement = await this.#statement(text, parameters, context);
+    const statement = this.#statement(text, parameters);
     yield* this.#sql.execute({ ...statement, encoding: { kind: 'postgres', binary } }, context);
   }
 
-  async #statement(sql: string, given: readonly Parameter[], context: RequestContext): Promise<Statement> {
-    const tokens = tokenize(sql);
+  #statement(text: string, given: readonly Parameter[]): Statement {
     // A client may declare more than the statement uses.
-    const parameters = given.slice(0, parameterCountOf(tokens));
-    const { text, needsTables } = rewrite(tokens, parameters.length, this.#facts());
-    if (needsTables) parameters.push({ value: tablesParameter(await this.#sql.tables(context)), type: 'VARCHAR' });
-    return { text, parameters };
+    return { text, parameters: given.slice(0, parameterCountOf(tokenize(text))), session: this.#facts() };
   }
 }

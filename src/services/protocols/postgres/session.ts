@@ -5,7 +5,7 @@ import { splitStatements, tokenize } from '../../sql/catalog/tokens.js';
 import { postgresType, typeOfDuckdb } from '../../sql/postgres/types.js';
 import { parseCommand } from './commands.js';
 import { Executor } from './executor.js';
-import { arrayParametersOf, parameterCountOf, Queries } from './queries.js';
+import { parameterCountOf, Queries, writtenTypesOf } from './queries.js';
 import { fieldsOf } from './rows.js';
 import { durationMsOf, reportedChanges, versionText } from './settings.js';
 import { Transaction } from './transaction.js';
@@ -185,10 +185,8 @@ export class Session {
     statement.fields = await this.#executor.describe({ command, rows: undefined }, signal);
     if (command.type !== 'query' && command.type !== 'declare') return;
     this.#executor.requireTurn();
-    const arrays = arrayParametersOf(command.sql);
-    const oids = statement.oids.map(
-      (oid, index) => oid || (arrays.has(index + 1) ? postgresType('text', true).oid : 0),
-    );
+    const written = writtenTypesOf(command.sql, this.#transaction.settings.get('dialect') === 'duckdb');
+    const oids = statement.oids.map((oid, index) => oid || (written.get(index + 1) ?? 0));
     const nulls = oids.map((oid, index) => decodeParameter(oid, null, false, index + 1));
     const description = await this.#queries.describe(command.sql, nulls, signal);
     statement.oids = oids.map((oid, index) => {

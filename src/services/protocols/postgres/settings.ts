@@ -1,4 +1,4 @@
-/** The settings of a session that SET and SHOW know. None of them reaches DuckDB. */
+/** The settings of a session that SET and SHOW know. None of them is a setting of DuckDB. */
 import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
 
 interface Definition {
@@ -39,7 +39,7 @@ export function durationMsOf(value: string): number {
 
 const definitions: Readonly<Record<string, Definition>> = {
   application_name: reported(kept('')),
-  client_encoding: reported(only('UTF8', /^(utf-?8|unicode|sql_ascii)$/i)),
+  client_encoding: reported(only('UTF8', /^'?(utf[-_]?8|unicode|sql_ascii)'?$/i)),
   DateStyle: reported(only('ISO, MDY', /^(iso|[mdy]{3})(, *(iso|[mdy]{3}))?$/i)),
   integer_datetimes: reported({ initial: 'on' }),
   IntervalStyle: reported(only('postgres', /^postgres$/i)),
@@ -61,8 +61,16 @@ const definitions: Readonly<Record<string, Definition>> = {
   client_min_messages: kept('notice'),
   default_transaction_isolation: isolation,
   default_transaction_read_only: { initial: 'on', accept: () => 'on' },
+  dialect: {
+    initial: 'postgres',
+    accept(value, name) {
+      if (/^(postgres|duckdb)$/i.test(value)) return value.toLowerCase();
+      throw invalid(name, value, 'write postgres or duckdb');
+    },
+  },
   extra_float_digits: kept('1'),
   idle_in_transaction_session_timeout: kept('0'),
+  jit: { initial: 'off', accept: () => 'off' },
   lock_timeout: kept('0'),
   max_identifier_length: { initial: '255' },
   max_index_keys: { initial: '32' },

@@ -1,25 +1,18 @@
-/** PostgreSQL's functions and casts that clients use on the catalog, as expressions of DuckDB. */
+/** PostgreSQL's functions on the catalog and the session, as macros of DuckDB. */
 import { databaseName } from '../common/sql.js';
 import { postgresTypes } from '../postgres/types.js';
-import { owner, tablesRelation } from './relations.js';
+import { literal, namespaceOids, owner, tablesRelation } from './relations.js';
 import { quoteString } from './tokens.js';
+import type { SessionFacts } from '../common/sql.js';
 
-/** What functions tell of the session. */
-export interface SessionFacts {
-  readonly id: number;
-  readonly user: string;
-  readonly version: string;
-  /** By their names in lower case. */
-  readonly settings: ReadonlyMap<string, string>;
-}
+/** An expression over the arguments of a call, which are `_1`, `_2` and so on. */
+export type MacroBody = string | ((count: number, session: SessionFacts) => string);
 
-/** Uses each argument at most once, so that nested calls do not multiply the text. */
-type Expansion = (args: readonly string[], session: SessionFacts) => string;
+type Entry = readonly [string | number, string | number];
 
-const mapOf = (entries: readonly (readonly [string | number, string | number])[]): string => {
-  const literal = (value: string | number): string => (typeof value === 'string' ? quoteString(value) : String(value));
-  return `MAP {${entries.map((entry) => entry.map(literal).join(': ')).join(', ')}}`;
-};
+const mapOf = (entries: readonly Entry[]): string =>
+  `(MAP {${entries.map((entry) => entry.map(literal).join(': ')).join(', ')}})`;
+const inverted = (entries: readonly Entry[]): Entry[] => entries.map(([key, value]) => [value, key]);
 
 const typeLabels = mapOf(postgresTypes.map(({ oid, label }) => [oid, label]));
 const typeOids = mapOf([
@@ -31,83 +24,102 @@ const typeOids = mapOf([
   ),
 ]);
 
-const typeLabel = (oid = 'NULL'): string => `(${typeLabels})[(${oid})::INTEGER]`;
-const typeOid = (name = 'NULL'): string => `(${typeOids})[(${name})::VARCHAR]`;
-const fromTables = (column: string, condition: string): string =>
-  `(SELECT any_value(${column}) FROM (SELECT oid AS _oid, schema AS _schema, name AS _name FROM ${tablesRelation}) WHERE ${condition})`;
+/** Those of the system's own tables that other relations refer to. `pg_class` does not list them. */
+const systemOids = Object.entries({
+  pg_tablespace: 1213,
+  pg_type: 1247,
+  pg_attribute: 1249,
+  pg_proc: 1255,
+  pg_class: 1259,
+  pg_database: 1262,
+  pg_attrdef: 2604,
+  pg_constraint: 2606,
+  pg_namespace: 2615,
+  pg_rewrite: 2618,
+  pg_trigger: 2620,
+  pg_extension: 3079,
+});
+
+const bare = (name: string): string => `replace(replace(${name}::VARCHAR, '"', ''), 'pg_catalog.', '')`;
+const quoted = (name: string): string =>
+  `regexp_replace(replace(${name}, '"', '""'), '(?s)^([0-9].*|.*[^a-z0-9_].*|time|user|order|group|table|select|)$', '"\\1"')`;
 /** Of a table that is given by its name or its OID. */
-const tableOid = (name = 'NULL'): string =>
-  fromTables(
-    '_oid',
-    `list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], replace((${name})::VARCHAR, '"', ''))`,
-  );
+const tableOid = (name: string): string => `(SELECT any_value(_oid) FROM ${tablesRelation} WHERE
+  list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], ${bare(name)}))`;
+/** The catalog has only what the caller may read, and nobody may do more. */
+const isReading = (count: number): string => `regexp_matches(_${count}, 'select|usage|connect', 'i')`;
+const setting = ({ settings }: SessionFacts): string => `${mapOf([...settings])}[lower(_1)]`;
 
-const isReading = (privilege = 'NULL'): string => `regexp_matches(${privilege}, 'select|usage|connect', 'i')`;
+export const each = <Value>(names: string, value: Value): Record<string, Value> =>
+  Object.fromEntries(names.split(/\s+/).map((name) => [name, value]));
 
-const each = (names: string, expansion: Expansion): [string, Expansion][] =>
-  names.split(' ').map((name) => [name, expansion]);
+export const catalogFunctions: Readonly<Record<string, MacroBody>> = {
+  version: (_, { version }) => quoteString(version),
+  pg_backend_pid: (_, { id }) => String(id),
+  current_setting: (_, session) => setting(session),
+  // asyncpg switches `jit` off, and back to what it was.
+  set_config: (_, session) =>
+    `if(${setting(session)} = _2, _2::VARCHAR, error('set_config cannot change a setting. Use SET.'))`,
+  current_schemas: "if(_1, ['pg_catalog', 'public'], ['public'])",
+  current_schema: "'public'",
+  ...each('current_database current_catalog', quoteString(databaseName)),
+  ...each<MacroBody>('current_user current_role session_user user', (_, { user }) => quoteString(user)),
+  pg_get_userbyid: quoteString(owner),
+  ...each('pg_encoding_to_char pg_client_encoding getdatabaseencoding', "'UTF8'"),
+  // Pools send it when they take a connection back. No lock can have been taken.
+  pg_advisory_unlock_all: "''",
 
-export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansion>([
-  ['version', (_, { version }) => quoteString(version)],
-  ['pg_backend_pid', (_, { id }) => String(id)],
-  ['current_setting', ([name], { settings }) => `(${mapOf([...settings])})[lower(${name ?? 'NULL'})]`],
-  ['current_schemas', ([implicit]) => `if(${implicit ?? 'false'}, ['pg_catalog', 'public'], ['public'])`],
-  ['current_schema', () => "'public'"],
-  ...each('current_database current_catalog', () => quoteString(databaseName)),
-  ...each('current_user current_role session_user', (_, { user }) => quoteString(user)),
-  ['pg_get_userbyid', () => quoteString(owner)],
-  ['pg_encoding_to_char', () => "'UTF8'"],
-  ['format_type', ([oid]) => typeLabel(oid)],
-  ['to_regtype', ([name]) => typeOid(name)],
-  ['to_regclass', ([name]) => tableOid(name)],
-  [
-    'pg_table_is_visible',
-    ([oid]) => `((${oid ?? 'NULL'}) IN (SELECT oid FROM ${tablesRelation} WHERE schema = 'public'))`,
-  ],
+  format_type: `${typeLabels}[_1::INTEGER]`,
+  to_regtype: `${typeOids}[${bare('_1')}]`,
+  to_regclass: `coalesce(${mapOf(systemOids)}[${bare('_1')}], ${tableOid('_1')})`,
+  to_regnamespace: `${mapOf(Object.entries(namespaceOids))}[${bare('_1')}]`,
+  pg_regclass_name: `(SELECT any_value(if(_schema = 'public', '', _schema || '.') || ${quoted('_name')})
+    FROM ${tablesRelation} WHERE _oid = _1)`,
+  pg_regnamespace_name: `${mapOf(inverted(Object.entries(namespaceOids)))}[_1::INTEGER]`,
+  pg_regproc_name: bare('_1'),
+
+  pg_table_is_visible: `_1 IN (SELECT _oid FROM ${tablesRelation} WHERE _schema = 'public')`,
   // JDBC sorts by the first, and DuckDB refuses to sort by a constant.
-  ...each('pg_type_is_visible pg_function_is_visible', ([oid]) => `(${oid ?? 'NULL'}) IS NOT NULL`),
-  ...each('pg_is_in_recovery pg_is_other_temp_schema pg_relation_is_publishable', () => 'false'),
-  // The catalog has only what the caller may read, and nobody may do more.
   ...each(
+    `pg_type_is_visible pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible pg_operator_is_visible
+    pg_opfamily_is_visible pg_conversion_is_visible pg_statistics_obj_is_visible`,
+    '_1 IS NOT NULL',
+  ),
+  ...each('pg_is_in_recovery pg_is_other_temp_schema pg_relation_is_publishable row_security_active', 'false'),
+  ...each('pg_my_temp_schema pg_relation_is_updatable', '0'),
+  ...each<MacroBody>(
     'has_table_privilege has_any_column_privilege',
-    (args) => `${tableOid(args.at(-2))} IS NOT NULL AND ${isReading(args.at(-1))}`,
+    (count) => `${tableOid(`_${count - 1}`)} IS NOT NULL AND ${isReading(count)}`,
   ),
-  ...each('has_schema_privilege has_database_privilege', (args) => isReading(args.at(-1))),
-  ...each('pg_table_size pg_relation_size pg_total_relation_size pg_database_size', () => 'NULL::BIGINT'),
-  ['pg_size_pretty', ([bytes]) => `format_bytes(${bytes ?? 'NULL'})`],
-  // There are no comments, defaults, indexes, constraints, views or functions to describe.
+  has_column_privilege: (count) => `${tableOid(`_${count - 2}`)} IS NOT NULL AND ${isReading(count)}`,
+  ...each('has_schema_privilege has_database_privilege has_type_privilege pg_has_role', isReading),
+  ...each('has_sequence_privilege has_function_privilege has_tablespace_privilege has_server_privilege', 'false'),
   ...each(
-    'obj_description col_description shobj_description pg_get_expr pg_get_indexdef pg_get_constraintdef pg_get_viewdef ' +
-      'pg_get_statisticsobjdef_columns pg_get_function_result pg_get_function_arguments pg_get_serial_sequence',
-    () => 'NULL::VARCHAR',
+    `pg_table_size pg_relation_size pg_total_relation_size pg_indexes_size pg_database_size pg_tablespace_size
+    pg_stat_get_numscans pg_stat_get_live_tuples`,
+    'NULL::BIGINT',
   ),
-  ['pg_get_keywords', () => 'SELECT keyword_name AS word FROM duckdb_keywords()'],
-  ['array_upper', ([array]) => `nullif(len(${array ?? 'NULL'}), 0)`],
-  [
-    'quote_ident',
-    ([name]) => `regexp_replace(replace(${name ?? 'NULL'}, '"', '""'), '(?s)^([0-9].*|.*[^a-z0-9_].*)$', '"\\1"')`,
-  ],
-  ['_pg_expandarray', ([array]) => `unnest(list_transform(${array ?? 'NULL'}, lambda x, n: {x: x, n: n}))`],
-]);
+  pg_size_pretty: "replace(replace(format_bytes(_1::BIGINT), 'KiB', 'kB'), 'iB', 'B')",
+  // There are no comments, defaults, indexes, constraints, partitions, views or functions to describe.
+  ...each(
+    `obj_description col_description shobj_description pg_get_expr pg_get_indexdef pg_get_constraintdef pg_get_viewdef
+    pg_get_partkeydef pg_get_partition_constraintdef pg_get_ruledef pg_get_triggerdef pg_get_statisticsobjdef
+    pg_get_statisticsobjdef_columns pg_get_functiondef pg_get_function_result pg_get_function_arguments
+    pg_get_function_identity_arguments pg_get_serial_sequence pg_tablespace_location pg_relation_filepath`,
+    'NULL::VARCHAR',
+  ),
+  quote_ident: quoted('_1'),
+  parse_ident: `list_transform(regexp_extract_all(_1, '"(?:[^"]|"")*"|[^\\s."]+'),
+    lambda _part: if(_part LIKE '"%', replace(_part[2:-2], '""', '"'), lower(_part)))`,
+  _pg_expandarray: 'unnest(list_transform(_1, lambda _x, _n: {x: _x, n: _n}))',
+};
 
 /** These are called without parentheses, too. */
-export const bareFunctions = ['current_catalog', 'current_role', 'current_schema', 'current_user', 'session_user'];
-
-/** Those of the system's own tables, which `pg_class` does not list. */
-const systemOids = new Map(Object.entries({ pg_type: 1247, pg_proc: 1255, pg_class: 1259, pg_namespace: 2615 }));
-
-/** A literal or a parameter is a name and becomes an OID. Anything else is an OID and becomes a name, as it would be shown. */
-type Cast = (operand: string, isName: boolean) => string;
-
-export const casts: ReadonlyMap<string, Cast> = new Map<string, Cast>([
-  ['regtype', (operand, isName) => (isName ? typeOid(operand) : typeLabel(operand))],
-  [
-    'regclass',
-    (operand, isName) => {
-      if (!isName) return fromTables('_name', `_oid = ${operand}`);
-      return String(systemOids.get(operand.replace(/^'(pg_catalog\.)?|'$/g, '')) ?? tableOid(operand));
-    },
-  ],
-  ['regproc', (operand) => `replace(${operand}::VARCHAR, 'pg_catalog.', '')`],
-  ...['name', 'regnamespace'].map((type): [string, Cast] => [type, (operand) => `${operand}::VARCHAR`]),
-]);
+export const bareFunctions = [
+  'current_catalog',
+  'current_role',
+  'current_schema',
+  'current_user',
+  'session_user',
+  'user',
+];

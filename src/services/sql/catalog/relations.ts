@@ -1,198 +1,211 @@
-/** The relations of pg_catalog and information_schema, as queries over the list of tables that the caller may read. */
+/** The rows of pg_catalog and information_schema, as queries over the list of tables that the caller may read. */
 import { crc32 } from 'node:zlib';
 import { databaseName, tableColumns } from '../common/sql.js';
 import { postgresType, postgresTypes, typeOfDuckdb } from '../postgres/types.js';
+import { catalogColumns } from './columns.js';
 import { quoteString } from './tokens.js';
-import type { TableName } from '../common/sql.js';
+import type { SessionFacts, TableName } from '../common/sql.js';
 
-type Constant = string | number | boolean;
+type Constant = string | number | boolean | null;
 
 /** As in PostgreSQL, but for `archive`. */
-const namespaceOids = { pg_catalog: 11, public: 2200, information_schema: 13_000, archive: 16_000 };
+export const namespaceOids = { pg_catalog: 11, public: 2200, information_schema: 13_000, archive: 16_000 };
 /** Tables get the numbers from here to 2^31. */
 const firstTableOid = 16_384;
 const ownerOid = 10;
 const heapOid = 2;
+const tablespaceOid = 1663;
 
 export const owner = 'logboom';
-/** The relation that the others are made from. It has the columns `oid`, `namespace`, `schema` and `name`. */
-export const tablesRelation = 'pg_logboom_tables';
+/** The schema of DuckDB in which a statement finds the relations that it names. */
+export const catalogSchema = 'pg_logboom';
+/** The relation that the others are made from. It has the columns `_oid`, `_namespace`, `_schema` and `_name`. */
+export const tablesRelation = `${catalogSchema}.readable`;
 
-const literal = (value: Constant): string => (typeof value === 'string' ? quoteString(value) : String(value));
+export const literal = (value: Constant): string => (typeof value === 'string' ? quoteString(value) : String(value));
 
-const constants = (row: Readonly<Record<string, Constant>>): string =>
-  Object.entries(row)
-    .map(([name, value]) => `${literal(value)} AS "${name}"`)
-    .join(', ');
+/** Where the rows of a relation come from, and the expressions of its columns. The other columns are null, or false. */
+interface Content {
+  readonly from?: string;
+  readonly values: Readonly<Record<string, string | number | boolean>>;
+  /** Its other integers are 0, which is how the system's tables say "none". */
+  readonly hasZeros?: boolean;
+}
 
-const rows = (list: readonly Readonly<Record<string, Constant>>[]): string => {
-  const values = list.map((row) => `(${Object.values(row).map(literal).join(', ')})`).join(', ');
-  return `(VALUES ${values}) AS list(${Object.keys(list[0] ?? {}).join(', ')})`;
-};
+/** Its columns are named as those of the relation. */
+function listed(list: readonly Readonly<Record<string, Constant>>[], values: Content['values'] = {}): Content {
+  const names = Object.keys(list[0] ?? {});
+  const rows = list.map((row) => `(${Object.values(row).map(literal).join(', ')})`).join(', ');
+  return {
+    from: `(VALUES ${rows}) AS list(${names.map((name) => `"${name}"`).join(', ')})`,
+    values: { ...Object.fromEntries(names.map((name) => [name, `list."${name}"`])), ...values },
+  };
+}
 
-const shorthands = { i: 'INTEGER', t: 'VARCHAR', b: 'BOOLEAN', 'i[]': 'INTEGER[]', 't[]': 'VARCHAR[]' };
+const forEachTable = ({ from, ...rest }: Content): Content => ({
+  ...rest,
+  from: from === undefined ? tablesRelation : `${tablesRelation}, ${from}`,
+});
 
-/** Columns that are always null: the names of each type. */
-const nulls = (columns: Partial<Record<keyof typeof shorthands, string>>): string =>
-  Object.entries(columns)
-    .flatMap(([type, names]) => names.split(' ').map((name) => `NULL::${shorthands[type as 'i']} AS "${name}"`))
-    .join(', ');
-
-/** Of something that Logboom does not have, such as indexes. Clients ask all the same. */
-const empty = (columns: Parameters<typeof nulls>[0]): string => `SELECT ${nulls(columns)} WHERE false`;
-
-const all = (value: Constant, names: string): Record<string, Constant> =>
+const all = (value: string | number | boolean, names: string): Content['values'] =>
   Object.fromEntries(names.split(' ').map((name) => [name, value]));
 
-const columnRows = rows(
-  tableColumns.map(({ name, type }, index) => {
-    const { oid, bytes, label, scalar } = typeOfDuckdb(type);
-    return { attname: name, attnum: index + 1, atttypid: oid, attlen: bytes, type_label: label, udt_name: scalar };
-  }),
-);
+const columns = tableColumns.map(({ name, type }, index) => ({ name, position: index + 1, ...typeOfDuckdb(type) }));
+const namespaces = Object.entries(namespaceOids);
+const [database, ownerName] = [literal(databaseName), literal(owner)];
+const tableNames = { table_catalog: database, table_schema: '_schema', table_name: '_name' };
+const statistics = forEachTable({ values: { relid: '_oid', schemaname: '_schema', relname: '_name' } });
+const grants = forEachTable({
+  values: {
+    ...tableNames,
+    ...all(ownerName, 'grantor grantee'),
+    ...all("'NO'", 'is_grantable with_hierarchy'),
+    privilege_type: "'SELECT'",
+  },
+});
 
-const typeRows = rows(
-  postgresTypes.map(({ oid, bytes, scalar, isArray }) => ({
+const types = listed(
+  postgresTypes.map(({ oid, bytes, scalar, isArray, category }) => ({
     oid,
     typname: isArray ? `_${scalar}` : scalar,
     typlen: bytes,
+    typcategory: category,
     typelem: isArray ? postgresType(scalar).oid : 0,
     typarray: isArray ? 0 : postgresType(scalar, true).oid,
     typinput: isArray ? 'array_in' : `${scalar}in`,
+    typreceive: isArray ? 'array_recv' : `${scalar}recv`,
   })),
+  {
+    typnamespace: namespaceOids.pg_catalog,
+    typowner: ownerOid,
+    typtype: "'b'",
+    typdelim: "','",
+    typalign: "'i'",
+    typstorage: "'p'",
+    typtypmod: -1,
+    typisdefined: true,
+  },
 );
 
-const namespaceRows = rows(Object.entries(namespaceOids).map(([nspname, oid]) => ({ oid, nspname })));
-const tableNames = `${literal(databaseName)} AS table_catalog, schema AS table_schema, name AS table_name`;
-
-type Query = string | ((settings: ReadonlyMap<string, string>) => string);
-
-export const relations: ReadonlyMap<string, Query> = new Map(
-  Object.entries<Query>({
-    pg_settings: (settings) => `SELECT * FROM ${rows([...settings].map(([name, setting]) => ({ name, setting })))}`,
-    pg_class: `SELECT oid, name AS relname, namespace AS relnamespace, ${constants({
-      relkind: 'r',
-      relpersistence: 'p',
-      relreplident: 'd',
+/** The others are empty: Logboom has no indexes, constraints, sequences and so on. Clients ask all the same. */
+const contents: Readonly<Record<string, Content | ((session: SessionFacts) => Content)>> = {
+  pg_am: listed([{ oid: heapOid, amname: 'heap', amtype: 't' }]),
+  pg_attribute: forEachTable({
+    ...listed(
+      columns.map(({ name, position, oid, bytes }) => ({
+        attname: name,
+        attnum: position,
+        atttypid: oid,
+        attlen: bytes,
+      })),
+      {
+        attrelid: '_oid',
+        attstorage: "'p'",
+        attalign: "'i'",
+        attislocal: true,
+        ...all(-1, 'atttypmod attstattarget attcacheoff'),
+        ...all("''", 'attidentity attgenerated attcompression'),
+      },
+    ),
+    hasZeros: true,
+  }),
+  pg_class: forEachTable({
+    values: {
+      oid: '_oid',
+      relname: '_name',
+      relnamespace: '_namespace',
+      relkind: "'r'",
+      relpersistence: "'p'",
+      relreplident: "'d'",
       relowner: ownerOid,
       relam: heapOid,
-      relnatts: tableColumns.length,
+      relnatts: columns.length,
       reltuples: -1,
-      ...all(0, 'reltype reloftype relfilenode reltablespace reltoastrelid relpages relchecks'),
-      ...all(false, 'relhasindex relhasrules relhastriggers relhassubclass relisshared relispartition'),
-      ...all(false, 'relrowsecurity relforcerowsecurity'),
-    })}, ${nulls({ t: 'relpartbound', 't[]': 'relacl reloptions' })} FROM ${tablesRelation}`,
-    pg_attribute: `SELECT oid AS attrelid, attname, attnum, atttypid, attlen, ${constants({
-      attstorage: 'p',
-      attislocal: true,
-      ...all(-1, 'atttypmod attstattarget'),
-      ...all(0, 'attndims attcollation attinhcount'),
-      ...all('', 'attidentity attgenerated attcompression'),
-      ...all(false, 'attnotnull atthasdef attisdropped'),
-    })}, ${nulls({ 't[]': 'attacl attoptions attfdwoptions' })} FROM ${tablesRelation}, ${columnRows}`,
-    pg_type: `SELECT *, ${constants({
-      typnamespace: namespaceOids.pg_catalog,
-      typowner: ownerOid,
-      typtype: 'b',
-      typdelim: ',',
-      typtypmod: -1,
-      typnotnull: false,
-      ...all(0, 'typrelid typbasetype typndims typcollation'),
-    })}, ${nulls({ t: 'typdefault typcategory', 't[]': 'typacl' })} FROM ${typeRows}`,
-    pg_namespace: `SELECT *, ${ownerOid} AS nspowner, ${nulls({ 't[]': 'nspacl' })} FROM ${namespaceRows}`,
-    pg_database: `SELECT ${constants({
-      oid: 1,
-      datname: databaseName,
-      datdba: ownerOid,
-      encoding: 6,
-      datistemplate: false,
+      relispopulated: true,
+    },
+    hasZeros: true,
+  }),
+  pg_database: {
+    ...listed([{ oid: 1, datname: databaseName, datdba: ownerOid, encoding: 6, dattablespace: tablespaceOid }], {
       datallowconn: true,
       datconnlimit: -1,
-      dattablespace: 0,
-      ...all('C', 'datcollate datctype'),
-    })}, ${nulls({ 't[]': 'datacl' })}`,
-    pg_roles: `SELECT ${constants({
-      oid: ownerOid,
-      rolname: owner,
-      rolconnlimit: -1,
-      ...all(true, 'rolinherit rolcanlogin'),
-      ...all(false, 'rolsuper rolcreaterole rolcreatedb rolreplication rolbypassrls'),
-    })}, ${nulls({ t: 'rolvaliduntil' })}`,
-    pg_am: `SELECT ${constants({ oid: heapOid, amname: 'heap', amtype: 't' })}`,
-    pg_tables: `SELECT schema AS schemaname, name AS tablename, ${literal(owner)} AS tableowner, ${nulls({ t: 'tablespace' })},
-      ${constants(all(false, 'hasindexes hasrules hastriggers rowsecurity'))} FROM ${tablesRelation}`,
-    'information_schema.schemata': `SELECT ${literal(databaseName)} AS catalog_name, nspname AS schema_name,
-      ${literal(owner)} AS schema_owner FROM ${namespaceRows}`,
-    'information_schema.tables': `SELECT ${tableNames}, 'BASE TABLE' AS table_type, 'NO' AS is_insertable_into
-      FROM ${tablesRelation}`,
-    'information_schema.columns': `SELECT ${tableNames}, attname AS column_name, attnum AS ordinal_position,
-      ${nulls({ t: 'column_default' })}, 'YES' AS is_nullable, type_label AS data_type,
-      ${nulls({ i: 'character_maximum_length numeric_precision numeric_scale datetime_precision' })},
-      'pg_catalog' AS udt_schema, udt_name FROM ${tablesRelation}, ${columnRows}`,
-
-    pg_attrdef: empty({ i: 'oid adrelid adnum', t: 'adbin' }),
-    pg_auth_members: empty({ i: 'roleid member' }),
-    pg_collation: empty({ i: 'oid collnamespace', t: 'collname' }),
-    pg_constraint: empty({
-      i: 'oid connamespace conrelid contypid conindid conparentid confrelid',
-      t: 'conname contype confupdtype confdeltype confmatchtype',
-      b: 'condeferrable condeferred convalidated',
-      'i[]': 'conkey confkey',
+      ...all("'C'", 'datcollate datctype'),
     }),
-    pg_depend: empty({ i: 'classid objid objsubid refclassid refobjid refobjsubid', t: 'deptype' }),
-    pg_description: empty({ i: 'objoid classoid objsubid', t: 'description' }),
-    pg_enum: empty({ i: 'oid enumtypid enumsortorder', t: 'enumlabel' }),
-    pg_extension: empty({ i: 'oid extnamespace', t: 'extname extversion' }),
-    pg_index: empty({
-      i: 'indexrelid indrelid indnatts indnkeyatts',
-      t: 'indexprs indpred',
-      b: 'indisunique indisprimary indisclustered indisvalid indisreplident',
-      'i[]': 'indkey indoption',
-    }),
-    pg_inherits: empty({ i: 'inhrelid inhparent inhseqno', b: 'inhdetachpending' }),
-    pg_matviews: empty({ t: 'schemaname matviewname matviewowner definition' }),
-    pg_policy: empty({
-      i: 'oid polrelid',
-      t: 'polname polcmd polqual polwithcheck',
-      b: 'polpermissive',
-      'i[]': 'polroles',
-    }),
-    pg_proc: empty({
-      i: 'oid pronamespace proowner prorettype',
-      t: 'proname prokind',
-      'i[]': 'proargtypes proallargtypes',
-      't[]': 'proargnames proargmodes',
-    }),
-    pg_publication: empty({ i: 'oid', t: 'pubname', b: 'puballtables' }),
-    pg_publication_rel: empty({ i: 'oid prpubid prrelid' }),
-    pg_statistic_ext: empty({ i: 'oid stxrelid stxnamespace stxstattarget', t: 'stxname', 't[]': 'stxkind' }),
-    pg_tablespace: empty({ i: 'oid', t: 'spcname' }),
-    pg_views: empty({ t: 'schemaname viewname viewowner definition' }),
-    'information_schema.views': empty({ t: 'table_catalog table_schema table_name view_definition' }),
-    'information_schema.table_constraints': empty({
-      t: 'constraint_catalog constraint_schema constraint_name table_catalog table_schema table_name constraint_type',
-    }),
-    'information_schema.key_column_usage': empty({
-      t: 'constraint_catalog constraint_schema constraint_name table_catalog table_schema table_name column_name',
-      i: 'ordinal_position',
-    }),
+    hasZeros: true,
+  },
+  pg_namespace: listed(namespaces.map(([nspname, oid]) => ({ oid, nspname, nspowner: ownerOid }))),
+  pg_roles: listed([{ oid: ownerOid, rolname: owner, rolconnlimit: -1, rolinherit: true, rolcanlogin: true }]),
+  pg_settings: ({ settings }) => listed([...settings].map(([name, setting]) => ({ name, setting }))),
+  pg_stat_all_tables: statistics,
+  pg_stat_user_tables: statistics,
+  pg_tables: forEachTable({ values: { schemaname: '_schema', tablename: '_name', tableowner: ownerName } }),
+  pg_tablespace: listed([{ oid: tablespaceOid, spcname: 'pg_default', spcowner: ownerOid }]),
+  pg_timezone_names: {
+    from: 'pg_timezone_names() z',
+    values: { name: 'z.name', abbrev: 'z.abbrev', utc_offset: 'z.utc_offset', is_dst: 'z.is_dst' },
+  },
+  pg_type: { ...types, hasZeros: true },
+  pg_user: listed([{ usename: owner, usesysid: ownerOid }]),
+  'information_schema.character_sets': listed([
+    { character_set_name: 'UTF8', character_repertoire: 'UCS', form_of_use: 'UTF8' },
+  ]),
+  'information_schema.columns': forEachTable(
+    listed(
+      columns.map(({ name, position, label, scalar, bytes, category }) => ({
+        column_name: name,
+        ordinal_position: position,
+        dtd_identifier: String(position),
+        data_type: label,
+        udt_name: scalar,
+        character_octet_length: scalar === 'text' ? 2 ** 30 : null,
+        numeric_precision: category === 'N' ? 8 * bytes : null,
+        numeric_precision_radix: category === 'N' ? 2 : null,
+        numeric_scale: category === 'N' ? 0 : null,
+        datetime_precision: category === 'D' ? 6 : null,
+      })),
+      {
+        ...tableNames,
+        udt_catalog: database,
+        udt_schema: "'pg_catalog'",
+        is_nullable: "'YES'",
+        is_generated: "'NEVER'",
+        ...all("'NO'", 'is_self_referencing is_identity identity_cycle is_updatable'),
+      },
+    ),
+  ),
+  'information_schema.enabled_roles': listed([{ role_name: owner }]),
+  'information_schema.information_schema_catalog_name': listed([{ catalog_name: databaseName }]),
+  'information_schema.role_table_grants': grants,
+  'information_schema.schemata': listed(
+    namespaces.map(([name]) => ({ catalog_name: databaseName, schema_name: name, schema_owner: owner })),
+  ),
+  'information_schema.table_privileges': grants,
+  'information_schema.tables': forEachTable({
+    values: { ...tableNames, table_type: "'BASE TABLE'", ...all("'NO'", 'is_insertable_into is_typed') },
   }),
-);
+};
 
-/** The query of `tablesRelation`, over a parameter with the value of `tablesParameter`. */
-export const tablesQuery = (position: number): string =>
-  `SELECT unnest(from_json($${position}, '[{"oid":"INTEGER","namespace":"INTEGER","schema":"VARCHAR","name":"VARCHAR"}]'), recursive := true)`;
+/** @param name a key of `catalogColumns` */
+export function relationQuery(name: string, session: SessionFacts): string {
+  const entry = contents[name];
+  const content = typeof entry === 'function' ? entry(session) : entry;
+  const list = (catalogColumns.get(name) ?? []).map(({ name: column, type }) => {
+    const absent = type === 'BOOLEAN' || (type.endsWith('INTEGER') && content?.hasZeros === true) ? 0 : 'NULL';
+    return `CAST(${content?.values[column] ?? absent} AS ${type}) AS "${column}"`;
+  });
+  return `SELECT ${list.join(', ')} ${content === undefined ? 'WHERE false' : `FROM ${content.from}`}`;
+}
 
-/** An OID comes from the name, because clients look it up in one query and use it in the next, on any node. */
-export function tablesParameter(tables: readonly TableName[]): string {
+/** Of `tablesRelation`. An OID comes from the name, because clients look it up in one query and use it in the next, on any node. */
+export function tablesQuery(tables: readonly TableName[]): string {
   const taken = new Set<number>();
   const range = 2 ** 31 - firstTableOid;
-  return JSON.stringify(
-    tables.map(({ schema, name }) => {
-      let slot = crc32(`${schema}.${name}`) % range;
-      while (taken.has(slot)) slot = (slot + 1) % range;
-      taken.add(slot);
-      return { oid: firstTableOid + slot, namespace: namespaceOids[schema], schema, name };
-    }),
-  );
+  const rows = tables.map(({ schema, name }) => {
+    let slot = crc32(`${schema}.${name}`) % range;
+    while (taken.has(slot)) slot = (slot + 1) % range;
+    taken.add(slot);
+    return { _oid: firstTableOid + slot, _namespace: namespaceOids[schema], _schema: schema, _name: name };
+  });
+  const shape = '[{"_oid":"INTEGER","_namespace":"INTEGER","_schema":"VARCHAR","_name":"VARCHAR"}]';
+  return `SELECT unnest(from_json(${quoteString(JSON.stringify(rows))}, '${shape}'), recursive := true)`;
 }

@@ -4,7 +4,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { invalidStatement, notAllowed, outOfMemory } from '../common/errors.js';
 import type { ChildOptions } from '../common/messages.js';
 import { databaseName } from '../common/sql.js';
-import type { Node } from '../syntax/tree.js';
+import { serialized, type Node } from '../syntax/tree.js';
 
 /** What Node.js, the library and the buffers of a scan take beside DuckDB's own memory. */
 const overheadBytes = 192 * 2 ** 20;
@@ -82,6 +82,11 @@ export class Database {
     return first.node;
   }
 
+  async textOf(root: Node): Promise<string> {
+    const [row] = await this.rows('SELECT json_deserialize_sql($1::JSON)', [serialized(root)]);
+    return String(row?.[0]);
+  }
+
   /** Only when no query runs: this blocks the thread that a scan would need. */
   close(): void {
     this.connection.closeSync();
@@ -89,8 +94,12 @@ export class Database {
   }
 }
 
-/** Undefined for an error that is not DuckDB's. */
-export function explained(error: unknown, text: string, memoryBytes: number): LogboomError | undefined {
+/**
+ * Undefined for an error that is not DuckDB's.
+ *
+ * @param text undefined if its author would not recognize it, so that a place in it is of no use
+ */
+export function explained(error: unknown, text: string | undefined, memoryBytes: number): LogboomError | undefined {
   // DuckDB takes a message that begins with a brace for JSON already, as it does with `error(line)` of a JSON line.
   const raw = /^Error: Invalid Input Error: (\{.*)/s.exec(String(error))?.[1];
   if (raw !== undefined) return errorOf({ exception_type: 'Invalid Input', exception_message: raw }, text);
@@ -104,11 +113,12 @@ export function explained(error: unknown, text: string, memoryBytes: number): Lo
 
 function errorOf(
   { exception_type: type, exception_message: whole, position }: DuckDbError,
-  text: string,
+  text: string | undefined,
 ): LogboomError {
   const reason = ['Parser', 'Binder', 'Catalog', 'Syntax'].includes(type) ? 'SQL_INVALID' : 'SQL_FAILED';
   const message = whole.length > messageLengthMax ? `${whole.slice(0, messageLengthMax)}...` : whole;
-  if (position === undefined) return new LogboomError(reason, message, { facts: { class: type } });
+  if (position === undefined || text === undefined)
+    return new LogboomError(reason, message, { facts: { class: type } });
   const lines = Buffer.from(text).toString('utf8', 0, Number(position)).split('\n');
   const [line, column] = [lines.length, [...(lines.at(-1) ?? '')].length + 1];
   const isInName =

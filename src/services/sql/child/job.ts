@@ -2,9 +2,14 @@
 import { DuckDBTypeId, quotedIdentifier, quotedString } from '@duckdb/node-api';
 import type { DuckDBPreparedStatement, DuckDBType } from '@duckdb/node-api';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { oidType } from '../catalog/columns.js';
+import { tokenize } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';
 import type { ChildOptions, Filter, Job, Outcome } from '../common/messages.js';
-import { tableColumns, type Description, type Execution, type Parameter, type TableName } from '../common/sql.js';
+import { tableColumns } from '../common/sql.js';
+import type { Description, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
+import { respelled } from '../dialect/spelling.js';
+import { definitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
 import { encoderOf } from '../encoding/encoders.js';
 import { either, filterOf, unbounded } from '../syntax/bounds.js';
 import { constantsOf, selectionOf, type Constant } from '../syntax/constants.js';
@@ -12,9 +17,10 @@ import { isShowTables, requireReadOnly } from '../syntax/guard.js';
 import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
 import { boundsOfTables } from '../syntax/pushdown.js';
 import { tablesOf, type TableUse } from '../syntax/tables.js';
-import type { Node } from '../syntax/tree.js';
+import { nodesOf, type Node } from '../syntax/tree.js';
 import { ask } from './channel.js';
 import { explained, type Database } from './database.js';
+import { isFraction, withExactFractions } from './fractions.js';
 import { scanFunction, scanFunctionName } from './scan.js';
 
 /** A client's gRPC takes 4 MiB unless it is told otherwise, and ours takes more. The node holds a piece in memory. */
@@ -22,7 +28,7 @@ const pieceBytesMax = 32 * 2 ** 20;
 
 /** Closes the database, unless the process is not to be used again. */
 export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<Outcome> {
-  const run = new Run(database, job.text, job.parameters);
+  const run = new Run(database, job);
   const finish = (): { isReusable: boolean } => {
     // While rows are outstanding, DuckDB's threads may wait for this one. What the allocators keep counts against the next statement.
     if (run.isStreaming) return { isReusable: false };
@@ -35,7 +41,9 @@ export async function runJob(database: Database, job: Job, { memoryBytes }: Chil
     return { type: 'executed', rows: await run.execute(job), ...finish() };
   } catch (thrown) {
     const cause = run.scanFailure ?? thrown;
-    const known = isLogboomError(cause) ? cause : explained(cause, run.text, memoryBytes);
+    const known = isLogboomError(cause)
+      ? cause
+      : explained(cause, run.isTranslated ? undefined : run.text, memoryBytes);
     const { reason, message, facts } =
       known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
     const isClean = known !== undefined && run.scanFailure === undefined;
@@ -45,55 +53,89 @@ export async function runJob(database: Database, job: Job, { memoryBytes }: Chil
 
 class Run {
   text: string;
+  isTranslated = false;
   isStreaming = false;
   scanFailure: unknown;
   readonly #database: Database;
   readonly #parameters: readonly Parameter[];
+  readonly #session: SessionFacts | undefined;
+  /** The types of parameters by their numbers, for those that DuckDB leaves open, as in `seq / $1`. */
+  readonly #wanted = new Map<number, string>();
   #root: Node = {};
+  #isOnCatalog = false;
   #uses: readonly TableUse[] = [];
   /** For each of `#uses`, the node's number of the table. */
   readonly #tables: number[] = [];
   #filters: readonly Filter[] = [];
 
-  constructor(database: Database, text: string, parameters: readonly Parameter[]) {
+  constructor(database: Database, { text, parameters, session }: Statement) {
     this.#database = database;
     this.text = text;
     this.#parameters = parameters;
+    this.#session = session;
   }
 
   /** Checks the statement, and makes a view for each table that it names. */
   async plan(): Promise<void> {
-    const database = this.#database;
-    const written = await database.parse(this.text);
-    const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
-    const placed = plain === this.text ? written : await database.parse(plain);
-    const text = isShowTables(written)
-      ? tableList()
-      : withParameterTypes({ text: this.text, parameters: this.#parameters }, placed);
-    this.#root = text === this.text ? written : await database.parse(text);
-    this.text = text;
+    const [database, parameters, session] = [this.#database, this.#parameters, this.#session];
+    const tokens = session === undefined ? [] : tokenize(this.text);
+    const isOfPostgres = session !== undefined && needsTranslation(tokens, session);
+    if (isOfPostgres) this.text = respelled(tokens);
+    this.#root = await database.parse(this.text);
+    const isList = isShowTables(this.#root);
+    await this.#replace(
+      isList ? tableList() : withParameterTypes({ text: this.text, parameters }, await this.#placed()),
+    );
+    if (isOfPostgres && !isList) {
+      this.isTranslated = true;
+      const root = translated(this.#root, tokens, parameters);
+      for (const { identifier, wanted } of nodesOf(root)) if (wanted) this.#wanted.set(Number(identifier), wanted);
+      await this.#replace(await database.textOf(root));
+    }
     requireReadOnly(this.#root);
-    this.#uses = tablesOf(this.#root);
+    const isProvided = (table: Node): boolean => isOfPostgres && isOfCatalog(table);
+    this.#uses = tablesOf(this.#root, isProvided);
+    this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
+    const definitions = isOfPostgres ? definitionsOf(this.#root, session, () => ask('list', undefined)) : [];
     const scan = scanFunction(
       (table) => this.#filters[table] ?? filterOf(unbounded),
       (error) => (this.scanFailure ??= error),
     );
     database.connection.registerTableFunction(scan);
     const views = this.#uses.map(({ names }) => this.#viewOf(names));
-    await database.connection.run([...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
+    await database.connection.run([...definitions, ...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
+    if (parameters.some(isFraction)) {
+      await this.#replace(await withExactFractions(database, { text: this.text, parameters }, await this.#placed()));
+      this.#uses = tablesOf(this.#root, isProvided);
+      // An attempt that failed has ended the transaction.
+      await database.connection.run('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+    }
+  }
+
+  async #replace(text: string): Promise<void> {
+    if (text !== this.text) this.#root = await this.#database.parse(text);
+    this.text = text;
+  }
+
+  /** The tree in which the places of parameters are right. */
+  async #placed(): Promise<Node> {
+    const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
+    return plain === this.text ? this.#root : this.#database.parse(plain);
   }
 
   async describe(): Promise<Description> {
     const prepared = await this.#database.connection.prepare(this.text);
     const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
     const parameterTypes = Array.from({ length: prepared.parameterCount }, (_, index) =>
-      isKnown(prepared.parameterTypeId(index + 1)) ? nameOf(prepared.parameterType(index + 1)) : undefined,
+      isKnown(prepared.parameterTypeId(index + 1))
+        ? nameOf(prepared.parameterType(index + 1))
+        : this.#wanted.get(index + 1),
     );
     const indexes = Array.from({ length: prepared.columnCount }, (_, index) => index);
     if (indexes.every((index) => isKnown(prepared.columnTypeId(index)))) {
       const columns = indexes.map((index) => ({
         name: prepared.columnName(index),
-        type: nameOf(prepared.columnType(index)),
+        type: this.#resultType(nameOf(prepared.columnType(index))),
       }));
       return { parameterTypes, columns };
     }
@@ -102,7 +144,10 @@ class Run {
       `DESCRIBE ${this.text}`,
       parameterTypes.map(() => '1'),
     );
-    return { parameterTypes, columns: rows.map(([name, type]) => ({ name: String(name), type: String(type) })) };
+    return {
+      parameterTypes,
+      columns: rows.map(([name, type]) => ({ name: String(name), type: this.#resultType(String(type)) })),
+    };
   }
 
   /** Answers the number of rows. */
@@ -112,11 +157,13 @@ class Run {
     this.#bind(prepared);
     const result = await prepared.stream();
     this.isStreaming = true;
-    const columns = result.columnTypes().map((type, index) => ({ name: result.columnName(index), type }));
+    const columns = result
+      .columnTypes()
+      .map((type, index) => ({ name: result.columnName(index), type, typeName: this.#resultType(nameOf(type)) }));
     const encoder = encoderOf(encoding, columns);
     ask(
       'columns',
-      columns.map(({ name, type }) => ({ name, type: nameOf(type) })),
+      columns.map(({ name, typeName }) => ({ name, type: typeName })),
     );
     if (encoder.header !== undefined) ask('rows', encoder.header);
     let rows = 0;
@@ -137,6 +184,10 @@ class Run {
     this.isStreaming = false;
     result.closeSync();
     return rows;
+  }
+
+  #resultType(name: string): string {
+    return this.#isOnCatalog && name.replace('[]', '') === oidType ? name.replace(oidType, 'OID') : name;
   }
 
   #viewOf(names: readonly TableName[]): string {

@@ -3,6 +3,8 @@ import type { DuckDBDataChunk, DuckDBType } from '@duckdb/node-api';
 export interface ResultColumn {
   readonly name: string;
   readonly type: DuckDBType;
+  /** As the caller is told. */
+  readonly typeName: string;
 }
 
 /** A piece ends with the row that brings it to this size. */

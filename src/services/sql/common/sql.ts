@@ -28,11 +28,22 @@ export interface Parameter {
   readonly type?: string | undefined;
 }
 
+/** What functions tell of a PostgreSQL session. */
+export interface SessionFacts {
+  readonly id: number;
+  readonly user: string;
+  readonly version: string;
+  /** By their names in lower case. */
+  readonly settings: ReadonlyMap<string, string>;
+}
+
 export interface Statement {
   /** One statement. */
   readonly text: string;
   /** For `$1`, `$2` ... */
   readonly parameters: readonly Parameter[];
+  /** With it, the statement has PostgreSQL's catalog and, unless the setting `dialect` says otherwise, its dialect. */
+  readonly session?: SessionFacts;
 }
 
 /** How the child process encodes rows: see encoding/encoders.ts. */
@@ -73,6 +84,4 @@ export interface Sql {
    * (`sql.concurrent`), and `sql.timeoutMs` runs.
    */
   execute(execution: Execution, context: RequestContext): AsyncGenerator<SqlEvent, void, void>;
-  /** Those that the caller may read. */
-  tables(context: RequestContext): Promise<TableName[]>;
 }

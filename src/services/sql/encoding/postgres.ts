@@ -82,6 +82,7 @@ const codecs: Partial<Record<ScalarName, Codec>> = {
   bytea: { text: (value) => `\\x${Buffer.from(blob(value)).toString('hex')}`, binary: blob },
   int2: { text: String, binary: (value) => int32(value as number).subarray(2) },
   int4: { text: String, binary: (value) => int32(value as number) },
+  oid: { text: String, binary: (value) => int32((value as number) | 0) },
   int8: { text: String, binary: (value) => int64(BigInt(value as number | bigint)) },
   float4: {
     text: (value) => String(shortestFloat(value as number)),
@@ -120,7 +121,7 @@ const itemsOf = (value: Value): readonly DuckDBValue[] => (value as DuckDBListVa
 
 function arrayText(item: Codec): Encode {
   const quoted = (text: string): string =>
-    /^(null)?$|[\s{}",\\]/i.test(text) ? `"${text.replace(/["\\]/g, '\\$&')}"` : text;
+    /^(null)?$|[\t-\r {}",\\]/i.test(text) ? `"${text.replace(/["\\]/g, '\\$&')}"` : text;
   return (value) =>
     `{${itemsOf(value)
       .map((each) => (each === null ? 'NULL' : quoted(item.text(each))))
@@ -139,8 +140,12 @@ function arrayBinary(item: Codec, oid: number): Encode {
   };
 }
 
-function encoderOf({ type }: ResultColumn, isBinary: boolean): Encode {
-  const { scalar, isArray } = typeOfDuckdb(type.alias ?? type.toString());
+/** Of the decimals that stand for a `numeric` without a scale, and of their products. */
+const trimmed = (value: Value): string => String(value).replace(/\.?0+$/, '');
+
+function encoderOf({ type, typeName: name }: ResultColumn, isBinary: boolean): Encode {
+  const { scalar, isArray } = typeOfDuckdb(name);
+  if (/^DECIMAL\(38,(12|24)\)$/.test(name)) return isBinary ? (value) => numericBinary(trimmed(value)) : trimmed;
   const codec: Codec =
     scalar === 'json' ? { text: (value) => jsonOf(value, type) } : (codecs[scalar] ?? { text: String });
   if (isArray) return isBinary ? arrayBinary(codec, postgresType(scalar).oid) : arrayText(codec);

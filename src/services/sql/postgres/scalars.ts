@@ -68,3 +68,17 @@ export function numericBinary(text: string): Buffer {
   for (const [index, value] of [...head, ...digits].entries()) bytes.writeInt16BE(value, 2 * index);
   return bytes;
 }
+
+/** The most that DuckDB's DECIMAL has. */
+const decimalDigitsMax = 38;
+
+/** A DECIMAL without a scale would round to three digits. */
+export function numericTypeOf(texts: readonly (string | null)[]): string {
+  let [wholeMax, scale] = [1, 0];
+  for (const text of texts) {
+    const [, whole, fraction = ''] = /^[+-]?(\d*)(?:\.(\d*))?$/.exec(text ?? '') ?? [];
+    if (whole === undefined) return 'DOUBLE';
+    [wholeMax, scale] = [Math.max(wholeMax, whole.length), Math.max(scale, fraction.length)];
+  }
+  return wholeMax + scale > decimalDigitsMax ? 'DOUBLE' : `DECIMAL(${decimalDigitsMax},${scale})`;
+}

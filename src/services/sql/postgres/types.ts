@@ -36,9 +36,9 @@ const scalars = {
     duckdb: ['DECIMAL', 'UBIGINT', 'HUGEINT', 'UHUGEINT', 'BIGNUM'],
   },
   uuid: { oid: 2950, arrayOid: 2951, bytes: 16, label: 'uuid', duckdb: ['UUID'] },
-  // No result has these. Clients use them for parameters.
+  // Clients use these for parameters. Only results from the catalog have `oid`.
   name: { oid: 19, arrayOid: 1003, bytes: 64, label: 'name', duckdb: ['VARCHAR'] },
-  oid: { oid: 26, arrayOid: 1028, bytes: 4, label: 'oid', duckdb: ['BIGINT'] },
+  oid: { oid: 26, arrayOid: 1028, bytes: 4, label: 'oid', duckdb: ['BIGINT', 'OID'] },
   bpchar: { oid: 1042, arrayOid: 1014, bytes: -1, label: 'character', duckdb: ['VARCHAR'] },
   varchar: { oid: 1043, arrayOid: 1015, bytes: -1, label: 'character varying', duckdb: ['VARCHAR'] },
   jsonb: { oid: 3802, arrayOid: 3807, bytes: -1, label: 'jsonb', duckdb: ['JSON'] },
@@ -54,15 +54,27 @@ export interface PostgresType {
   /** The type itself, or that of its elements. */
   readonly scalar: ScalarName;
   readonly isArray: boolean;
+  /** The letter of `pg_type.typcategory`. */
+  readonly category: string;
 }
 
 const scalarNames = Object.keys(scalars) as ScalarName[];
 
+const categories = {
+  B: /^bool/,
+  N: /^(int\d|float|numeric|oid)/,
+  S: /text|name|char/,
+  D: /^(date|time)/,
+  T: /^interval/,
+};
+const categoryOf = (scalar: ScalarName): string =>
+  Object.entries(categories).find(([, names]) => names.test(scalar))?.[0] ?? 'U';
+
 export function postgresType(scalar: ScalarName, isArray = false): PostgresType {
   const { oid, arrayOid, bytes, label } = scalars[scalar];
   return isArray
-    ? { oid: arrayOid, bytes: -1, label: `${label}[]`, scalar, isArray }
-    : { oid, bytes, label, scalar, isArray };
+    ? { oid: arrayOid, bytes: -1, label: `${label}[]`, scalar, isArray, category: 'A' }
+    : { oid, bytes, label, scalar, isArray, category: categoryOf(scalar) };
 }
 
 export const postgresTypes = scalarNames.flatMap((name) => [postgresType(name), postgresType(name, true)]);

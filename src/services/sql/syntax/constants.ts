@@ -1,6 +1,6 @@
 /** The expressions in conditions that have one value throughout a statement. DuckDB computes the values. */
 import type { Parameter } from '../common/sql.js';
-import { childrenOf, folded, nodesOf, plainCallOf, type Node } from './tree.js';
+import { childrenOf, folded, nodesOf, plainCallOf, serialized, type Node } from './tree.js';
 
 export interface Constant {
   /** DuckDB's name. */
@@ -14,7 +14,7 @@ const constantsMax = 512;
 
 /** They depend only on their arguments and on the start of the transaction. */
 const stableFunctions = new Set(
-  `+ - * / || concat date_trunc epoch_ms lower make_timestamp make_timestamptz now strptime timezone today trunc upper
+  `+ - * / // || concat date_trunc epoch_ms lower make_timestamp make_timestamptz now strptime timezone today trunc upper
   to_days to_hours to_microseconds to_milliseconds to_minutes to_months to_seconds to_timestamp to_weeks to_years`.split(
     /\s+/,
   ),
@@ -61,11 +61,9 @@ export function selectionOf(constants: readonly Node[], parameters: readonly Par
     from_table: { type: 'EMPTY' },
     aggregate_handling: 'STANDARD_HANDLING',
   };
-  return JSON.stringify({ statements: [{ node }] }, (key, value: Node | null) => {
-    // "Nowhere" is 2^64 - 1, which a JavaScript number does not hold.
-    if (key.startsWith('query_location')) return undefined;
-    if (value?.class !== 'PARAMETER') return value;
-    const text = parameters[Number(value.identifier) - 1]?.value;
+  return serialized(node, (value) => {
+    if (value.class !== 'PARAMETER') return value;
+    const text = String(parameters[Number(value.identifier) - 1]?.value);
     return { class: 'CONSTANT', type: 'VALUE_CONSTANT', literal: { kind: 'STRING', text } };
   });
 }

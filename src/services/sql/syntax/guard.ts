@@ -7,6 +7,8 @@ import { folded, nodesOf, type Node } from './tree.js';
 
 const queryTypes = new Set(['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE']);
 
+export const isQuery = ({ type = '' }: Node): boolean => queryTypes.has(type);
+
 /** Others read files or settings, or run SQL that is given as text. */
 const tableFunctions = new Set([
   'duckdb_keywords',
@@ -24,7 +26,7 @@ const refusedFunctions = new Set(['current_setting', 'getvariable', 'json_serial
 /** @throws LogboomError SQL_NOT_ALLOWED */
 export function requireReadOnly(root: Node): void {
   for (const node of nodesOf(root)) {
-    if (node.cte_map !== undefined && !queryTypes.has(node.type ?? '')) throw notAllowed('The statement changes data.');
+    if (node.cte_map !== undefined && !isQuery(node)) throw notAllowed('The statement changes data.');
     if (node.type === 'SHOW_REF' && !node.query) throw notAllowed('This SHOW is not allowed.');
     const isOfTable = node.type === 'TABLE_FUNCTION';
     const name = folded((isOfTable ? node.function : node)?.function_name ?? '');

@@ -19,21 +19,33 @@ export const withPlainSpaces = (text: string): string =>
  * @throws LogboomError SQL_INVALID
  */
 export function withParameterTypes({ text, parameters }: Statement, root: Node): string {
+  if (nodesOf(root).some((node) => node.class === 'PARAMETER' && !/^\d+$/.test(node.identifier ?? '')))
+    throw invalidStatement('Parameters have no names. Write $1, $2 and so on.', 'Parser');
+  return withParametersReplaced(text, root, (node, written) => {
+    const parameter = parameters[Number(node.identifier) - 1];
+    const type = parameter?.type ?? (parameter?.value instanceof Uint8Array ? 'BLOB' : undefined);
+    if (type === undefined) return written;
+    if (!typeName.test(type)) throw invalidStatement(`${JSON.stringify(type)} is not the name of a type.`);
+    return ` CAST(${written} AS ${type})`;
+  });
+}
+
+/** @param root of `withPlainSpaces(text)` */
+export function withParametersReplaced(
+  text: string,
+  root: Node,
+  replace: (node: Node, written: string) => string,
+): string {
   const bytes = Buffer.from(text);
   const placed = nodesOf(root).filter((node) => node.class === 'PARAMETER');
-  if (placed.some(({ identifier = '' }) => !/^\d+$/.test(identifier)))
-    throw invalidStatement('Parameters have no names. Write $1, $2 and so on.', 'Parser');
   // The parser copies some expressions.
   const byStart = new Map(placed.map((node) => [node.query_location ?? Infinity, node]));
   let result = '';
   let at = 0;
   for (const [start, node] of [...byStart].sort(([left], [right]) => left - right)) {
-    const parameter = parameters[Number(node.identifier) - 1];
-    const type = parameter?.type ?? (parameter?.value instanceof Uint8Array ? 'BLOB' : undefined);
-    if (type === undefined || start >= bytes.length) continue;
-    if (!typeName.test(type)) throw invalidStatement(`${JSON.stringify(type)} is not the name of a type.`);
+    if (start >= bytes.length) continue;
     const end = start + (node.query_location_length ?? 0);
-    result += `${bytes.toString('utf8', at, start)} CAST(${bytes.toString('utf8', start, end)} AS ${type})`;
+    result += bytes.toString('utf8', at, start) + replace(node, bytes.toString('utf8', start, end));
     at = end;
   }
   return result + bytes.toString('utf8', at);

@@ -49,6 +49,18 @@ const relations: Readonly<Record<string, readonly [Relation, Relation]>> = {
 const timeTypes = new Set(['VARCHAR', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']);
 const substringFunctions = new Set(['contains', 'starts_with', 'prefix', '^@', 'ends_with', 'suffix']);
 
+/** `LIKE ... ESCAPE '\'` as a plain LIKE, from which `#match` takes only what holds for both. */
+function withoutBackslashEscape(node: Node): Node {
+  const call = plainCallOf(node);
+  const isEscaped = /^i?like_escape$/.test(call?.name ?? '') && call?.operands[2]?.literal?.text === '\\';
+  if (!isEscaped) return node;
+  return {
+    ...node,
+    function_name: call.name === 'like_escape' ? '~~' : '~~*',
+    arguments: node.arguments?.slice(0, 2) ?? [],
+  };
+}
+
 class Conditions {
   readonly #alias: string;
   readonly #mergesColumns: boolean;
@@ -114,7 +126,7 @@ class Conditions {
   }
 
   #match(node: Node): Bounds {
-    const { name, text } = this.#callOn('line', node) ?? { name: '', text: '' };
+    const { name, text } = this.#callOn('line', withoutBackslashEscape(node)) ?? { name: '', text: '' };
     if (substringFunctions.has(name)) return containing([text]);
     // Whether a backslash escapes or not, the pieces around it are there.
     if (name === '~~' || name === '~~*') return containing(text.split(/[%_\\]/), { ignoresCase: name === '~~*' });

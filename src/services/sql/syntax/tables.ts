@@ -10,8 +10,11 @@ export interface TableUse {
   readonly references: readonly Node[];
 }
 
-/** @throws LogboomError STREAM_NOT_FOUND for a schema that does not exist */
-export function tablesOf(root: Node): TableUse[] {
+/**
+ * @param isProvided whether a table is there without being a topic or an archive
+ * @throws LogboomError STREAM_NOT_FOUND for a schema that does not exist
+ */
+export function tablesOf(root: Node, isProvided: (table: Node) => boolean): TableUse[] {
   const uses = new Map<string, { names: TableName[]; references: Node[] }>();
   const visit = (node: Node, outer: readonly string[]): void => {
     let scope = node.cte_name === undefined ? outer : [...outer, folded(node.cte_name)];
@@ -19,7 +22,7 @@ export function tablesOf(root: Node): TableUse[] {
       visit(value, scope);
       scope = [...scope, folded(key)];
     }
-    if (node.type === 'BASE_TABLE') {
+    if (node.type === 'BASE_TABLE' && !isProvided(node)) {
       const path = node.qualified_name?.path ?? [];
       const table = nameOf(path);
       const key = `${table.schema}.${folded(table.name)}`;

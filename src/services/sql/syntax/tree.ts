@@ -16,9 +16,20 @@ export interface Node {
   readonly from_table?: Node;
   readonly where_clause?: Node | null;
   readonly sample?: unknown;
+  readonly select_list?: readonly Node[];
+  readonly modifiers?: readonly Node[];
+  readonly orders?: readonly Node[];
+  readonly null_order?: string;
+  readonly expression?: Node;
+  readonly aliases?: readonly string[];
+  readonly query_node?: Node;
+  readonly subquery?: { readonly node?: Node };
 
   // Tables.
+  readonly schema_name?: string;
   readonly table_name?: string;
+  readonly values?: readonly (readonly Node[])[];
+  readonly with_ordinality?: string;
   readonly column_name_alias?: readonly string[];
   readonly join_type?: string;
   readonly ref_type?: string;
@@ -39,7 +50,36 @@ export interface Node {
   readonly function_name?: string;
   readonly arguments?: readonly { readonly name: string; readonly expression: Node }[];
   readonly identifier?: string;
+  readonly literal?: { readonly kind: string; readonly text?: string };
+  readonly type_name?: string;
+  readonly try_cast?: boolean;
+  readonly order_bys?: Node;
+  readonly case_checks?: readonly { readonly then_expr: Node }[];
+  readonly else_expr?: Node;
+  readonly subquery_type?: string;
+  readonly relation_name?: string;
+  readonly columns?: boolean;
+
+  // Notes of dialect/, which DuckDB never sees. Functions hide other nodes from a walk of the tree.
+  /** A `Kind`. */
+  readonly inferred?: string;
+  /** The value of a parameter. */
+  readonly bound?: string | null;
+  /** The type that a parameter without one has in PostgreSQL. */
+  readonly wanted?: string;
+  /** The string or parameter that an array was made from. */
+  readonly written?: () => Node;
+  /** Both forms of a `regclass` or the like. */
+  readonly object?: () => { readonly oid: Node; readonly name: Node };
 }
+
+/** For `json_deserialize_sql`. */
+export const serialized = (root: Node, replace: (node: Node) => Node = (node) => node): string =>
+  JSON.stringify({ statements: [{ node: root }] }, (key, value: Node | null) => {
+    // "Nowhere" is 2^64 - 1, which a JavaScript number does not hold.
+    if (key.startsWith('query_location') || ['inferred', 'bound', 'wanted'].includes(key)) return undefined;
+    return value?.class === undefined ? value : replace(value);
+  });
 
 /** What the fields of a node hold, be it in lists. */
 export const childrenOf = (node: Node): Node[] =>

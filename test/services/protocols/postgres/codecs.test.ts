@@ -5,15 +5,16 @@ import { parseCommand } from '../../../../src/services/protocols/postgres/comman
 import { decodeGreeting, decodeRequest } from '../../../../src/services/protocols/postgres/wire/frontend.js';
 import { decodeParameter } from '../../../../src/services/protocols/postgres/wire/parameters.js';
 import { PostgresError } from '../../../../src/services/protocols/postgres/wire/sql-state.js';
-import { rewrite } from '../../../../src/services/sql/catalog/rewrite.js';
 import { splitStatements, textOf, tokenize } from '../../../../src/services/sql/catalog/tokens.js';
+import { respelled } from '../../../../src/services/sql/dialect/spelling.js';
+import { needsTranslation } from '../../../../src/services/sql/dialect/translate.js';
 import { numericBinary, timestampText } from '../../../../src/services/sql/postgres/scalars.js';
 import { postgresTypes } from '../../../../src/services/sql/postgres/types.js';
 import { rounds } from '../../../support/rounds.js';
 import { bind, execute, int32, parse, sized, startup } from './support/client.js';
 
 const runs = { numRuns: rounds(1000, 200_000) };
-const session = { id: 7, user: "o'neil", version: 'v', settings: new Map([['timezone', 'UTC']]) };
+const session = { id: 7, user: "o'neil", version: 'v', settings: new Map([['dialect', 'duckdb']]) };
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
 const text = fc.string({ unit: 'grapheme' }).filter((value) => !value.includes('\0'));
 
@@ -130,9 +131,10 @@ test('a query of too many tokens is refused', () => {
   expect(() => tokenize('1,'.repeat(10_001))).toThrow('more than 20000 words and symbols');
 });
 
-test('a query that does not use the catalog stays as it is', () => {
+test('in the dialect of DuckDB, a query that does not use the catalog stays as it is', () => {
   const sql = `SELECT t.version, 'pg_class', x::text AS current_user FROM public.pg_class t -- version()\nWHERE line LIKE 'a\\_' COLLATE nocase`;
-  expect(rewrite(tokenize(sql), 0, session)).toEqual({ text: sql, needsTables: false });
+  expect(needsTranslation(tokenize(sql), session)).toBe(false);
+  expect(respelled(tokenize(sql))).toBe(sql);
 });
 
 test('any text is cut into tokens without loss, and is rewritten and parsed or refused', () => {
@@ -147,7 +149,7 @@ test('any text is cut into tokens without loss, and is rewritten and parsed or r
       const whole = `${parts.join(separator)}\nx`;
       const tokens = tokenize(whole);
       expect(tokens.map(({ lead, text }) => lead + text).join('')).toBe(whole);
-      expect(rewrite(tokens, 1, session).text).toMatch(/\S/);
+      expect(respelled(tokens)).toMatch(/\S/);
       expect(outcomeOf(() => parseCommand(tokens))).toMatch(/^(ok|42601|0A000)$/);
     }),
     runs,

@@ -1,13 +1,19 @@
 /** Turns the values of a Bind message into parameters of the SQL engine, which takes text and the name of a type. */
-import { dateText, epochDays, epochMicros, timestampText, timeText } from '../../../sql/postgres/scalars.js';
+import { arrayElementsOf, listText } from '../../../sql/postgres/arrays.js';
+import {
+  dateText,
+  epochDays,
+  epochMicros,
+  numericTypeOf,
+  timestampText,
+  timeText,
+} from '../../../sql/postgres/scalars.js';
 import { duckdbNameOf, typeOfOid } from '../../../sql/postgres/types.js';
 import { decodeText, Fields } from './frontend.js';
 import { notSupported, PostgresError, protocolViolation, SqlState } from './sql-state.js';
 import type { Parameter } from '../../../sql/common/sql.js';
 import type { ScalarName } from '../../../sql/postgres/types.js';
 
-/** The most that DuckDB's DECIMAL has. */
-const decimalDigitsMax = 38;
 /** A few bytes could otherwise stand for 130,000 digits. */
 const numericDigitsMax = 80;
 const int32Max = 2 ** 31 - 1;
@@ -89,22 +95,22 @@ function binaryArray(scalar: ScalarName, bytes: Buffer): (string | null)[] {
 }
 
 function textArray(text: string): (string | null)[] {
-  const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
-  if (inner === undefined) throw invalidText('array');
-  if (inner.startsWith('{')) throw tooManyDimensions();
-  const element = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^\s,"{}][^,"{}]*))(?:,(?!$)|$)/sy;
-  const items = [];
-  while (element.lastIndex < inner.length) {
-    const [match, quoted, bare = ''] = element.exec(inner) ?? [];
-    if (match === undefined) throw invalidText('array');
-    items.push(quoted?.replace(/\\(.)/gs, '$1') ?? (/^null\s*$/i.test(bare) ? null : bare.trim()));
-  }
+  if (/^\s*\{\s*\{/.test(text)) throw tooManyDimensions();
+  const items = arrayElementsOf(text);
+  if (items === undefined) throw invalidText('array');
   return items;
 }
 
 /** The same value in the text that DuckDB reads. */
 function duckdbText(scalar: ScalarName, text: string): string {
   switch (scalar) {
+    case 'int2':
+    case 'int4':
+    case 'int8':
+    case 'oid':
+      // DuckDB would round a fraction.
+      if (!/^[+-]?\d+$/.test(text.trim())) throw invalidText('integer: for a fraction, cast the parameter to numeric');
+      return text;
     case 'bytea':
       if (!text.startsWith('\\x') || text.length % 2 !== 0 || /[^\da-f]/i.test(text.slice(2)))
         throw invalidText('bytea in hex');
@@ -126,17 +132,6 @@ function duckdbText(scalar: ScalarName, text: string): string {
     default:
       return text;
   }
-}
-
-/** A DECIMAL without a scale would round to three digits. */
-function numericTypeOf(texts: readonly (string | null)[]): string {
-  let [wholeMax, scale] = [1, 0];
-  for (const text of texts) {
-    const [, whole, fraction = ''] = /^[+-]?(\d*)(?:\.(\d*))?$/.exec(text ?? '') ?? [];
-    if (whole === undefined) return 'DOUBLE';
-    [wholeMax, scale] = [Math.max(wholeMax, whole.length), Math.max(scale, fraction.length)];
-  }
-  return wholeMax + scale > decimalDigitsMax ? 'DOUBLE' : `DECIMAL(${decimalDigitsMax},${scale})`;
 }
 
 /**
@@ -161,8 +156,7 @@ function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter
   const items = texts.map((text) => (text === null ? null : duckdbText(scalar, text)));
   const type = scalar === 'numeric' ? numericTypeOf(items) : duckdbNameOf(scalar);
   if (!isArray) return { value: items[0] ?? null, type };
-  const elements = items.map((item) => (item === null ? 'NULL' : `"${item.replace(/["\\]/g, '\\$&')}"`));
-  return { value: bytes && `[${elements.join(',')}]`, type: `${type}[]` };
+  return { value: bytes && listText(items), type: `${type}[]` };
 }
 
 /**

@@ -77,6 +77,7 @@ const byReason: Partial<Record<LogboomError['reason'], SqlState>> = {
 const byFact = new Map<unknown, SqlState>([
   ['Parser', SqlState.syntaxError],
   ['Catalog', SqlState.undefinedObject],
+  ['Not implemented', SqlState.featureNotSupported],
   ['Conversion', SqlState.invalidText],
   ['Out of Range', SqlState.outOfRange],
   ['sql.timeoutMs', SqlState.queryCancelled],

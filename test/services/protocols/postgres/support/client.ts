@@ -85,9 +85,10 @@ export class PostgresClient {
   #unread: Buffer = Buffer.alloc(0);
   #chunks: AsyncIterator<Buffer> | undefined;
 
-  /** @param url of the listener */
+  /** @param url of the listener, or the path of a socket */
   constructor(url = '') {
-    this.socket = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => {});
+    const address = url.startsWith('/') ? { path: url } : { port: Number(new URL(url).port), host: '127.0.0.1' };
+    this.socket = connect(address).on('error', () => {});
     onTestFinished(() => void this.socket.destroy());
   }
 

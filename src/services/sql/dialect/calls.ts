@@ -1,0 +1,312 @@
+/** Calls and operators whose translation depends on their operands. */
+import { each } from '../catalog/functions.js';
+import { folded, type Node } from '../syntax/tree.js';
+import { coerced, printed } from './casts.js';
+import { containment, jsonField, jsonPath } from './json.js';
+import { arrayOf, commonKind, elementOf, isArray, kindOf, kindOfCall, withKind, type Kind } from './kinds.js';
+import { functions, setFunctions } from './macros.js';
+import {
+  call,
+  cast,
+  converted,
+  integer,
+  integerOf,
+  knownText,
+  macro,
+  operandsOf,
+  string,
+  unsupported,
+  withOperands,
+} from './nodes.js';
+import { groupCountOf, parsingFormatOf, regexpOf, regexpOfSimilar, timeFormatOf } from './patterns.js';
+import { jsonOperators, writtenMark } from './spelling.js';
+
+/** Undefined leaves the call as it is. `operands` has the first two again, and the others. */
+type Rule = (first: Node, second: Node, operands: readonly Node[], node: Node) => Node | undefined;
+
+const isText = (node: Node): boolean => kindOf(node) === 'text' || kindOf(node) === 'literal';
+const negation = (node: Node): Node => ({ class: 'OPERATOR', type: 'OPERATOR_NOT', children: [node] });
+
+export const renamedCall = (node: Node, name: string): Node => ({
+  ...node,
+  function_name: name,
+  qualified_name: { path: [name] },
+});
+
+const like =
+  (name: string): Rule =>
+  (text, pattern, _, { function_name: operator = '' }) => {
+    if (knownText(pattern) !== undefined && knownText(pattern)?.includes('\\') !== true) return undefined;
+    const match = call(name, text, pattern, string('\\'));
+    return operator.startsWith('!') ? negation(match) : match;
+  };
+
+const regexp = (pattern: Node): Node =>
+  knownText(pattern) === undefined ? macro('dot_matches_all', pattern) : converted(pattern, 'A pattern', regexpOf);
+
+function requireFlags(flags: Node | undefined, known: RegExp): void {
+  const text = flags === undefined ? '' : knownText(flags);
+  if (text === undefined || !known.test(text ?? ''))
+    throw unsupported('This option of a regular expression', 'Leave it out.');
+}
+
+/** With its flags inside. */
+function flagged(pattern: Node, flags: Node | undefined): Node {
+  requireFlags(flags, /^i?$/);
+  return converted(pattern, 'A pattern', (text) => (knownText(flags) === 'i' ? '(?i)' : '') + regexpOf(text));
+}
+
+const substring: Rule = (text, start, [, , length]) => {
+  if (
+    length === undefined &&
+    isText(start) &&
+    !/^\s*-?\d+\s*$/.test((start.class === 'PARAMETER' && knownText(start)) || '')
+  ) {
+    return macro(
+      'regexp_group',
+      text,
+      flagged(start, undefined),
+      integer(Math.min(1, groupCountOf(knownText(start) ?? ''))),
+    );
+  }
+  if ((integerOf(start) ?? 0) > 0 && (length === undefined || (integerOf(length) ?? -1) >= 0)) return undefined;
+  const whole = (node: Node): Node => (kindOf(node) === 'literal' ? cast(node, 'INTEGER') : node);
+  return length
+    ? macro('substring_for', text, whole(start), whole(length))
+    : macro('substring_from', text, whole(start));
+};
+
+const round: Rule = (value, digits, operands) => {
+  if (operands.length === 1) return kindOf(value) === 'float' ? call('round_even', value, integer(0)) : undefined;
+  const scale = integerOf(digits) ?? -1;
+  if (kindOf(value) === 'float' || kindOf(value) === 'unknown' || scale < 0 || scale > 18) return undefined;
+  return cast(cast(value, 'VARCHAR'), 'DECIMAL', 38, scale);
+};
+
+const secondParts = new Map(
+  Object.entries({ ...each('second seconds sec secs s', 1e6), ...each('millisecond milliseconds ms', 1e3) }),
+);
+
+function partOf(node: Node): string {
+  const part = knownText(node);
+  if (part === undefined)
+    throw unsupported('A part of a time that is computed', 'Write it as a string or a parameter.');
+  return folded(part ?? '');
+}
+
+const datePart: Rule = (part, time) => {
+  const divisor = secondParts.get(partOf(part));
+  return divisor === undefined ? undefined : macro('seconds', time, integer(divisor), part);
+};
+
+const format: Rule = (template, _, [, ...values]) => {
+  const text = knownText(template) ?? '';
+  if (!text.includes('%')) return undefined;
+  const pieces = text.split(/(%[^]?)/).map((piece) => {
+    if (!piece.startsWith('%') || piece === '%%') return string(piece.replace('%%', '%'));
+    const value = values.shift();
+    if (value === undefined || !/[sIL]$/.test(piece))
+      throw unsupported('This format', 'Use %s, %I and %L, with a value for each.');
+    if (piece === '%s') return shown(value);
+    return piece === '%I'
+      ? macro('quote_ident', value)
+      : call('ifnull', macro('quote_literal', shown(value)), string('NULL'));
+  });
+  return macro('instead_of', template, call('concat', ...pieces));
+};
+
+/** As a result column shows it. A cast to text spells a boolean out. */
+const shown = (node: Node): Node => (kindOf(node) === 'boolean' ? macro('boolean_letter', node) : printed(node));
+
+const concatenation: Rule = (left, right, operands, node) => {
+  const kind = operands.map(kindOf).find(isArray);
+  if (kind === undefined) {
+    if (operands.every((each) => kindOf(each) === 'json')) throw unsupported('|| of JSON', 'Use json_merge_patch.');
+    const isBytes =
+      operands.some((each) => kindOf(each) === 'bytea') && !operands.some((each) => kindOf(each) === 'text');
+    return withOperands(node, ...operands.map((each) => (isBytes ? coerced(each, 'bytea') : printed(each))));
+  }
+  const list = (each: Node): Node =>
+    isArray(kindOf(each)) || ['literal', 'unknown'].includes(kindOf(each))
+      ? coerced(each, kind)
+      : call('list_value', each);
+  return macro('concatenation', list(left), list(right));
+};
+
+const alike: Rule = (_, __, operands, node) => {
+  const kind = commonKind(operands.map(kindOf));
+  return withOperands(node, ...operands.map((each) => coerced(each, kind)));
+};
+
+const rules = new Map(
+  Object.entries<Rule>({
+    ...each('+ * % && <@ greatest least nullif', alike),
+    '-': (left, right, operands, node) =>
+      kindOf(left) === 'date' && kindOf(right) === 'literal'
+        ? withOperands(node, left, cast(right, 'DATE'))
+        : alike(left, right, operands, node),
+    '/': (left, right, operands, node) => {
+      const isExact = operands.some((each) => ['numeric', 'float', 'interval'].includes(kindOf(each)));
+      // `//` cuts off the fraction only if both are integers.
+      return alike(left, right, operands, isExact ? node : renamedCall(node, '//'));
+    },
+    '||': concatenation,
+    '@>': (left, right, operands, node) =>
+      kindOf(left) === 'json' ? containment(left, right) : alike(left, right, operands, node),
+    ...each<Rule>('-> ->>', (json, key, _, node) => jsonField(node, json, key)),
+    ...each<Rule>('#> #>> ?| ?&', (json, keys, _, node) =>
+      macro(node.function_name ?? '', json, coerced(keys, 'text[]')),
+    ),
+    ...each<Rule>('json_extract_path jsonb_extract_path', (json, _, [, ...keys]) => jsonPath('#>', json, keys)),
+    ...each<Rule>('json_extract_path_text jsonb_extract_path_text', (json, _, [, ...keys]) =>
+      jsonPath('#>>', json, keys),
+    ),
+    ...each<Rule>('json_agg jsonb_agg', (_, __, ___, node) => macro('json_list', renamedCall(node, 'array_agg'))),
+
+    ...each('~~ !~~', like('like_escape')),
+    ...each('~~* !~~*', like('ilike_escape')),
+    regexp_full_match: (text, pattern, [, , escape]) => {
+      const character = escape === undefined ? '\\' : knownText(escape);
+      if (escape !== undefined && escape.class !== 'CONSTANT')
+        throw unsupported('This ESCAPE', 'Write it as a string.');
+      return call(
+        'regexp_full_match',
+        text,
+        converted(pattern, 'A pattern', (each) => regexpOfSimilar(each, character ?? '')),
+      );
+    },
+    regexp_matches: (text, pattern, [, , ...flags], node) => withOperands(node, text, regexp(pattern), ...flags),
+    regexp_like: (text, pattern, [, , flags]) => call('regexp_matches', text, flagged(pattern, flags)),
+    regexp_count: (text, pattern, operands) =>
+      operands.length === 2 ? call('len', call('regexp_extract_all', text, regexp(pattern))) : undefined,
+    regexp_match: (text, pattern, [, , flags]) => {
+      const count = groupCountOf(knownText(pattern) ?? '');
+      const groups = count === 0 ? [0] : Array.from({ length: count }, (_, index) => index + 1);
+      return macro('regexp_groups', text, flagged(pattern, flags), ...groups.map(integer));
+    },
+    regexp_replace: (text, pattern, [, , replacement = {}, ...flags], node) => {
+      requireFlags(flags[0], /^[gic]*$/);
+      const whole = (each: string): string => each.replace(/\\[^]/g, (escape) => (escape === '\\&' ? '\\0' : escape));
+      const known = knownText(replacement) === undefined ? replacement : converted(replacement, 'A replacement', whole);
+      return flags.length > 1 || replacement.class === undefined
+        ? undefined
+        : withOperands(node, text, regexp(pattern), known, ...flags);
+    },
+    regexp_split_to_array: (text, pattern, [, , flags], node) =>
+      withOperands(node, text, flags ? flagged(pattern, flags) : regexp(pattern)),
+    regexp_split_to_table: (text, pattern, [, , flags]) =>
+      macro('regexp_split_to_table', text, flags ? flagged(pattern, flags) : regexp(pattern)),
+
+    ...each('substring substr', substring),
+    // DuckDB also removes the other spaces of Unicode.
+    ...each<Rule>('trim ltrim rtrim', (text, _, operands, node) =>
+      operands.length === 1 ? withOperands(node, text, string(' ')) : undefined,
+    ),
+    ...each<Rule>('concat concat_ws', (_, __, operands, node) => withOperands(node, ...operands.map(shown))),
+    format,
+    octet_length: (value) => (isText(value) ? call('strlen', value) : undefined),
+    length: (value) => (kindOf(value) === 'bytea' ? call('octet_length', value) : undefined),
+    every: (_, __, ___, node) => renamedCall(node, 'bool_and'),
+    round,
+    // In doubles, 0.3 / 0.1 is a little less than 3.
+    ...each<Rule>('floor ceil ceiling trunc', (value, _, [, ...rest], node) =>
+      value.function_name === '/' && kindOf(value) === 'numeric' && kindOf(operandsOf(value)[1]) === 'numeric'
+        ? withOperands(node, macro('significant_digits', value), ...rest)
+        : undefined,
+    ),
+    corr: (_, __, ___, node) => call('nullif', node, cast(string('NaN'), 'DOUBLE')),
+    ...each<Rule>('lpad rpad', (text, length, operands, node) =>
+      operands.length === 2 ? withOperands(node, text, length, string(' ')) : undefined,
+    ),
+    generate_series: (_, __, operands) =>
+      macro('generate_series', ...operands.map((each) => (kindOf(each) === 'date' ? cast(each, 'TIMESTAMPTZ') : each))),
+
+    array_length: (list, dimension, operands) =>
+      operands.length === 2 ? macro('array_upper', list, dimension) : undefined,
+    cardinality: (list) => (isArray(kindOf(list)) ? call('len', list) : undefined),
+    unnest: (list, _, operands, node) =>
+      operands.length === 1 ? withOperands(node, coerced(list, 'text[]')) : undefined,
+
+    ...each(`date_part ${writtenMark}date_part`, datePart),
+    date_trunc: (part, time, [, , zone], node) => {
+      if (/^(cent|mil+enni)/.test(partOf(part)))
+        throw unsupported('date_trunc to a century or a millennium', 'Use extract.');
+      if (zone !== undefined)
+        return call('timezone', requireZone(zone), call('date_trunc', part, call('timezone', zone, time)));
+      return kindOf(time) === 'date' ? withOperands(node, part, cast(time, 'TIMESTAMPTZ')) : undefined;
+    },
+    timezone: (zone, time, operands, node) =>
+      operands.length === 2
+        ? withOperands(node, requireZone(zone), kindOf(time) === 'date' ? cast(time, 'TIMESTAMPTZ') : time)
+        : undefined,
+    to_char: (time, pattern) => {
+      if (!['timestamp', 'date', 'unknown'].includes(kindOf(time)))
+        throw unsupported('to_char of this type', 'Use round or printf.');
+      return call('strftime', time, converted(pattern, 'A format', timeFormatOf));
+    },
+    to_timestamp: (text, pattern, operands) =>
+      operands.length === 2 ? cast(parsedTime(text, pattern), 'TIMESTAMPTZ') : undefined,
+    to_date: (text, pattern) => cast(parsedTime(text, pattern), 'DATE'),
+  }),
+);
+
+const parsedTime = (text: Node, pattern: Node): Node =>
+  call('strptime', text, converted(pattern, 'A format', parsingFormatOf));
+
+/** PostgreSQL counts an offset westward, and takes an abbreviation such as CET for one without summer time. */
+function requireZone(zone: Node): Node {
+  const name = knownText(zone);
+  if (typeof name !== 'string' || /^(utc|gmt|z)$|\/|^[a-z-]{5,}$/i.test(name)) return zone;
+  throw unsupported(
+    `The time zone ${JSON.stringify(name.slice(0, 100))}`,
+    "Write its full name, such as 'Europe/Paris'.",
+  );
+}
+
+/** The name as the statement has it, with the operands. */
+function writtenCall(node: Node): Node {
+  const [left, right = {}] = operandsOf(node);
+  const [json, marker] = node.function_name === '->>' && left?.function_name === '->>' ? operandsOf(left) : [];
+  const operator = marker?.column_names?.[0] ?? '';
+  return json !== undefined && jsonOperators.includes(operator)
+    ? withOperands(renamedCall(node, operator), json, right)
+    : node;
+}
+
+export const isSetFunction = (name: string): boolean => Object.hasOwn(setFunctions, name);
+
+/** A function that returns a set gives a list. */
+export function translateCallAsList(given: Node): Node {
+  const node = writtenCall(given);
+  const name = folded(node.function_name ?? '');
+  const operands = operandsOf(node);
+  const plain = name.startsWith(writtenMark) ? renamedCall(node, name.slice(writtenMark.length)) : node;
+  const isPlain =
+    (node.qualified_name?.path.length ?? 1) === 1 && (node.arguments ?? []).every((each) => each.name === '');
+  if (!isPlain) return plain;
+  const [first, second = {}] = operands;
+  const ruled = first === undefined ? undefined : rules.get(name)?.(first, second, operands, plain);
+  // WITHIN GROUP has the values in its order.
+  const ordered = /^(mode|quantile_(cont|disc))$/.test(name)
+    ? node.order_bys?.orders?.map((order) => order.expression ?? {})
+    : [];
+  const kind = kindOfCall(name, (ordered?.length ? ordered : operands).map(kindOf));
+  if (name === 'quantile_cont' && ordered?.length === 1) return continuousPercentile(node, kind);
+  return withKind(ruled ?? (functions.has(name) ? macro(name, ...operands) : plain), kind);
+}
+
+/** DuckDB keeps the scale of a decimal, and so cuts the interpolated value. */
+function continuousPercentile(node: Node, kind: Kind): Node {
+  const orders = (node.order_bys?.orders ?? []).map(({ expression = {}, ...order }) => ({
+    ...order,
+    expression: kindOf(expression) === 'numeric' ? cast(expression, 'DOUBLE') : expression,
+  }));
+  const result = isArray(kindOf(operandsOf(node)[0])) ? arrayOf(kind) : kind;
+  return withKind({ ...node, order_bys: { ...node.order_bys, orders } }, result);
+}
+
+export function translateCall(node: Node): Node {
+  const result = translateCallAsList(node);
+  const isSet = isSetFunction(folded(node.function_name ?? ''));
+  return isSet ? withKind(call('unnest', result), elementOf(kindOf(result))) : result;
+}

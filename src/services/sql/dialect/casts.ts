@@ -1,0 +1,151 @@
+/** Casts, written or implied, with PostgreSQL's results. */
+import { invalidStatement } from '../common/errors.js';
+import { arrayElementsOf, listText } from '../postgres/arrays.js';
+import { folded, type Node } from '../syntax/tree.js';
+import { arrayOf, elementOf, isArray, isWhole, kindOf, kindOfType, withKind, type Kind } from './kinds.js';
+import { call, cast, converted, integer, integerOf, knownText, macro, typeNode, unsupported } from './nodes.js';
+
+/** A `numeric` without a scale has as many digits as it needs, and DuckDB's has three. Two of these can still be multiplied. */
+const defaultScale = 12;
+
+const renamed = new Map(Object.entries({ jsonb: 'JSON', name: 'VARCHAR', bpchar: 'VARCHAR', xid: 'BIGINT' }));
+
+/** The functions from a name to its OID, and back. */
+const objectTypes = new Map([
+  ['regclass', ['to_regclass', 'pg_regclass_name']],
+  ['regtype', ['to_regtype', 'format_type']],
+  ['regnamespace', ['to_regnamespace', 'pg_regnamespace_name']],
+  ['regproc', ['pg_regproc_name', 'pg_regproc_name']],
+] as const);
+
+const texts: Partial<Record<Kind, string>> = {
+  float: 'float_text',
+  numeric: 'numeric_text',
+  interval: 'interval_text',
+  bytea: 'bytea_text',
+};
+
+const numberTypes: Partial<Record<Kind, string>> = {
+  integer: 'INTEGER',
+  bigint: 'BIGINT',
+  numeric: 'DECIMAL',
+  float: 'DOUBLE',
+};
+
+const duckdbTypes: Partial<Record<Kind, string>> = {
+  ...numberTypes,
+  numeric: 'DOUBLE',
+  boolean: 'BOOLEAN',
+  date: 'DATE',
+  timestamp: 'TIMESTAMPTZ',
+  interval: 'INTERVAL',
+};
+
+/** The value as PostgreSQL prints it, where DuckDB would print it in another way. */
+export function printed(node: Node): Node {
+  const kind = kindOf(node);
+  const name = isArray(kind) ? 'array_text' : texts[kind];
+  return name === undefined ? node : withKind(macro(name, node), 'text');
+}
+
+function listOf(text: string, element: Kind): string {
+  // DuckDB's own notation, which no array of PostgreSQL has.
+  if (/^\s*\[[^=]*$/.test(text)) return text;
+  const items = text.trim().startsWith('{') ? arrayElementsOf(text) : undefined;
+  if (items === undefined) throw unsupported(`The array ${JSON.stringify(text.slice(0, 100))}`, 'Write ARRAY[...].');
+  if (isWhole(element)) items.forEach(requireWhole);
+  return listText(items);
+}
+
+function requireWhole(text: string | null | undefined): void {
+  if (!/^\s*[+-]?(\d*\.\d*(e[+-]?\d+)?|\d+e[+-]?\d+)\s*$/i.test(text ?? '')) return;
+  throw invalidStatement(`"${text}" is not an integer. Write it without quotes, or cast it to numeric.`, 'Conversion');
+}
+
+/** A string or a parameter without a type where a value of this kind is needed. */
+export function coerced(node: Node, kind: Kind): Node {
+  if (kindOf(node) !== 'literal') return node;
+  const text = node.class === 'CONSTANT' ? knownText(node) : undefined;
+  if (isWhole(kind)) requireWhole(text);
+  if (kind === 'numeric' && typeof text === 'string') return toNumeric(node);
+  if (kind === 'bytea') return withKind(toBytes(node), kind);
+  if (!isArray(kind)) return numberTypes[kind] === undefined ? node : { ...node, wanted: numberTypes[kind] };
+  const element = elementOf(kind);
+  const list = converted(node, 'An array', (written) => listOf(written, element));
+  return { ...withKind(cast(list, `${duckdbTypes[element] ?? 'VARCHAR'}[]`), kind), written: () => node };
+}
+
+const toBytes = (node: Node): Node =>
+  cast(
+    converted(node, 'A bytea', (text) => (/^\\x[\da-f]*$/i.test(text) ? text.slice(2).replace(/../g, '\\x$&') : text)),
+    'BLOB',
+  );
+
+function toNumeric(child: Node): Node {
+  const kind = kindOf(child);
+  if (kind === 'numeric' || kind === 'float') return withKind(child, 'numeric');
+  const digits = /^\s*[+-]?\d*(?:\.(\d{0,30}))?\s*$/.exec((child.class === 'CONSTANT' && knownText(child)) || 'other');
+  const scale = isWhole(kind) ? 0 : digits === null ? defaultScale : (digits[1]?.length ?? 0);
+  return withKind(cast(child, 'DECIMAL', 38, scale), 'numeric');
+}
+
+function toWhole(child: Node, isTry: boolean): Node {
+  const kind = kindOf(child);
+  // A double that stands for a `numeric` would be rounded to even.
+  if (kind === 'numeric') return call('round', child);
+  if (kind === 'json') return call('round', cast(child, 'DECIMAL', 38, defaultScale));
+  return kind === 'text' && !isTry ? macro('whole_number', child) : coerced(child, 'integer');
+}
+
+/** An OID that came from a name is shown as the name again, and the other way round. */
+function toObject(child: Node, [toOid, toName]: readonly [string, string]): Node {
+  const isName = ['literal', 'text'].includes(kindOf(child));
+  const node = macro(isName ? toOid : toName, child);
+  const [oid, name] = isName ? [node, macro(toName, node)] : [child, node];
+  return { ...withKind(node, isName && toOid !== toName ? 'integer' : 'text'), object: () => ({ oid, name }) };
+}
+
+function toArray(node: Node, child: Node, element: Node): Node {
+  const name = folded(element.type_name ?? '');
+  const kind = arrayOf(kindOfType(name));
+  const isBare = name === 'decimal' && element.children?.length === 0;
+  const replacement = name.startsWith('reg') ? 'VARCHAR' : isBare ? 'DOUBLE' : renamed.get(name);
+  const list =
+    kindOf(child) === 'literal' ? converted(child, 'An array', (text) => listOf(text, elementOf(kind))) : child;
+  return withKind(
+    { ...node, child: list, type_expr: typeNode('list', replacement ? typeNode(replacement) : element) },
+    kind,
+  );
+}
+
+export function translateCast(node: Node): Node {
+  const { child = {}, type_expr: type = {} } = node;
+  const name = folded(type.type_name ?? '');
+  const [modifier] = type.children ?? [];
+  const [from, to] = [kindOf(child), kindOfType(name)];
+  const object = objectTypes.get(name as 'regclass');
+  if (object !== undefined) return toObject(child, object);
+  if (name === 'list' && modifier !== undefined) return toArray(node, child, modifier);
+  const replacement = renamed.get(name);
+  const of = (operand: Node): Node =>
+    withKind({ ...node, child: operand, type_expr: replacement ? typeNode(replacement) : type }, to);
+  switch (to) {
+    case 'integer':
+    case 'bigint':
+      return of(child.object?.().oid ?? toWhole(child, node.try_cast === true));
+    case 'numeric':
+      if (modifier === undefined)
+        return node.try_cast === true ? { ...toNumeric(child), try_cast: true } : toNumeric(child);
+      // By way of its digits, 1.005 is not a little less than that.
+      return of(from === 'float' || from === 'numeric' ? cast(child, 'VARCHAR') : child);
+    case 'text': {
+      const text = of(child.object?.().name ?? printed(child));
+      const length = integerOf(modifier);
+      return length === undefined ? text : withKind(call('left', text, integer(length)), to);
+    }
+    case 'bytea':
+      return from === 'literal' ? withKind(toBytes(child), to) : of(child);
+    default:
+      return of(name === 'time' && from === 'timestamp' ? cast(child, 'TIMESTAMP') : child);
+  }
+}

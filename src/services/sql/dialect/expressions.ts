@@ -1,0 +1,105 @@
+/** One expression whose operands are translated already. */
+import { translateCall } from './calls.js';
+import { coerced, translateCast } from './casts.js';
+import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type Kind } from './kinds.js';
+import { call, integerOf, macro, operandsOf, unsupported, withOperands } from './nodes.js';
+import type { Node } from '../syntax/tree.js';
+
+function kindOfConstant({ literal }: Node): Kind {
+  if (literal?.kind === 'INTEGER') return Math.abs(Number(literal.text)) < 2 ** 31 ? 'integer' : 'bigint';
+  return ({ NUMERIC: 'numeric', STRING: 'literal', BOOLEAN: 'boolean' } as const)[literal?.kind ?? ''] ?? 'unknown';
+}
+
+/** DuckDB would compare the texts, in which 9 comes after 10. */
+export function requireOrdered(node: Node): void {
+  if (kindOf(node) === 'json') throw unsupported('An order of JSON values', 'Take the value with ->> and cast it.');
+}
+
+/** The operands as they are compared with each other. */
+function comparable(operands: readonly Node[], type = ''): Node[] {
+  const kind = commonKind(operands.map(kindOf));
+  if (kind !== 'json') return operands.map((each) => coerced(each, kind));
+  if (/THAN|BETWEEN/.test(type)) operands.forEach(requireOrdered);
+  // A text that is no JSON can only be meant as DuckDB takes it.
+  return operands.map((each) => (kindOf(each) === 'text' ? each : call('json_normalize', each)));
+}
+
+function subquery(node: Node): Node {
+  const query = node.subquery?.node ?? {};
+  const [first = {}] = query.select_list ?? [];
+  if (node.subquery_type === 'SCALAR') return withKind(node, settled(kindOf(first)));
+  // The parser makes `ANY(x)` into `ANY(SELECT unnest(x))`.
+  const [list] = first.function_name === 'unnest' ? operandsOf(first) : [];
+  if (list?.written === undefined) return withKind(node, 'boolean');
+  const typed = withOperands(first, coerced(list.written(), arrayOf(kindOf(node.child))));
+  return withKind({ ...node, subquery: { ...node.subquery, node: { ...query, select_list: [typed] } } }, 'boolean');
+}
+
+function operator(node: Node): Node {
+  const children = node.children ?? [];
+  const [first = {}, ...others] = children;
+  const common = commonKind(children.map(kindOf));
+  switch (node.type ?? '') {
+    case 'COMPARE_IN':
+    case 'COMPARE_NOT_IN':
+      return withKind({ ...node, children: comparable(children) }, 'boolean');
+    case 'OPERATOR_COALESCE':
+      return withKind({ ...node, children: children.map((each) => coerced(each, common)) }, settled(common));
+    case 'ARRAY_CONSTRUCTOR':
+      return withKind(node, arrayOf(common));
+    case 'ARRAY_EXTRACT':
+    case 'ARRAY_SLICE': {
+      if (first.function_name === 'regexp_matches') throw setOfMatches();
+      if (!isArray(kindOf(first))) return node;
+      // DuckDB counts a negative one from the end.
+      const indexes = others.map((each) =>
+        (integerOf(each) ?? -1) >= 0 || each.function_name === 'list_value' ? each : macro('subscript', each),
+      );
+      const kind = node.type === 'ARRAY_SLICE' ? kindOf(first) : elementOf(kindOf(first));
+      return withKind({ ...node, children: [first, ...indexes] }, kind);
+    }
+    case 'OPERATOR_TRY':
+      return withKind(node, kindOf(first));
+    default:
+      return /^OPERATOR_(NOT|IS_)/.test(node.type ?? '') ? withKind(node, 'boolean') : node;
+  }
+}
+
+/** In PostgreSQL it gives rows of arrays, and in DuckDB a boolean. */
+export const setOfMatches = (): Error =>
+  unsupported('regexp_matches as a value', 'Use regexp_match for the groups, or ~ for a condition.');
+
+export function translateExpression(node: Node): Node {
+  switch (node.class ?? '') {
+    case 'CONSTANT':
+      return withKind(node, kindOfConstant(node));
+    case 'CAST':
+      return translateCast(node);
+    case 'FUNCTION':
+    case 'WINDOW':
+      return translateCall(node);
+    case 'COMPARISON': {
+      const [left = {}, right = {}] = comparable([node.left ?? {}, node.right ?? {}], node.type);
+      return withKind({ ...node, left, right }, 'boolean');
+    }
+    case 'BETWEEN': {
+      const [input = {}, lower = {}, upper = {}] = comparable(
+        [node.input ?? {}, node.lower ?? {}, node.upper ?? {}],
+        node.type,
+      );
+      return withKind({ ...node, input, lower, upper }, 'boolean');
+    }
+    case 'CONJUNCTION':
+      return withKind(node, 'boolean');
+    case 'CASE': {
+      const results = [...(node.case_checks ?? []).map((check) => check.then_expr), node.else_expr];
+      return withKind(node, settled(commonKind(results.map(kindOf))));
+    }
+    case 'SUBQUERY':
+      return subquery(node);
+    case 'OPERATOR':
+      return operator(node);
+    default:
+      return node;
+  }
+}

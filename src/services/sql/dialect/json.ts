@@ -1,0 +1,51 @@
+/** The operators of JSON. */
+import { kindOf } from './kinds.js';
+import { call, converted, knownText, macro, string, unsupported, withOperands } from './nodes.js';
+import type { Node } from '../syntax/tree.js';
+
+/** DuckDB's paths `$.a` and `$[0]` stay paths. Its other notations would hide keys such as `$id`, `/health` or `*`. */
+const isMisread = (key: string): boolean => /^(\$(?![.[]|$)|\/|\*$|$)/.test(key);
+const pathOf = (keys: readonly string[]): string =>
+  `$${keys.map((key) => `."${key.replace(/["\\]/g, '\\$&')}"`).join('')}`;
+const pointerOf = (key: string): string => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
+
+/** `->` and `->>`. */
+export function jsonField(node: Node, json: Node, key: Node): Node {
+  const path = isMisread(knownText(key) ?? 'plain') ? converted(key, 'A key', pointerOf) : key;
+  return node.function_name === '->' ? call('json_extract', json, path) : withOperands(node, json, path);
+}
+
+/** Undefined for a call with one of DuckDB's paths. */
+export const jsonPath = (operator: string, json: Node, keys: readonly Node[]): Node | undefined =>
+  keys.length === 1 && /^\$[.[]/.test(knownText(keys[0]) ?? '')
+    ? undefined
+    : macro(operator, json, call('list_value', ...keys));
+
+/** The paths and the JSON texts of the scalars in nested objects, by turns. */
+function leavesOf(value: unknown, keys: readonly string[]): string[] | undefined {
+  if (typeof value !== 'object' || value === null) {
+    const isRounded = typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+    return keys.length === 0 || isRounded ? undefined : [pathOf(keys), JSON.stringify(value)];
+  }
+  const inner = Object.entries(value).map(([key, each]) => leavesOf(each, [...keys, key]));
+  const isKnown = !Array.isArray(value) && inner.length > 0 && !inner.includes(undefined);
+  return isKnown ? inner.flatMap((each) => each ?? []) : undefined;
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** `@>`. DuckDB's `json_contains` looks at every depth. */
+export function containment(json: Node, wanted: Node): Node {
+  const source = wanted.class === 'CAST' && kindOf(wanted) === 'json' ? (wanted.child ?? {}) : wanted;
+  const text = knownText(source.class === 'CAST' ? source.child : source);
+  const leaves = text === null ? ['$', ''] : leavesOf(parsed(text ?? ''), []);
+  if (leaves === undefined)
+    throw unsupported('@> with this value', 'Give it a constant object without arrays, or use ->>.');
+  return macro('instead_of', source, macro('json_contains', json, ...leaves.map(string)));
+}

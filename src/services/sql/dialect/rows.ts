@@ -1,0 +1,49 @@
+/** Conditions on rows, as in `(time, seq) > ($1, $2)`. DuckDB takes null in a row for a value, so they are written field by field. */
+import { operandsOf } from './nodes.js';
+import type { Node } from '../syntax/tree.js';
+
+const fieldsOf = (node: Node | undefined): Node[] => (node?.function_name === 'row' ? operandsOf(node) : []);
+const joined = (word: 'AND' | 'OR', children: readonly Node[]): Node =>
+  children.length === 1 ? (children[0] ?? {}) : { class: 'CONJUNCTION', type: `CONJUNCTION_${word}`, children };
+
+function compared(type: string, left: readonly Node[], right: readonly Node[]): Node {
+  const field = (relation: string, at: number): Node => ({
+    class: 'COMPARISON',
+    type: relation,
+    left: left[at] ?? {},
+    right: right[at] ?? {},
+  });
+  if (!type.includes('THAN'))
+    return joined(
+      type === 'COMPARE_EQUAL' ? 'AND' : 'OR',
+      left.map((_, at) => field(type, at)),
+    );
+  const from = (at: number): Node =>
+    at === left.length - 1
+      ? field(type, at)
+      : joined('OR', [
+          field(type.replace('OREQUALTO', ''), at),
+          joined('AND', [field('COMPARE_EQUAL', at), from(at + 1)]),
+        ]);
+  return from(0);
+}
+
+/** Any other expression stays as it is. */
+export function withoutRows(node: Node): Node {
+  const type = node.type ?? '';
+  const [first = [], ...others] = (node.class === 'COMPARISON' ? [node.left, node.right] : (node.children ?? [])).map(
+    fieldsOf,
+  );
+  if (first.length === 0 || others.some(({ length }) => length !== first.length)) return node;
+  if (/^OPERATOR_IS_(NOT_)?NULL$/.test(type))
+    return joined(
+      'AND',
+      first.map((field) => ({ ...node, children: [field] })),
+    );
+  if (type === 'COMPARE_IN')
+    return joined(
+      'OR',
+      others.map((row) => compared('COMPARE_EQUAL', first, row)),
+    );
+  return /EQUAL|THAN/.test(type) ? compared(type, first, others[0] ?? []) : node;
+}

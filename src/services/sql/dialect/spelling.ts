@@ -1,0 +1,88 @@
+/** What has to be done before DuckDB parses a statement of PostgreSQL: its parser refuses it, or forgets how it was written. */
+import { isKey, nameOf, quoteString, textOf } from '../catalog/tokens.js';
+import { unsupported } from './nodes.js';
+import type { Token } from '../catalog/tokens.js';
+
+/** The parser makes calls of these from `~`, SIMILAR TO and EXTRACT. A call that is written so gets `writtenMark` before its name. */
+const madeByParser = ['regexp_matches', 'regexp_full_match', 'date_part'];
+export const writtenMark = 'written:';
+
+/**
+ * DuckDB lacks these, or binds `->` less tightly than `=`. `a #> b` becomes `a ->> "#>" ->> b`, which is parsed with the
+ * precedence that all of them have in PostgreSQL.
+ */
+export const jsonOperators = ['->', '#>>', '#>', '?|', '?&', '?'];
+
+const word = (text: string, lead = ' '): Token => ({ kind: 'word', text, lead, value: text.trim() });
+
+export const respelled = (tokens: readonly Token[]): string => textOf(withOperators(withoutQualifiers(tokens)));
+
+function withoutQualifiers(tokens: readonly Token[]): Token[] {
+  const kept: Token[] = [];
+  for (const [at, token] of tokens.entries()) {
+    const schema = isKey(kept.at(-1), '.') ? kept.at(-2) : undefined;
+    const isImplied =
+      nameOf(schema) === 'pg_catalog' || (nameOf(schema) === 'information_schema' && isKey(tokens[at + 1], '.', '('));
+    if (schema !== undefined && isImplied) kept.splice(-2, 2, { ...token, lead: schema.lead });
+    else kept.push(token);
+  }
+  return kept;
+}
+
+function withOperators(tokens: readonly Token[]): Token[] {
+  const kept: Token[] = [];
+  for (let at = 0; at < tokens.length;) {
+    const [count, ...replacement] = replacementAt(tokens, at);
+    kept.push(...replacement);
+    at += count;
+  }
+  return kept;
+}
+
+/** The symbols that follow each other without a space. */
+function symbolsAt(tokens: readonly Token[], at: number): string {
+  const next = tokens.slice(at, at + 4);
+  const end = next.findIndex(({ kind, lead }, index) => kind !== 'symbol' || (index > 0 && lead !== ''));
+  return textOf(end < 0 ? next : next.slice(0, end));
+}
+
+/** How many tokens are replaced, and by what. */
+function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[]] {
+  const [before, token = word(''), next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
+  if (token.kind === 'symbol') {
+    const symbols = symbolsAt(tokens, at);
+    if (symbols.startsWith('->>') || symbols.startsWith('<->')) return [3, ...tokens.slice(at, at + 3)];
+    const operator = jsonOperators.find((each) => symbols.startsWith(each));
+    return operator === undefined ? [1, token] : [operator.length, word(`->> "${operator}" ->> `)];
+  }
+  if (token.kind === 'string' && /^e'/i.test(token.text)) return [1, { ...token, text: quoteString(unescaped(token)) }];
+  if (isKey(token, 'collate') && /^(default|c|posix|ucs_basic)$/i.test(nameOf(next) ?? '')) return [2];
+  if (isKey(token, 'operator') && isKey(next, '(')) {
+    const length = tokens.slice(at, at + 7).findIndex((each) => isKey(each, ')'));
+    const name = textOf(tokens.slice(at + 2, at + length));
+    // JDBC spells LIKE so, and only the keyword can have an ESCAPE.
+    if (length > 2) return [length + 1, word(`${name === '~~' ? 'like' : name} `)];
+  }
+  if (isKey(token, ...madeByParser) && isKey(next, '(')) return [1, word(`"${writtenMark}${token.value}"`, token.lead)];
+  const isType = isKey(before, '::') || (isKey(before, 'as') && isKey(next, ')', '['));
+  if (!isType || isKey(next, '(', 'varying')) return [1, token];
+  if (isKey(token, 'float')) return [1, word('float8', token.lead)];
+  return [1, isKey(token, 'char', 'character') ? word('bpchar(1)', token.lead) : token];
+}
+
+const controls: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
+
+/** DuckDB takes `\u0041` for `u0041`. */
+function unescaped({ text }: Token): string {
+  const escapes = /''|(?:\\x[\da-fA-F]{1,2}|\\[0-7]{1,3})+|\\u[\da-fA-F]{4}|\\U[\da-fA-F]{8}|\\[^]/g;
+  const value = text.slice(2, -1).replace(escapes, (escape) => {
+    if (/^\\[uU]./.test(escape)) return String.fromCodePoint(Math.min(parseInt(escape.slice(2), 16), 0x10_ffff));
+    if (!/^\\(x.|[0-7])/.test(escape)) return controls[escape.charAt(1)] ?? escape.slice(1);
+    const codes = escape.split('\\').slice(1);
+    return Buffer.from(
+      codes.map((code) => (code.startsWith('x') ? parseInt(code.slice(1), 16) : parseInt(code, 8))),
+    ).toString();
+  });
+  if (value.includes('\0')) throw unsupported('A NUL character in a string', 'Write chr(0).');
+  return value;
+}

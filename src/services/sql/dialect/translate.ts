@@ -1,0 +1,57 @@
+/** Makes DuckDB give PostgreSQL's answer to a statement of PostgreSQL, or refuse it. What only DuckDB has stays as it is. */
+import { catalogColumns } from '../catalog/columns.js';
+import { bareFunctions, catalogFunctions } from '../catalog/functions.js';
+import { catalogSchema, relationQuery, tablesQuery, tablesRelation } from '../catalog/relations.js';
+import { isKey, nameOf, type Token } from '../catalog/tokens.js';
+import { nodesOf, type Node } from '../syntax/tree.js';
+import { macroBodyOf, macroParameters } from './macros.js';
+import { macroPrefix, operandsOf } from './nodes.js';
+import { Translator } from './queries.js';
+import type { Parameter, SessionFacts, TableName } from '../common/sql.js';
+
+/** Tools ask the catalog in PostgreSQL's dialect, whichever their user has chosen. */
+export const needsTranslation = (tokens: readonly Token[], { settings }: SessionFacts): boolean =>
+  settings.get('dialect') !== 'duckdb' ||
+  tokens.some((token, at) => {
+    const name = nameOf(token) ?? '';
+    if (isKey(tokens[at - 1], '::')) return /^reg(class|type|proc|namespace)$/.test(name);
+    if (isKey(tokens[at - 1], '.', 'as')) return false;
+    if (isKey(tokens[at + 1], '.') && ['pg_catalog', 'information_schema'].includes(name)) return true;
+    if (isKey(tokens[at + 1], '(')) return Object.hasOwn(catalogFunctions, name) || name === 'pg_get_keywords';
+    return catalogColumns.has(name) || (name !== 'user' && bareFunctions.includes(name));
+  });
+
+/** @throws LogboomError SQL_INVALID */
+export function translated(root: Node, tokens: readonly Token[], parameters: readonly Parameter[]): Node {
+  const quotedNames = new Set(tokens.flatMap(({ kind, value }) => (kind === 'quoted' ? [value] : [])));
+  return new Translator(parameters, quotedNames).statement(root);
+}
+
+export const isOfCatalog = ({ qualified_name: name }: Node): boolean =>
+  name?.path.length === 2 && name.path[0] === catalogSchema && catalogColumns.has(name.path[1] ?? '');
+
+/** The statements that make the macros and the relations of the catalog which a translated statement names. */
+export function definitionsOf(root: Node, session: SessionFacts, listTables: () => readonly TableName[]): string[] {
+  const relations = new Set<string>();
+  const macros = new Map<string, Set<number>>();
+  for (const node of nodesOf(root)) {
+    if (node.type === 'BASE_TABLE' && isOfCatalog(node)) relations.add(node.table_name ?? '');
+    const name = node.function_name?.startsWith(macroPrefix) ? node.function_name.slice(macroPrefix.length) : '';
+    if (macroBodyOf(name) !== undefined) macros.set(name, new Set(macros.get(name)).add(operandsOf(node).length));
+  }
+  const definitions = [
+    ...[...relations].map((name) => `CREATE VIEW ${catalogSchema}."${name}" AS ${relationQuery(name, session)}`),
+    ...[...macros].map(([name, counts]) => {
+      const body = macroBodyOf(name) ?? '';
+      const forms = [...counts].map(
+        (count) => `(${macroParameters(count)}) AS (${typeof body === 'string' ? body : body(count, session)})`,
+      );
+      return `CREATE MACRO "${macroPrefix}${name}"${forms.join(', ')}`;
+    }),
+  ];
+  if (definitions.some((definition) => definition.includes(tablesRelation))) {
+    definitions.unshift(`CREATE VIEW ${tablesRelation} AS ${tablesQuery(listTables())}`);
+  }
+  const needsSchema = definitions.some((definition) => definition.startsWith('CREATE VIEW'));
+  return needsSchema ? [`CREATE SCHEMA ${catalogSchema}`, ...definitions] : definitions;
+}
