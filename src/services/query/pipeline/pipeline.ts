@@ -29,7 +29,12 @@ export { compileLabelFilter } from './label-filter.js';
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
 export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): QueryPipeline {
-  return new CompiledPipeline(query, log);
+  return new CompiledPipeline(query, log, new ImpliedNames(text, log.selector));
+}
+
+/** As `compilePipeline`, but no name is implied. */
+export function compileStoredPipeline(text: string, log: LogQuery): QueryPipeline {
+  return new CompiledPipeline(compilationOf(text), log, new ImpliedNames(''));
 }
 
 const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'pattern', 'unpack'];
@@ -44,8 +49,8 @@ class CompiledPipeline implements QueryPipeline {
   readonly #stages: CompiledStage[];
   readonly #entry: Entry;
 
-  constructor(query: Compilation, { selector, stages }: LogQuery) {
-    this.#implied = new ImpliedNames(query.text, selector);
+  constructor(query: Compilation, { selector, stages }: LogQuery, implied: ImpliedNames) {
+    this.#implied = implied;
     this.#hasParser = stages.some((stage) => parserTypes.includes(stage.type));
     this.#stored = new StoredView(this.#implied);
     let view: View = this.#stored;

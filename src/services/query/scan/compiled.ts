@@ -1,11 +1,12 @@
 /** The queries that this thread compiled last: one search sends it the same text with each task. */
 import { getHeapStatistics } from 'node:v8';
 import { invalidQuery } from '../common/errors.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import type { QueryPipeline } from '../common/records.js';
-import type { MetricQuery, Query } from '../common/syntax.js';
+import type { LogQuery, MetricQuery, Query } from '../common/syntax.js';
 import { leavesOf } from '../logql/leaves.js';
 import { parseQuery } from '../logql/parse.js';
-import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
+import { compileLabelFilter, compilePipeline, compileStoredPipeline } from '../pipeline/pipeline.js';
 import { compilationOf } from '../pipeline/stage.js';
 
 const cachedMax = 32;
@@ -32,11 +33,18 @@ function cached<Value>(make: (text: string) => Value): (text: string) => Value {
 
 export const queryOf: (text: string) => Query = cached(parseQuery);
 
-export const pipelineOf: (text: string) => QueryPipeline = cached((text) => {
+function logQueryOf(text: string): LogQuery {
   const query = queryOf(text);
   if (query.type !== 'log') throw invalidQuery(text, 0, 'a log query is needed here, and this is a metric query.');
-  return compilePipeline(text, query);
-});
+  return query;
+}
+
+export const pipelineOf: (text: string) => QueryPipeline = cached((text) => compilePipeline(text, logQueryOf(text)));
+
+/** An export outlives releases. With implied names, a filter of 0.2.0 such as `{service_name=""}` would silently pass no more records. */
+export const exportPipelineOf: (text: string) => QueryPipeline = cached((text) =>
+  (isLokiMode(text) ? compilePipeline : compileStoredPipeline)(text, logQueryOf(text)),
+);
 
 export function metricQueryOf(text: string): MetricQuery {
   const query = queryOf(text);

@@ -219,6 +219,23 @@ describe('a filter', () => {
     expect(JSON.stringify(row)).not.toMatch(/ann|x@y|topic|detected_level/);
   });
 
+  test('means what it meant before names were implied, unless it asks for them', async () => {
+    const sent = [
+      recordOf('{"service_name":"inner"}', { labels: pairs({ app: 'cart' }), attributes: pairs({ level: 'INFO' }) }),
+      recordOf('{}', { labels: pairs({ service_name: 'cart' }) }),
+    ];
+    for (const [filter, seq, service] of [
+      ['{service_name=""}', 5, null],
+      ['{service_name!="cart"} | severity_text=""', 5, null],
+      ['{service_name=""} | json', 5, 'inner'],
+      ['{service_name="cart"}', 6, 'cart'],
+      ['{service_name="cart", app="cart"}\n# as in Loki', 5, 'cart'],
+    ] as const) {
+      const rows = await jsonRowsOf({ filter, fields: ['service_name'] }, sent);
+      expect(rows, filter).toMatchObject([{ seq, service_name: service }]);
+    }
+  });
+
   test('that leaves no row makes no data object', async () => {
     const file = await new Bucket({ filter: '|= "nowhere"' }).encode([storedBatch(0, timeMs, records)]);
     expect(file).toMatchObject({
