@@ -35,8 +35,10 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
     isLinked: (id) => !member.view.silentNodes.includes(id),
     termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });
+  const featureLevel = (): number => member.view.featureLevel;
+  const levelOfNode = (id: NodeId): number => member.view.state?.nodes.get(id)?.featureLevel ?? featureLevel();
   return {
-    access: { leaders, remote, nodes, membership, featureLevel: () => member.view.featureLevel },
+    access: { leaders, remote, nodes, membership, featureLevel, levelOfNode },
     close: () => all.forEach((each) => each.close()),
   };
 }

@@ -76,6 +76,8 @@ export interface ClusterAccess {
   readonly nodes: ClusterNodes;
   readonly membership: Membership;
   readonly featureLevel: () => number;
+  /** The feature level that a node's build supports, as it last reported. */
+  readonly levelOfNode: (nodeId: NodeId) => number;
 }
 
 interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'drain'> {

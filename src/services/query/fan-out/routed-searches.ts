@@ -6,6 +6,7 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
@@ -70,9 +71,12 @@ export class RoutedSearches {
 
   async #attempt(call: RoutedSearch, partition: PartitionId): Promise<ShardResult> {
     const { shard, search, signal } = call;
-    const { leaders } = this.#parts.cluster;
+    const { leaders, levelOfNode } = this.#parts.cluster;
     const route = leaders.routeOf(partition);
     if (route?.type === 'remote') {
+      // Release 0.2.0 would answer without implied names and the fields of cut lines, and not say so.
+      if (levelOfNode(route.nodeId) < thirdFeatureLevel && this.#parts.services.hasReplica(partition))
+        return this.#local.search(shard, search, call);
       try {
         return await this.#searchAt(route, partition, call);
       } catch (error) {
