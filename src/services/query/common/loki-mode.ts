@@ -6,7 +6,8 @@ const mark = '\n# as in Loki';
 
 export const inLokiMode = (query: string): string => query + mark;
 
-export const isLokiMode = (query: string): boolean => query.endsWith(mark);
+export const isLokiMode = (query: string): boolean => query.trimEnd().endsWith(mark);
 
 /** The query as its author wrote it. */
-export const withoutMode = (query: string): string => (isLokiMode(query) ? query.slice(0, -mark.length) : query);
+export const withoutMode = (query: string): string =>
+  isLokiMode(query) ? query.trimEnd().slice(0, -mark.length) : query;

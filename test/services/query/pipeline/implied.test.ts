@@ -19,6 +19,7 @@ describe('service_name', () => {
     ['{} | service_name!=""', { service_name: 'cart' }],
     ['{} | line_format "{{.service_name}}"', { service_name: 'cart' }],
     [inLokiMode('{}'), { service_name: 'cart' }],
+    ['{}\r\n# as in Loki\r\n', { service_name: 'cart' }],
     [inLokiMode('{} | drop service_name'), {}],
     ['{} | logfmt | service_name="line"', { service_name: 'line' }],
     ['{service_name="cart"} | logfmt', { service_name: 'cart', service_name_extracted: 'line' }],
