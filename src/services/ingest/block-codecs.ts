@@ -57,7 +57,7 @@ function unframe(bytes: Buffer, bytesMax: number): Buffer | undefined {
   return content.joined();
 }
 
-function snappyBlock(block: Buffer, bytesMax: number): Buffer | undefined {
+export function snappyBlock(block: Buffer, bytesMax: number): Buffer | undefined {
   const declared = readVarint32(block, 0, block.length);
   if (declared < 0) throw new Error('a block does not begin with its size');
   if (declared > bytesMax) return undefined;

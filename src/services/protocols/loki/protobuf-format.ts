@@ -3,17 +3,14 @@
  *
  *     streams(1) { labels(1): selector text; entries(2) { time(1) { seconds(1), nanos(2) }, line(2), metadata(3) { name(1), value(2) } } }
  */
-import { createRequire } from 'node:module';
-import type * as Snappy from 'snappy';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { ProtobufError, ProtobufReader, readVarint32 } from '../../../lib/base/protobuf.js';
+import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
+import { loadCodec, snappyBlock } from '../../ingest/block-codecs.js';
 import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import { endEntry, keepOversize, sourceOfSelector, writeTime, type EntryContent, type Source } from './entries.js';
-
-const require = createRequire(import.meta.url);
 
 export const lokiProtobuf: Format<undefined> = {
   name: 'loki-protobuf',
@@ -34,20 +31,18 @@ export const lokiProtobuf: Format<undefined> = {
 
 function uncompress(body: Buffer, bytesMax: number): Buffer {
   if (body.length === 0) return body;
-  // A block begins with its size, which the library allocates without asking.
-  const declaredBytes = readVarint32(body, 0, body.length);
-  if (declaredBytes > bytesMax) throw bodyTooLarge(bytesMax, 'decompressed ');
-  // Native code, which only a worker that meets this format has to load.
-  const { uncompressSync } = require('snappy') as typeof Snappy;
+  loadCodec('snappy');
+  let content: Buffer | undefined;
   try {
-    if (declaredBytes >= 0) return uncompressSync(body, { asBuffer: true }) as Buffer;
+    content = snappyBlock(body, bytesMax);
   } catch {
-    // Told below.
+    throw new LogboomError(
+      'INVALID_ARGUMENT',
+      'the body is not a raw snappy block; if it is JSON, send it with "Content-Type: application/json"',
+    );
   }
-  throw new LogboomError(
-    'INVALID_ARGUMENT',
-    'the body is not a raw snappy block; if it is JSON, send it with "Content-Type: application/json"',
-  );
+  if (content === undefined) throw bodyTooLarge(bytesMax, 'decompressed ');
+  return content;
 }
 
 function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWriter): void {
