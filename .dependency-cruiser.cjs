@@ -116,7 +116,8 @@ module.exports = {
   options: {
     doNotFollow: { path: 'node_modules' },
     exclude: {
-      path: '^(dist|coverage|data|docs|proto|artifacts)/|^(bin/logboom[.]cjs|scripts/start[.]cjs)$|/testdata/',
+      // The driver of KafkaJS runs in the cache, where its package is installed.
+      path: '^(dist|coverage|data|docs|proto|artifacts)/|^(bin/logboom[.]cjs|scripts/start[.]cjs)$|/testdata/|/kafkajs/',
     },
     // Type-only imports count: a layer that needs another's types depends on it.
     tsPreCompilationDeps: true,

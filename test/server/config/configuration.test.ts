@@ -152,6 +152,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'snapshots.bytesPerSecond': ['50MiB', 50 * mib],
   'snapshots.collectGraceMs': ['1h', 3_600_000],
   'retention.checkIntervalMs': ['1h30m', 5_400_000],
+  'retention.afterRestoreMs': ['3d', 259_200_000],
   'groups.expiryMs': ['2h', 7_200_000],
   'producers.expiryMs': ['1d', 86_400_000],
   'disk.lowWaterMarkBytes': ['1GiB', 1024 * mib],
