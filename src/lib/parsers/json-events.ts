@@ -389,8 +389,9 @@ export class JsonEvents {
       // Reading may have begun in the middle of an array.
       if (this.#byteAt(next) === comma) next = this.#skipBlanks(next + 1);
       const byte = this.#byteAt(next);
-      if (byte < 0) return false;
-      const isBeforeText = byte !== lineFeed && byte !== openingBrace && state.beginsLine;
+      const first = byte === openingBracket ? this.#byteAt(this.#skipBlanks(next + 1, true)) : byte;
+      if (first < 0) return false;
+      const isBeforeText = first !== lineFeed && first !== openingBrace && state.beginsLine;
       if (isBeforeText && !this.#bytes.subarray(this.#start, this.#at).includes(lineFeed))
         return this.#giveUp(notAnObject);
     }

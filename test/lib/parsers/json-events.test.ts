@@ -27,6 +27,7 @@ describe('JsonEvents', () => {
     [`[${a},${b}]\n[]\n[\n${a}\n,${b}\n]`, [a, b, a, b]],
     [`[${a},5,${b},[${a},${a}],${a},null]`, [a, '!5', b, `![${a},${a}]`, a, '!null']],
     [`[${a},{"x":"open,"y":[${a},${a}]},${b}]`, [a, `!{"x":"open,"y":[${a},${a}]}`, b]],
+    [`${a} [${b}]\n${a} [INFO] up\n${b} [`, [a, b, `!${a} [INFO] up`, `!${b} [`]],
     [`[null,${a}]\n[1, 2] done\n[7,`, ['!null', a, '![1, 2] done', '![7,']],
     [`[INFO] up\n[{1 2}]\n[] none\n${a} and more\n[`, ['![INFO] up', '![{1 2}]', '![] none', `!${a} and more`, '![']],
     [`{"x":\n${a}\n${b}\n{"x":[\n${a}`, ['!{"x":', a, b, '!{"x":[', a]],
