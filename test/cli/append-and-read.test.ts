@@ -1,5 +1,6 @@
 /** Records in and out by the command line, in this process, against a node: `append`, `read`, `tail`. */
 import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
 import { appendFile, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -157,6 +158,26 @@ describe('append and read', () => {
   test('line ends of CR alone give a record a line', async () => {
     expect(await run(['append', 'cr'], { stdin: 'a\rb\r' })).toMatchObject({ code: 0 });
     expect((await raw('cr')).toString()).toBe('a\nb\n');
+  });
+
+  test('a progress bar that is still growing takes no record numbers of a producer', async () => {
+    const append = async (text: string): Promise<CommandResult> =>
+      run(['append', 'bar', '--producer', 'p'], {
+        stdin: createReadStream(await file('bar.log', text)),
+      });
+    expect(await append('1%\r2%\r3%')).toMatchObject({ code: 0 });
+    expect(await append('1%\r2%\r3%\ndone\n')).toMatchObject({ code: 0 });
+    expect((await raw('bar')).toString()).toBe('1%\r2%\r3%\ndone\n');
+  });
+
+  test('a producer whose lines have ended in CR goes on with them', async () => {
+    const append = async (text: string, ...flags: string[]): Promise<CommandResult> =>
+      run(['append', 'mac', '--producer', 'p', ...flags], {
+        stdin: createReadStream(await file('mac.log', text)),
+      });
+    await append('a\rb\r', '--complete');
+    expect(await append('a\rb\rc\rhalf')).toMatchObject({ code: 0 });
+    expect((await raw('mac')).toString()).toBe('a\nb\nc\n');
   });
 
   test('read: places to end', async () => {

@@ -155,7 +155,9 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
       reader.push(chunk);
       await takeAll();
     }
-    if (reader instanceof LineReader && !signal.aborted && reader.settle()) await takeAll();
+    // A progress bar may still get its LF, and the producer's next run would then count other lines.
+    const mayGetLineFeed = signal.aborted ? options.producerId !== undefined : !toEnd && stored.isPassed;
+    if (reader instanceof LineReader && !mayGetLineFeed && reader.settle()) await takeAll();
     await appender.ready();
     // One that the server has is compared, not left.
     const leavesRest = signal.aborted || (!toEnd && stored.isPassed);

@@ -30,5 +30,7 @@ export function lineEndsBehind(head: Buffer, tail: Buffer | undefined, lineFeed:
   const seen = tail === undefined ? head : Buffer.concat([head, tail]);
   if (indexOfUnit(seen, lineFeed) >= 0) return 'lf';
   if (tail === undefined) return 'unknown';
-  return seemsToEndLinesWithCr(seen, carriageReturnFor(lineFeed), true) ? 'cr' : 'unknown';
+  const carriageReturn = carriageReturnFor(lineFeed);
+  const isBehindCr = tail.subarray(-carriageReturn.length).equals(carriageReturn);
+  return isBehindCr || seemsToEndLinesWithCr(seen, carriageReturn, true) ? 'cr' : 'unknown';
 }

@@ -102,6 +102,13 @@ test.each([
     }
 });
 
+test('a position behind a CR shows the line ends, also where lines are longer than the bytes that are known', () => {
+  const start = { offset: 10_000, head: latin1('xxxx'), tail: latin1('xxx\r') };
+  const reader = new LineReader({ lineBytesMax: 10_000 }, start);
+  reader.push(latin1('next\r'));
+  expect([reader.next(), reader.offset]).toEqual([true, 10_005]);
+});
+
 test('binary content ends its lines only at LF', () => {
   expect(texts(read(latin1('a\rb\r'), { binary: true }))).toEqual(['a\rb\r']);
 });

@@ -16,6 +16,18 @@ it('has the routes that the OpenAPI file describes', () => {
   expect(served.sort()).toEqual(operations.map(({ method, path }) => `${method} ${path}`).sort());
 });
 
+it('ends the lines of a producer only at LF, as its sender counts them', async () => {
+  const { node } = await startTestNode({ flags: ['--api-enabled'] });
+  const append = async (query: string, body: string) =>
+    (await checkedFetch(`${node.addresses.api}/v1/topics/bar/records${query}`, { method: 'POST', body })).body;
+  expect(await append('', '1%\r2%\r3%')).toMatchObject({ accepted: 3 });
+  expect(await append('?producer_id=p&record_number=0', '1%\r2%\r3%')).toMatchObject({
+    accepted: 1,
+    hints: [expect.stringContaining('send LF')],
+  });
+  expect(await append('?producer_id=p&record_number=1', 'done')).toMatchObject({ accepted: 1, repeated: 0 });
+});
+
 it('takes records, and administers topics', async () => {
   const { node, metrics } = await startTestNode({ flags: ['--api-enabled', '--ingest-body-bytes=100KiB'] });
   const call = (method: string, path: string, body?: string | Buffer, headers = {}) =>

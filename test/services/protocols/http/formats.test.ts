@@ -37,6 +37,11 @@ describe('plain lines', () => {
     expect([...texts(first), ...texts(rest)]).toEqual([line, line, line, 'y']);
   });
 
+  it('that end in CR are whole in a request that broke off, except the last', () => {
+    const result = decodeRecords(linesFormat, 'a\rb\rc', { labels: [], piece: { after: undefined, end: 'cut' } });
+    expect(byMark(result)).toEqual([['a', 'b'], ['c']]);
+  });
+
   it('are converted from UTF-16 and from a declared charset', () => {
     expect(texts(decodeRecords(linesFormat, utf16('é\n€'), { labels: [] }))).toEqual(['é', '€']);
     const body = Buffer.from([0xe9, 10, 0x80]);
@@ -58,6 +63,7 @@ describe('JSON', () => {
     ['UTF-16LE without a mark', utf16('{"m":"a"}{"m":"é"}').subarray(2)],
     ['UTF-16BE without a mark', utf16('{"m":"a"}{"m":"é"}').subarray(2).swap16()],
     ['what curl -d leaves of lines', '{"m":"a"}{"m":"é"}'],
+    ['an array behind an object', '{"m":"a"}[\n{"m":"é"}]'],
     ['an array', ' [{"m":"a"} , {"m":"é"}] \n[]'],
     ['an array over lines', '[{"m":"a"},\n {"m":"é"}\n]'],
     ['pretty-printed objects', '{\r\n  "m": "a"\r\n}\r\n{\n  "m":\n"\\u00e9"\n}'],

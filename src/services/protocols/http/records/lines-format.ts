@@ -10,19 +10,20 @@ const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
 
 export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
-  decode(body, out, { encoding: declared, isBinary, labels, key, piece }) {
+  decode(body, out, { encoding: declared, isBinary, endsLinesOnlyAtLf, labels, key, piece }) {
     const after = piece?.after;
     resume(out, after);
     const lineBytesMax = out.limits.records.recordBytesMax;
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
     // A reader that starts behind the beginning looks for no byte order mark.
     const start = { offset: after === undefined ? 0 : markBytesMax, head: noBytes };
-    const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds: after?.lineEnds }, start);
+    const lineEnds = endsLinesOnlyAtLf ? 'lf' : after?.lineEnds;
+    const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds }, start);
     const labelSet = out.labels(labels);
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
     const timeHint = new TimeHint(out, after === undefined);
     const { hints } = timeHint;
-    const take = (): void => {
+    const take = (isCut = false): void => {
       const { buffer, start, end, oversizeBytes, warning } = reader;
       out.line += 1;
       if (oversizeBytes > 0 && piece === undefined)
@@ -35,7 +36,7 @@ export const linesFormat: TextFormat<TextOptions> = {
         const missingBytes = Math.max(0, oversizeBytes - (end - start));
         writeFittingValue(out, buffer.subarray(start, end), labelSet.encoded.length, missingBytes);
       }
-      if (piece?.end === 'cut') out.mark('syntax', 'the request broke off within this line');
+      if (isCut) out.mark('syntax', 'the request broke off within this line');
       if (warning === 'invalid-encoding') out.mark('syntax', `the line is not valid ${encoding}, and keeps its bytes`);
       if (warning === 'cr-line-ends') hints.push('the only line has a CR within it; if that is a line end, send LF');
       timeHint.sample(buffer, start, end);
@@ -47,7 +48,7 @@ export const linesFormat: TextFormat<TextOptions> = {
     }
     if (piece?.end !== 'open' && reader.settle()) while (reader.next()) take();
     const progress = { lines: out.line, encoding, lineEnds: reader.lineEnds, times: out.times.finder.memory };
-    if (piece?.end !== 'open' && reader.finish()) take();
+    if (piece?.end !== 'open' && reader.finish()) take(piece?.end === 'cut');
     if (after === undefined && jsonDocument.test(body.toString('utf8', 0, 64)))
       hints.push('the body looks like JSON, but is stored line by line; format=json gives a record for each object');
     if (out.times.isAuto && piece?.end !== 'open' && out.line > 0 && out.times.finder.high === 0)

@@ -15,6 +15,8 @@ export interface TextOptions {
   readonly encoding?: string | undefined;
   /** The body is neither converted nor checked for being text. */
   readonly isBinary?: boolean;
+  /** A sender that numbers its records counts them by their line feeds. */
+  readonly endsLinesOnlyAtLf?: boolean;
   readonly labels: readonly LabelPair[];
   readonly key?: string | undefined;
   /** It is set when the body is a piece of a streamed request. */
