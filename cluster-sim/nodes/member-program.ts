@@ -208,7 +208,7 @@ export class MemberProgram implements ServerProgram {
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       shutdown: { drainMs },
       export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },
-      retention: { checkIntervalMs: plan.maintenanceMs },
+      retention: { ...defaults.retention, checkIntervalMs: plan.maintenanceMs },
       stateStore: { ...defaults.stateStore, flushAgeMs: settings.flushAgeMs, compareEveryMs: compareMs },
     };
   }
