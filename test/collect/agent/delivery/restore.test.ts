@@ -1,3 +1,4 @@
+import { readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
 import { Delivery } from '../../../../src/collect/agent/delivery/delivery.js';
@@ -39,6 +40,17 @@ test('a topic that is newer than the snapshot gets its lines again, and one that
   expect(await runHere(['snapshot', 'restore', ...flags, `--data-dir=${root}/restored`])).toMatchObject({ code: 0 });
   const { client } = await start('restored');
   expect(await deliver(client, 2)).toEqual(log.lines);
+  await client.topics.delete('logs');
+  expect(await deliver(client, 1)).toEqual(log.lines.slice(-1));
+
+  // Release 0.2.0 stored no id, and that is no sign of another cluster.
+  const file = `${stateDirectory}/checkpoints.json`;
+  const state = await readFile(file, 'utf8');
+  expect(state).toContain('"clusterId"');
+  const released = JSON.stringify(JSON.parse(state), (key, value: unknown) =>
+    key === 'clusterId' ? undefined : value,
+  );
+  await writeFile(file, released);
   await client.topics.delete('logs');
   expect(await deliver(client, 1)).toEqual(log.lines.slice(-1));
 });
