@@ -6,6 +6,7 @@ import { formatBytes, plural } from '../lib/base/format.js';
 import { shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
 import { restoredHoldBytes } from '../core/retention/retention-task.js';
 import type { StreamView } from '../core/streams/index.js';
+import { topicIdsOf } from '../server/api/topics/shard-sync.js';
 import { definitionsOf } from '../services/export/control/export-table.js';
 import { seqIn } from '../services/groups/shards/positions.js';
 import { topicsOf, type GroupEntries } from '../services/groups/table/group-entries.js';
@@ -70,25 +71,24 @@ function orphanedShards({ streams }: RestoredState): RestoreNotice[] {
   return [...streams.values()].flatMap((shard): RestoreNotice[] => {
     const [topic, index] = [topicOfStream(shard.name), shardIndexOf(shard.name)];
     const first = streams.get(topic);
-    const isCounted = index < (first?.sharding?.shardCount ?? 1);
-    const isOwn = first?.sharding?.topicId === shard.sharding?.topicId;
-    if (index === 0 || recordsIn(shard) === 0 || (isOwn && (isCounted || first?.sharding?.isDeleting === true)))
-      return [];
+    if (index === 0 || recordsIn(shard) === 0) return [];
+    const { shardCount = 1, plannedShards = 1, isDeleting = false } = first?.sharding ?? {};
+    const isOwn = first !== undefined && topicIdsOf(first).includes(shard.sharding?.topicId ?? 0);
+    if (isOwn && index < (isDeleting ? plannedShards : shardCount)) return [];
     const has = `shard ${shard.name} has ${plural(recordsIn(shard), 'record')}`;
     const notice = { code: 'SHARD_ORPHANED', subject: shard.name } as const;
-    if (first?.sharding?.isDeleting === true) {
+    const discard = `\`logboom stream delete '${shard.name}'\` discards them`;
+    if (first !== undefined && !isDeleting && index < shardCount) {
+      const whose = shard.createdMs < first.createdMs ? 'an earlier topic, which was deleted' : 'a later topic';
       const action =
-        'Read them now: creating or deleting the topic finishes that deletion, which may include this shard.';
-      return [{ ...notice, what: `${has}, and an earlier or later topic ${topic} was being deleted`, action }];
+        `They are read as part of topic ${topic}. Until that is updated, ${discard}, ` +
+        `and \`logboom topic update ${topic} --shards ${shardCount}\` then creates the shard again, empty.`;
+      return [{ ...notice, what: `${has} of ${whose}`, action }];
     }
-    if (isCounted) {
-      const action = `They stay, and are read as part of the topic. \`logboom topic delete ${topic}\` deletes all of its shards.`;
-      return [{ ...notice, what: `${has} from before or after topic ${topic} was deleted and created again`, action }];
-    }
-    const command = `logboom topic ${first === undefined ? 'create' : 'update'} ${topic} --shards N`;
+    const command = `logboom topic ${first === undefined || isDeleting ? 'create' : 'update'} ${topic} --shards N`;
     const action =
       `\`${command}\`, with N at least ${index + 1}, takes the shard in with its records, under the topic's retention. ` +
-      `\`logboom stream delete '${shard.name}'\` discards them.`;
+      `Run it before agents start, or they send these lines again. If the topic was deleted on purpose, ${discard}.`;
     return [{ ...notice, what: `${has}, and belongs to no topic`, action }];
   });
 }
@@ -201,11 +201,13 @@ function groupsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] {
 }
 
 /** The files are newer than any snapshot, so only the running export can tell which of them are concerned. */
-function exportsThatRepeat({ groups }: RestoredState): RestoreNotice[] {
+function exportsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] {
   return definitionsOf({ entries: groups }).map(({ name, topic, location }) => ({
     code: 'EXPORT_ROLLED_BACK',
     subject: name,
     what: `export ${name} keeps in ${location} the records of topic ${topic} that are lost now; those that are sent again will be there twice`,
-    action: `When the cluster runs, \`logboom export describe ${name}\` names their files and rows.`,
+    action: streams.has(topic)
+      ? `When the cluster runs, \`logboom export describe ${name}\` names their files and rows.`
+      : 'The topic counts as deleted, so SQL reads both copies. To keep them apart, delete the export before senders start, and create one at another location.',
   }));
 }

@@ -1,5 +1,7 @@
 /** Partitions go back to different moments. Each test loses a node, and looks at what the restore says and the new node does. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { runHere } from '../../cli/command-runner.js';
 import { appendLines, definitionIn, linesIn } from '../../services/export/support.js';
 import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../services/groups/support.js';
@@ -123,6 +125,44 @@ test('the partition of the groups is the older one: shards, held records and exp
   await expect.poll(() => firstSeqOf(impatient.call, 'held')).toBe(4);
 });
 
+/** Leaves the topic marked, with all of its shards. */
+async function beginDeletion(call: Call, name: string): Promise<void> {
+  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('NOT_LEADER', 'no leader'));
+  try {
+    await expect(call('DeleteTopic', { name })).rejects.toMatchObject({ reason: 'TOPIC_CHANGE_INTERRUPTED' });
+  } finally {
+    sync.mockRestore();
+  }
+}
+
+test('a deletion that a snapshot has cut short spares the shard of a later topic, and one after the restore does not', async () => {
+  const { call: before, restore, start } = await scene();
+  for (const name of ['wide', 't', 'kept', 'web']) await before('CreateTopic', { name, shards: 2 });
+  for (const stream of ['t#1', 'web#1']) await append(before, stream, 2);
+  for (const name of ['wide', 't']) await beginDeletion(before, name);
+  await before('CreateSnapshot', { partition: 1 });
+  for (const name of ['kept', 'web']) await before('DeleteTopic', { name });
+  for (const name of ['wide', 'kept', 'web']) await before('CreateTopic', { name, shards: 2 });
+  for (const stream of ['wide#1', 'kept#1']) await append(before, stream, 3);
+  await before('CreateSnapshot', { partition: 2 });
+
+  const { notices, text } = await restore();
+  expect.soft(subjectsOf(notices, 'SHARD_ORPHANED')).toEqual(['kept#1', 'web#1', 'wide#1']);
+  expect.soft(text).toContain('shard kept#1 has 3 records of a later topic');
+  expect.soft(text).toContain('shard web#1 has 2 records of an earlier topic, which was deleted');
+
+  const { call } = await start();
+  await call('DeleteStream', { name: 'web#1' });
+  expect.soft((await call('UpdateTopic', { name: 'web', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(0);
+  await call('CreateTopic', { name: 'wide' });
+  // A second sender has also begun to finish the deletion, and its request comes late.
+  await call('SyncShard', { name: 'wide#1' });
+  expect.soft((await call('UpdateTopic', { name: 'wide', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(3);
+  await beginDeletion(call, 'kept');
+  for (const name of ['t', 'kept'])
+    expect.soft((await call('CreateTopic', { name, shards: 2 })).topic?.shards[1]?.nextSeq, name).toBe(0);
+});
+
 test('the partition of the groups is the newer one: checkpoints that are ahead are reported', async () => {
   const { call: before, root, restore, start } = await scene();
   for (const name of ['t', 'web', 'out']) await before('CreateTopic', { name });
@@ -144,6 +184,7 @@ test('the partition of the groups is the newer one: checkpoints that are ahead a
   expect(subjectsOf(notices, 'GROUP_AHEAD_OF_TOPIC')).toEqual(['latecomer', 'reader']);
   expect(subjectsOf(notices, 'TOPIC_LOST')).toEqual(['held']);
   expect(text).toContain('group reader had processed 3 records of web that are lost');
+  expect(text).toContain('The topic counts as deleted, so SQL reads both copies');
   expect(text).toContain('logboom group reset processor --to-time');
 
   const { call } = await start();

@@ -19,7 +19,7 @@ export interface StreamConfig {
 
 /** What a stream of a topic with several shards stores about that topic. */
 export interface Sharding {
-  /** Distinguishes the topic from an earlier one of the same name: its first shard's epoch when it became sharded. */
+  /** Distinguishes the topic from an earlier one of the same name: its first shard's epoch when it became sharded, or was marked as deleting. */
   readonly topicId: number;
   /** On the first shard, counts the changes from 1. Any other shard has the revision that it was last synced with. */
   readonly revision: number;

@@ -21,8 +21,26 @@ export const isOvertaken = (error: unknown): boolean =>
   isLogboomError(error, 'STREAM_NOT_FOUND') ||
   isLogboomError(error, 'STREAM_IS_SHARD');
 
-const hasRestoredRecords = ({ forks, firstSeq, nextSeq }: StreamView): boolean =>
-  forks.length > 0 && firstSeq < nextSeq;
+/** A topic's id is an epoch of its first shard, so its further shards have one of these. */
+export const topicIdsOf = ({ epoch, forks, sharding }: StreamView): number[] => [
+  ...new Set([...forks.map((fork) => fork.epoch), epoch, sharding?.topicId ?? epoch]),
+];
+
+/** Whether a shard whose topic id is not the plan's has restored records that nobody has asked to delete. */
+function isSpared({ forks, firstSeq, nextSeq, sharding }: StreamView, plan: GetShardPlanResponse): boolean {
+  if (forks.length === 0 || firstSeq === nextSeq) return false;
+  if (plan.plannedShards > 0) return true;
+  return plan.sparesRestoredShards && !plan.deletedTopicIds.includes(sharding?.topicId ?? 0);
+}
+
+const noPlan: GetShardPlanResponse = {
+  topicId: 0,
+  revision: 0,
+  plannedShards: 0,
+  config: defaultConfig,
+  sparesRestoredShards: true,
+  deletedTopicIds: [],
+};
 
 export class ShardSync {
   readonly #streams: StreamMethods;
@@ -36,11 +54,13 @@ export class ShardSync {
   /** Runs where the first shard is led. */
   async plan(topic: string, { signal }: CallContext): Promise<GetShardPlanResponse> {
     const first = await this.#streams.newest(topic, signal);
-    if (first?.sharding === undefined || first.sharding.isDeleting) {
-      return { topicId: 0, revision: 0, plannedShards: 0, config: defaultConfig };
-    }
-    const { topicId, revision, plannedShards } = first.sharding;
-    return { topicId, revision, plannedShards, config: { ...defaultConfig, ...first.config } };
+    if (first?.sharding === undefined) return noPlan;
+    const { topicId, revision, plannedShards, isDeleting } = first.sharding;
+    if (!isDeleting)
+      return { ...noPlan, topicId, revision, plannedShards, config: { ...defaultConfig, ...first.config } };
+    // The mark has the epoch in which the deletion began. A restore since then may have brought shards of a later topic.
+    if (topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
+    return { ...noPlan, deletedTopicIds: topicIdsOf(first) };
   }
 
   /**
@@ -50,7 +70,8 @@ export class ShardSync {
    * topic was being deleted.
    *
    * A restore breaks that order, because each partition goes back to another moment. So a restored shard that has records is
-   * never replaced: the topic that plans a shard of its name takes it in.
+   * never replaced: the topic that plans a shard of its name takes it in. It goes only with its own topic, or with one whose deletion
+   * began after the restore.
    */
   async sync(name: string, context: CallContext): Promise<void> {
     if (shardIndexOf(name) === 0) {
@@ -96,7 +117,7 @@ export class ShardSync {
     if (shard === undefined) {
       if (shardIndexOf(name) >= plannedShards) return false;
       await this.#streams.createShard(name, config, () => sharding);
-    } else if (shard.sharding?.topicId !== topicId && !(plannedShards > 0 && hasRestoredRecords(shard))) {
+    } else if (shard.sharding?.topicId !== topicId && !isSpared(shard, plan)) {
       await this.#streams.remove(name, { type: 'delete-shard', streamId: shard.id });
     } else {
       const expectedRevision = shard.sharding?.revision ?? 0;

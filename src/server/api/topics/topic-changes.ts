@@ -81,7 +81,8 @@ export class TopicChanges {
         await this.#parts.streams.remove(name, { type: 'delete-stream', streamId: first.id, expectedEpoch });
         return undefined;
       }
-      return first.sharding.isDeleting ? first : this.#write(first, { isDeleting: true });
+      // The epoch lets `ShardSync.plan` tell whether a restore has come after the mark.
+      return first.sharding.isDeleting ? first : this.#write(first, { isDeleting: true, topicId: first.epoch });
     });
     if (marked !== undefined) await this.#finishDeletion(marked, context);
     return {};

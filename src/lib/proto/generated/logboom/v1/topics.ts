@@ -204,13 +204,19 @@ export interface GetShardPlanRequest {
   readonly name: string;
 }
 
-/** All zero when the topic is missing, is being deleted, or never had more than one shard. */
+/** The first four fields are zero when the topic is missing, is being deleted, or never had more than one shard. */
 export interface GetShardPlanResponse {
   /** Tells this topic from an earlier one of the same name. */
   readonly topicId: number;
   readonly revision: number;
   readonly plannedShards: number;
-  readonly config: StreamConfig | undefined;
+  readonly config:
+    | StreamConfig
+    | undefined;
+  /** Without planned shards: a shard with records from a restore stays, unless it has one of `deleted_topic_ids`. */
+  readonly sparesRestoredShards: boolean;
+  /** The ids that a topic has had, if its deletion began before a restore. */
+  readonly deletedTopicIds: readonly number[];
 }
 
 export interface SyncShardRequest {
@@ -2297,7 +2303,14 @@ export const GetShardPlanRequest: MessageFns<GetShardPlanRequest> = {
 };
 
 function createBaseGetShardPlanResponse(): GetShardPlanResponse {
-  return { topicId: 0, revision: 0, plannedShards: 0, config: undefined };
+  return {
+    topicId: 0,
+    revision: 0,
+    plannedShards: 0,
+    config: undefined,
+    sparesRestoredShards: false,
+    deletedTopicIds: [],
+  };
 }
 
 export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
@@ -2313,6 +2326,16 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
     }
     if (message.config !== undefined) {
       StreamConfig.encode(message.config, writer.uint32(34).fork()).join();
+    }
+    if (message.sparesRestoredShards !== false) {
+      writer.uint32(40).bool(message.sparesRestoredShards);
+    }
+    if (message.deletedTopicIds.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.deletedTopicIds) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -2362,6 +2385,32 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
             message.config = StreamConfig.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.sparesRestoredShards = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.deletedTopicIds.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.deletedTopicIds.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2385,6 +2434,8 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
     message.config = (object.config !== undefined && object.config !== null)
       ? StreamConfig.fromPartial(object.config)
       : undefined;
+    message.sparesRestoredShards = object.sparesRestoredShards ?? false;
+    message.deletedTopicIds = object.deletedTopicIds?.map((e) => e) || [];
     return message;
   },
 };
