@@ -93,9 +93,6 @@ test('all answers have the same epoch, which a restart keeps and a topic of the 
   expect(await endOf(client, epoch, epoch)).toMatchObject({ leaderEpoch: epoch, endOffset: 2 });
   for (const currentLeaderEpoch of [-1, 0, epoch])
     expect(await fetchAt(client, 0, { currentLeaderEpoch })).toMatchObject({ errorCode: 0 });
-  expect(await fetchAt(client, 0, { currentLeaderEpoch: epoch + 1 })).toMatchObject({
-    errorCode: ErrorCode.unknownLeaderEpoch,
-  });
   await commit(client, { groupId: 'beyond' }, [['web', 0, 3]]);
   expect(await committedIn(client, 'beyond')).toMatchObject({ committedOffset: 3, committedLeaderEpoch: -1 });
 
@@ -105,10 +102,28 @@ test('all answers have the same epoch, which a restart keeps and a topic of the 
   expect(await endOf(client, epoch)).toMatchObject({ leaderEpoch: epoch, endOffset: 0 });
 });
 
+test('a client goes on whose epoch is from before a reset of times, or whose offset is from a Kafka cluster', async () => {
+  const { node, append, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  await append('web', ['a', 'b']);
+  const client = await connect();
+  const epoch = await epochOf(client);
+  const ahead = epoch + 3600;
+  const fetched = await fetchAt(client, 1, { currentLeaderEpoch: ahead, lastFetchedEpoch: ahead });
+  expect(fetched).toMatchObject({ errorCode: 0, highWatermark: 2 });
+  expect(await endOf(client, ahead, ahead)).toMatchObject({ errorCode: 0, leaderEpoch: epoch, endOffset: 2 });
+  for (const committedLeaderEpoch of [ahead, 7]) {
+    const groupId = `from ${committedLeaderEpoch}`;
+    const topics = [{ name: 'web', partitions: [{ committedOffset: 1, committedLeaderEpoch }] }];
+    await client.call(offsetCommit, { groupId, topics });
+    expect(await committedIn(client, groupId)).toMatchObject({ committedOffset: 1, committedLeaderEpoch: epoch });
+  }
+});
+
 test('epochs ascend although a restore has no time, or a clock went back', () => {
   const times = [Date.UTC(2020, 0, 1, 0, 1), 0, Date.UTC(2020, 0, 1), Date.UTC(2020, 0, 1, 1)];
   const epochs = leaderEpochsOf(times.map((beganUnixMs, index) => ({ epoch: index, beganUnixMs, endSeq: 10 * index })));
   expect(epochs.map(({ leaderEpoch }) => leaderEpoch)).toEqual([60, 61, 62, 3600]);
   const ends = [-1, 59, 61, 100, 3600, 3601].map((epoch) => endOfEpoch(epochs, epoch)?.endOffset);
-  expect(ends).toEqual([undefined, 0, 10, 20, 30, undefined]);
+  expect(ends).toEqual([undefined, 0, 10, 20, 30, 30]);
 });

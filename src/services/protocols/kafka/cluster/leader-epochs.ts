@@ -18,6 +18,8 @@ export const noEpoch = -1;
 
 /** Epochs have 31 bits, which last until 2088. */
 const epochClock = { fromUnixMs: Date.UTC(2020, 0), secondsMax: 2 ** 31 - 100 };
+/** More than a partition of Kafka sees, and fewer than the seconds of any clock that is set. */
+const electionsMax = 10_000_000;
 
 /** Ascending, and above 0. Empty if a node of an earlier release has answered. */
 export function leaderEpochsOf(epochs: readonly StreamEpoch[]): LeaderEpoch[] {
@@ -34,19 +36,25 @@ export const currentEpoch = (epochs: readonly LeaderEpoch[]): number => epochs.a
 /** Some clients leave an epoch that they do not know at 0. */
 export const isEpoch = (leaderEpoch: number): boolean => leaderEpoch > 0;
 
-/** @throws Refusal, on which the client asks for metadata and checks its position */
+/** Offsets that are copied from a Kafka cluster come with its epochs, which count elections and say nothing about a shard. */
+export const isOwnEpoch = (leaderEpoch: number): boolean => leaderEpoch > electionsMax;
+
+/**
+ * A later epoch passes. `stream reset-time` lowers the epoch of a shard that was created under a fast clock, and a client that
+ * knows the higher one would send it for ever.
+ *
+ * @throws Refusal, on which the client asks for metadata and checks its position
+ */
 export function requireCurrentEpoch(epochs: readonly LeaderEpoch[], ofClient: number): void {
-  const current = currentEpoch(epochs);
-  if (!isEpoch(ofClient) || !isEpoch(current) || ofClient === current) return;
-  throw new Refusal(ofClient < current ? ErrorCode.fencedLeaderEpoch : ErrorCode.unknownLeaderEpoch);
+  if (isEpoch(ofClient) && ofClient < currentEpoch(epochs)) throw new Refusal(ErrorCode.fencedLeaderEpoch);
 }
 
 /**
- * Where the shard's records cease to be those that a client has read in its epoch. An epoch that a restore has undone counts as
- * the one before it, and nothing is left of an earlier topic of the same name. Undefined if the client has no epoch, or a later one.
+ * Where the shard's records cease to be those that a client has read in its epoch. An epoch that the shard does not have counts as
+ * the one before it, and nothing is left of an earlier topic of the same name. Undefined if the client has no epoch.
  */
 export function endOfEpoch(epochs: readonly LeaderEpoch[], ofClient: number): LeaderEpoch | undefined {
-  if (!isEpoch(ofClient) || ofClient > currentEpoch(epochs)) return undefined;
+  if (!isEpoch(ofClient)) return undefined;
   return epochs.findLast(({ leaderEpoch }) => leaderEpoch <= ofClient) ?? { leaderEpoch: ofClient, endOffset: 0 };
 }
 

@@ -8,7 +8,7 @@ import { topicShardsMax } from '../../../../lib/base/shards.js';
 import type { ExternalCommit } from '../../../groups/external-groups.js';
 import { commitsMax, groupLimits } from '../../../groups/table/limits.js';
 import type { CommitResult, GroupCheckpoint } from '../../../../lib/proto/generated/logboom/v1/groups.js';
-import { currentEpoch, isEpoch, noEpoch, truncationOf } from '../cluster/leader-epochs.js';
+import { currentEpoch, isOwnEpoch, noEpoch, truncationOf } from '../cluster/leader-epochs.js';
 import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
@@ -145,7 +145,7 @@ async function resolveOffsets(
 ): Promise<void> {
   const open = all.filter(
     ({ code, checkpoint, leaderEpoch }) =>
-      code === undefined && (checkpoint.nextSeq === earliest || isEpoch(leaderEpoch)),
+      code === undefined && (checkpoint.nextSeq === earliest || isOwnEpoch(leaderEpoch)),
   );
   if (open.length === 0) return;
   await inParallel(open, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (each) => {

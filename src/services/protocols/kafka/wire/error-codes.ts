@@ -55,7 +55,6 @@ export const ErrorCode = {
   groupIdNotFound: 69,
   fetchSessionIdNotFound: 70,
   fencedLeaderEpoch: 74,
-  unknownLeaderEpoch: 75,
   unsupportedCompressionType: 76,
   offsetNotAvailable: 78,
   memberIdRequired: 79,
