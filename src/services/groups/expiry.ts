@@ -6,8 +6,7 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Coordination } from './coordination.js';
 import type { Coordinator } from './members/coordinator.js';
-import type { Draft, GroupTable } from './table/draft.js';
-import type { StoredGroup } from './table/group-entries.js';
+import type { Draft, GroupsState, GroupTable } from './table/draft.js';
 
 export interface ExpiryParts {
   readonly environment: Environment;
@@ -31,7 +30,7 @@ type Step = 'remove' | 'expire' | 'renew';
 
 /** The stored time of use runs ahead by this part of the expiry, so that a group in use is seldom written. */
 const aheadPart = 0.1;
-/** After an outage or a restore, stored times are old although the consumers are about to come back. */
+/** A new coordinator knows no members, and after an outage stored times are old, although the consumers are about to come back. */
 const returnMs = 10 * 60_000;
 /** They are planned in one turn of the thread that runs consensus. */
 const changesAtOnce = 500;
@@ -46,7 +45,7 @@ export class Expiry {
 
   /** A commit that repeats the checkpoint stores nothing, and a member may come and go between two sweeps. */
   noteUse(group: string): void {
-    const term = this.#expires() ? this.#currentTerm() : undefined;
+    const term = this.#currentTerm();
     term?.usedMs.set(group, this.#parts.environment.clock.monotonicMs());
     term?.usedLately.add(group);
   }
@@ -57,15 +56,16 @@ export class Expiry {
     const term = this.#currentTerm();
     if (term === undefined) return;
     const { coordinator, usedMs, usedLately } = term;
-    const { entries } = await table.readApplied();
+    const state = await table.readApplied();
+    const { entries } = state;
     for (const name of usedMs.keys()) {
-      if (entries.hasGroup(name)) continue;
+      if (entries.hasGroup(name) || coordination.hasMembers(name)) continue;
       usedMs.delete(name);
       usedLately.delete(name);
     }
     const names = entries.groupNames();
     if (this.#expires()) for (const name of names) if (coordination.hasMembers(name)) this.noteUse(name);
-    const due = names.filter((name) => this.#stepOf(term, name, entries.group(name)) !== undefined);
+    const due = names.filter((name) => this.#stepOf(term, name, state) !== undefined);
     const { signal } = coordinator;
     while (due.length > 0) {
       const some = due.splice(0, changesAtOnce);
@@ -81,19 +81,25 @@ export class Expiry {
 
   /** Judges anew, because the group may have been used meanwhile. A group that is too large for one change goes in several sweeps. */
   #plan(term: Term, draft: Draft): Step | undefined {
-    const step = draft.state.entries.hasGroup(draft.name) ? this.#stepOf(term, draft.name, draft.stored) : undefined;
-    if (step === 'renew') draft.set('used', 'until', draft.nowUnixMs + Math.ceil(aheadPart * this.#parts.expiryMs));
+    const step = draft.state.entries.hasGroup(draft.name) ? this.#stepOf(term, draft.name, draft.state) : undefined;
+    const timeMs = draft.nowUnixMs + Math.ceil(aheadPart * this.#parts.expiryMs);
+    if (step === 'renew') draft.set('used', 'until', { timeMs, tableEpoch: draft.state.epoch });
     else if (step !== undefined && !draft.removeGroup()) return undefined;
     return step;
   }
 
-  #stepOf({ beganMs, usedMs, usedLately }: Term, name: string, stored: StoredGroup): Step | undefined {
+  #stepOf({ beganMs, usedMs, usedLately }: Term, name: string, state: GroupsState): Step | undefined {
     const { coordination, environment, expiryMs } = this.#parts;
-    if (stored.checkpoint.size === 0 && stored.hold.size === 0)
-      return coordination.hasMembers(name) ? undefined : 'remove';
-    if (!this.#expires()) return undefined;
+    const stored = state.entries.group(name);
     const [nowMs, nowUnixMs] = [environment.clock.monotonicMs(), environment.clock.wallMs()];
-    const untilUnixMs = stored.used.get('until');
+    if (stored.checkpoint.size === 0 && stored.hold.size === 0) {
+      // A member that waits for a topic has no lease to be adopted by. Without its subscription it could skip the first records.
+      const mayReturn = stored.subscribed.size > 0 && !usedMs.has(name) && nowMs - beganMs <= returnMs;
+      return mayReturn || coordination.hasMembers(name) ? undefined : 'remove';
+    }
+    if (!this.#expires()) return undefined;
+    const used = stored.used.get('until');
+    const untilUnixMs = used?.tableEpoch === state.epoch ? used.timeMs : undefined;
     // A time so far ahead is that of a wrong clock, or of a much longer setting.
     if (untilUnixMs === undefined || untilUnixMs > nowUnixMs + expiryMs) return 'renew';
     if (nowUnixMs <= untilUnixMs) {

@@ -42,6 +42,7 @@ class Rig {
   readonly withMembers = new Set<string>();
   readonly expiry: Expiry;
   level = 3;
+  epoch = 1;
   wallMs = 0;
   changes = 0;
   #monotonicMs = 0;
@@ -53,7 +54,7 @@ class Rig {
     this.expiry = new Expiry({
       environment: { clock, logger: { info: () => {} } } as unknown as Environment,
       coordination: this.#coordination as unknown as Coordination,
-      table: { readApplied: () => Promise.resolve({ entries: this.entries }) } as GroupTable,
+      table: { readApplied: () => Promise.resolve({ epoch: this.epoch, entries: this.entries }) } as GroupTable,
       featureLevel: () => this.level,
       expiryMs,
     });
@@ -62,7 +63,7 @@ class Rig {
 
   failOver(): void {
     const change = <Result>(name: string, _signal: unknown, plan: (draft: Draft) => Result): Promise<Result> => {
-      const draft = new Draft({ epoch: 1, revision: 0, entries: this.entries }, name, this.wallMs, 2 ** 20);
+      const draft = new Draft({ epoch: this.epoch, revision: 0, entries: this.entries }, name, this.wallMs, 2 ** 20);
       const result = plan(draft);
       for (const [key, value] of draft.edits) {
         if (value === undefined) this.entries.delete(key);
@@ -120,6 +121,25 @@ test('consumers have time to return after an outage, and a clock that jumps expi
   expect(await rig.pass(1)).toEqual(['returns']);
   rig.wallMs += 100 * hourMs;
   expect(await rig.pass(1)).toEqual(['returns']);
+});
+
+test('the age of a snapshot does not count against the groups that are restored from it', async () => {
+  const rig = new Rig(10 * hourMs, ['nightly']);
+  await rig.pass(1);
+  rig.wallMs += 100 * hourMs;
+  rig.epoch += 1;
+  rig.failOver();
+  expect(await rig.pass(10)).toEqual(['nightly']);
+  expect(await rig.pass(1.1)).toEqual([]);
+});
+
+test('a new coordinator keeps the subscription of a member that waits for its topic', async () => {
+  const rig = new Rig(0, []);
+  for (const group of ['returns', 'leaves', 'gone']) rig.entries.set(keyOf('subscribed', 'missing', group), 0);
+  rig.expiry.noteUse('leaves');
+  expect(await rig.pass(0.1)).toEqual(['returns', 'gone']);
+  rig.withMembers.add('returns');
+  expect(await rig.pass(0.1)).toEqual(['returns']);
 });
 
 test('below feature level 3 nothing is written that an earlier release could not read', async () => {

@@ -28,6 +28,13 @@ export interface Lease extends Generation {
   readonly timeoutMs: number;
 }
 
+export interface LastUse {
+  /** The group has not been used after this Unix time. */
+  readonly timeMs: number;
+  /** The time counts only in this epoch of `@groups`, because a restore loses the uses since its snapshot. */
+  readonly tableEpoch: number;
+}
+
 /** The value of each kind of entry. */
 export interface Values {
   /** By stream. */
@@ -44,8 +51,8 @@ export interface Values {
   readonly export: object;
   /** By stream. */
   readonly progress: object;
-  /** Under `until`, where groups expire: a Unix time in ms after which the group has not been used. */
-  readonly used: number;
+  /** Under `until`, where groups expire. */
+  readonly used: LastUse;
 }
 
 export type Kind = keyof Values;
