@@ -95,7 +95,7 @@ export const methodTable: MethodTable = {
   },
   UpdateStream: {
     requires: onStream('admin'),
-    route: routes.streamLeader({ isIdempotent: false }),
+    route: routes.checkingDeletion(routes.streamLeader({ isIdempotent: false })),
     handle: ({ streams }, request, context) => streams.updateStream(request, context),
   },
   DeleteStream: {

@@ -1,5 +1,6 @@
 /** Which node carries out a unary method. */
 import { withAnySignal } from '../../lib/async/abort.js';
+import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
@@ -56,6 +57,16 @@ export const checkingTime =
   (services, name, local, request) =>
   async (bytes, context) => {
     requireTimeSetting('config' in request ? request.config : request, services.featureLevel());
+    return route(services, name, local, request)(bytes, context);
+  };
+
+/** The same for a deletion of records, which a leader of an earlier release would pass over, and report as done. */
+export const checkingDeletion =
+  <Request extends { readonly deleteBeforeSeq?: number | undefined }>(route: Route<Request>): Route<Request> =>
+  (services, name, local, request) =>
+  async (bytes, context) => {
+    if (request.deleteBeforeSeq !== undefined)
+      requireFeatureLevel('a deletion of records', thirdFeatureLevel, services.featureLevel());
     return route(services, name, local, request)(bytes, context);
   };
 

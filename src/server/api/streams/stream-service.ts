@@ -1,6 +1,6 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
@@ -197,10 +197,7 @@ export class StreamMethods {
 
   /** Undefined if no whole batch is before `seq`. */
   async #cutAt(name: string, seq: number, signal: AbortSignal): Promise<StreamsCommand | undefined> {
-    const { featureLevel, router } = this.#parts;
-    // A leader of an earlier release would pass over the field.
-    requireFeatureLevel('a deletion of records', thirdFeatureLevel, featureLevel());
-    const replica = router.replicaOfStream(name);
+    const replica = this.#parts.router.replicaOfStream(name);
     await replica.awaitLinearizable(signal);
     const stream = requireStream(replica.machine, name);
     if (seq > stream.nextSeq) {
