@@ -21,6 +21,18 @@ export const jsonPath = (operator: string, json: Node, keys: readonly Node[]): N
     ? undefined
     : macro(operator, json, call('list_value', ...keys));
 
+/** The query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */
+export function pairsOf(json: Node, asText: boolean): Node {
+  const values = call(asText ? 'json_extract_string' : 'json_extract', json, string('$.*'));
+  return {
+    type: 'SELECT_NODE',
+    cte_map: { map: [] },
+    select_list: [macro('json_object_keys', json), values].map((list) => call('unnest', list)),
+    from_table: { type: 'EMPTY' },
+    aggregate_handling: 'STANDARD_HANDLING',
+  };
+}
+
 /** The paths and the JSON texts of the scalars in nested objects, by turns. */
 function leavesOf(value: unknown, keys: readonly string[]): string[] | undefined {
   if (typeof value !== 'object' || value === null) {

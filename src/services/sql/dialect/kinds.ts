@@ -130,7 +130,7 @@ const results = new Map(
       'now date_trunc date_bin timezone to_timestamp make_timestamp current_timestamp localtimestamp',
       'timestamp',
     ),
-    ...each<Result>('to_date make_date current_date date', 'date'),
+    ...each<Result>('to_date make_date current_date date written:date', 'date'),
     ...each<Result>('age to_years to_months to_days to_hours to_minutes to_seconds', 'interval'),
     ...each<Result>('~~ !~~ ~~* !~~* regexp_matches starts_with bool_and bool_or every', 'boolean'),
   }),

@@ -8,6 +8,7 @@ import { isQuery } from '../syntax/guard.js';
 import { folded, type Node } from '../syntax/tree.js';
 import { isSetFunction, translateCallAsList } from './calls.js';
 import { requireOrdered, setOfMatches, translateExpression } from './expressions.js';
+import { pairsOf } from './json.js';
 import {
   commonKind,
   elementOf,
@@ -186,6 +187,19 @@ export class Translator {
     const [given, ordinal = 'ordinality'] = node.column_name_alias ?? [];
     if (name === 'pg_get_keywords') {
       return [{ ...node, alias, function: call('duckdb_keywords'), column_name_alias: ['word', 'catdesc'] }, []];
+    }
+    const [json, ...others] = operandsOf(written);
+    const isOfPairs = /^json(b_each|b?_each_text)$/.test(name) && node.with_ordinality !== 'WITH_ORDINALITY';
+    if (isOfPairs && json !== undefined && others.length === 0) {
+      const asText = name.endsWith('_text');
+      const [key = 'key', value = 'value'] = node.column_name_alias ?? [];
+      return [
+        { type: 'SUBQUERY', alias, subquery: { node: pairsOf(json, asText) }, column_name_alias: [key, value] },
+        [
+          { name: key, kind: 'text' },
+          { name: value, kind: asText ? 'text' : 'json' },
+        ],
+      ];
     }
     if (name === `${writtenMark}regexp_matches`) throw setOfMatches();
     const isOfDuckdb = name === 'repeat' || !(isKnownFunction(name) || functions.has(name));

@@ -63,7 +63,10 @@ function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[
     // JDBC spells LIKE so, and only the keyword can have an ESCAPE.
     if (length > 2) return [length + 1, word(`${name === '~~' ? 'like' : name} `)];
   }
-  if (isKey(token, ...madeByParser) && isKey(next, '(')) return [1, word(`"${writtenMark}${token.value}"`, token.lead)];
+  // The parser makes a cast of `date(x)`, whose column would have the name of x.
+  const isDate = isKey(token, 'date') && !isKey(before, 'as', 'with', 'recursive', ')');
+  if ((isDate || isKey(token, ...madeByParser)) && isKey(next, '('))
+    return [1, word(`"${writtenMark}${token.value}"`, token.lead)];
   const isType = isKey(before, '::') || (isKey(before, 'as') && isKey(next, ')', '['));
   if (!isType || isKey(next, '(', 'varying')) return [1, token];
   if (isKey(token, 'float')) return [1, word('float8', token.lead)];

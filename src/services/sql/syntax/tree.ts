@@ -17,6 +17,7 @@ export interface Node {
   readonly where_clause?: Node | null;
   readonly sample?: unknown;
   readonly select_list?: readonly Node[];
+  readonly aggregate_handling?: string;
   readonly modifiers?: readonly Node[];
   readonly orders?: readonly Node[];
   readonly null_order?: string;
