@@ -1,5 +1,6 @@
 /** A session's way to the SQL engine: with its token, and with PostgreSQL's dialect and catalog. */
 import { isKey, tokenize } from '../../sql/catalog/tokens.js';
+import { needsTranslation } from '../../sql/dialect/translate.js';
 import { postgresType } from '../../sql/postgres/types.js';
 import { Rows } from './rows.js';
 import type { Token } from '../../sql/catalog/tokens.js';
@@ -14,8 +15,9 @@ export const parameterCountOf = (tokens: readonly Token[]): number =>
  * The OIDs of the parameters for which the engine finds no type, or another one, by their numbers. DuckDB has no `oid`, and asyncpg
  * can send no array of other integers until it has asked the catalog with one of these. In DuckDB's dialect, `ANY($n)` has no type.
  */
-export function writtenTypesOf(sql: string, isOfDuckdb: boolean): Map<number, number> {
+export function writtenTypesOf(sql: string, dialect: string | undefined): Map<number, number> {
   const tokens = tokenize(sql);
+  const isOfDuckdb = !needsTranslation(tokens, dialect);
   const typeAt = (at: number): number | undefined => {
     const cast = tokens.slice(at + 1, at + 7).map(({ value }) => value);
     if (/^::(pg_catalog\.)?oid\[\]/.test(cast.join(''))) return postgresType('oid', true).oid;

@@ -185,7 +185,7 @@ export class Session {
     statement.fields = await this.#executor.describe({ command, rows: undefined }, signal);
     if (command.type !== 'query' && command.type !== 'declare') return;
     this.#executor.requireTurn();
-    const written = writtenTypesOf(command.sql, this.#transaction.settings.get('dialect') === 'duckdb');
+    const written = writtenTypesOf(command.sql, this.#transaction.settings.get('dialect'));
     const oids = statement.oids.map((oid, index) => oid || (written.get(index + 1) ?? 0));
     const nulls = oids.map((oid, index) => decodeParameter(oid, null, false, index + 1));
     const description = await this.#queries.describe(command.sql, nulls, signal);

@@ -62,10 +62,10 @@ const definitions: Readonly<Record<string, Definition>> = {
   default_transaction_isolation: isolation,
   default_transaction_read_only: { initial: 'on', accept: () => 'on' },
   dialect: {
-    initial: 'postgres',
+    initial: 'auto',
     accept(value, name) {
-      if (/^(postgres|duckdb)$/i.test(value)) return value.toLowerCase();
-      throw invalid(name, value, 'write postgres or duckdb');
+      if (/^(auto|postgres|duckdb)$/i.test(value)) return value.toLowerCase();
+      throw invalid(name, value, 'write auto, postgres or duckdb');
     },
   },
   extra_float_digits: kept('1'),

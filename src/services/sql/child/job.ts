@@ -79,7 +79,7 @@ class Run {
   async plan(): Promise<void> {
     const [database, parameters, session] = [this.#database, this.#parameters, this.#session];
     const tokens = session === undefined ? [] : tokenize(this.text);
-    const isOfPostgres = session !== undefined && needsTranslation(tokens, session);
+    const isOfPostgres = session !== undefined && needsTranslation(tokens, session.settings.get('dialect'));
     if (isOfPostgres) this.text = respelled(tokens);
     this.#root = await database.parse(this.text);
     const isList = isShowTables(this.#root);

@@ -101,7 +101,8 @@ const datePart: Rule = (part, time) => {
 
 const format: Rule = (template, _, [, ...values]) => {
   const text = knownText(template) ?? '';
-  if (!text.includes('%')) return undefined;
+  // With braces and a lone percent sign it is DuckDB's, as in `{:.1f}%`.
+  if (!text.includes('%') || /^[^%]*\}\s*%(?![\w%*-])[^%]*$/.test(text)) return undefined;
   const pieces = text.split(/(%[^]?)/).map((piece) => {
     if (!piece.startsWith('%') || piece === '%%') return string(piece.replace('%%', '%'));
     const value = values.shift();

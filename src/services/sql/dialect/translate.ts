@@ -4,14 +4,16 @@ import { bareFunctions, catalogFunctions } from '../catalog/functions.js';
 import { catalogSchema, relationQuery, tablesQuery, tablesRelation } from '../catalog/relations.js';
 import { isKey, nameOf, type Token } from '../catalog/tokens.js';
 import { nodesOf, type Node } from '../syntax/tree.js';
+import { isWrittenForDuckdb } from './detection.js';
 import { macroBodyOf, macroParameters } from './macros.js';
 import { macroPrefix, operandsOf } from './nodes.js';
 import { Translator } from './queries.js';
 import type { Parameter, SessionFacts, TableName } from '../common/sql.js';
 
 /** Tools ask the catalog in PostgreSQL's dialect, whichever their user has chosen. */
-export const needsTranslation = (tokens: readonly Token[], { settings }: SessionFacts): boolean =>
-  settings.get('dialect') !== 'duckdb' ||
+export const needsTranslation = (tokens: readonly Token[], dialect: string | undefined): boolean =>
+  dialect === 'postgres' ||
+  (dialect === 'auto' && !isWrittenForDuckdb(tokens)) ||
   tokens.some((token, at) => {
     const name = nameOf(token) ?? '';
     if (isKey(tokens[at - 1], '::')) return /^reg(class|type|proc|namespace)$/.test(name);

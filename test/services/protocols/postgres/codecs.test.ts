@@ -14,7 +14,6 @@ import { rounds } from '../../../support/rounds.js';
 import { bind, execute, int32, parse, sized, startup } from './support/client.js';
 
 const runs = { numRuns: rounds(1000, 200_000) };
-const session = { id: 7, user: "o'neil", version: 'v', settings: new Map([['dialect', 'duckdb']]) };
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
 const text = fc.string({ unit: 'grapheme' }).filter((value) => !value.includes('\0'));
 
@@ -133,7 +132,7 @@ test('a query of too many tokens is refused', () => {
 
 test('in the dialect of DuckDB, a query that does not use the catalog stays as it is', () => {
   const sql = `SELECT t.version, 'pg_class', x::text AS current_user FROM public.pg_class t -- version()\nWHERE line LIKE 'a\\_' COLLATE nocase`;
-  expect(needsTranslation(tokenize(sql), session)).toBe(false);
+  expect(needsTranslation(tokenize(sql), 'duckdb')).toBe(false);
   expect(respelled(tokenize(sql))).toBe(sql);
 });
 

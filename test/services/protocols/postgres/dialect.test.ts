@@ -36,6 +36,7 @@ test("DuckDB's dialect is that of the other interfaces, and of a session that as
   const answer = await ask(node, sql, { authorization: `Bearer ${tokens.reader.token}` });
   expect(JSON.parse(answer.text)).toEqual({ half: 3.5, plain: true, 'count_star()': 3 });
   expect((await client.query(sql)).slice(0, 2)).toEqual(['columns half:23 plain:16 count:20', 'row 3|f|3']);
+  await client.rows('SET dialect = postgres');
   const own = `FROM web SELECT max(COLUMNS('^seq')), '{"a":[5]}' ->> '$.a[0]', list_transform([1], lambda x: x + 1), {k: 1}.k
     WHERE regexp_matches(line, 'GET') AND time > now() - INTERVAL 1 HOUR GROUP BY ALL`;
   expect(await client.rows(own)).toEqual(['1|5|{2}|1']);
@@ -43,6 +44,50 @@ test("DuckDB's dialect is that of the other interfaces, and of a session that as
   await client.rows('SET dialect = duckdb');
   expect((await client.query(sql)).slice(0, 2)).toEqual(['columns half:701 plain:16 count_star():20', 'row 3.5|t|3']);
   expect(await client.rows("SELECT relname FROM pg_class WHERE relname LIKE 'web\\_%'")).toEqual(['web_api']);
+});
+
+test('a statement that only DuckDB takes keeps its answer and the names of its columns', async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  const statements = [
+    "SELECT count_if(line LIKE '%404') / count(*) FROM web",
+    'SELECT count(*) / 2 FROM web WHERE time > now() - INTERVAL 1 HOUR',
+    "SELECT try(line->>'status'), count(*) FROM web GROUP BY 1",
+    `SELECT (line->>'ms')::int FROM (SELECT '{"ms": 12.7}' line)`,
+    'FROM web SELECT nullif(seq, 1) ORDER BY 1 DESC',
+    'SELECT shard, count(*) FROM web GROUP BY ALL',
+    'SELECT seq / 2 FROM web QUALIFY row_number() OVER (ORDER BY seq) = 2',
+    "SELECT regexp_split_to_array(line, ' ')[-1] FROM web ORDER BY seq",
+    "SELECT regexp_matches(line, 'GET'), regexp_extract(line, '\\d+'), substr(line, -3) FROM web ORDER BY seq",
+    "SELECT count(*) FROM web WHERE regexp_matches(line, '\\bGET\\b')",
+    "SELECT date_part(['year', 'month'], DATE '2024-03-01'), 7 // 2, 7 / 2",
+    "SELECT format('{:.1f}%', 2.5) AS share",
+  ];
+  const answers = [];
+  for (const sql of statements) answers.push(await client.query(sql));
+  await client.rows('SET dialect = duckdb');
+  for (const [index, sql] of statements.entries()) {
+    expect.soft(answers[index]?.[0], sql).toMatch(/^columns /);
+    expect.soft(answers[index], sql).toEqual(await client.query(sql));
+  }
+  await client.rows('RESET dialect');
+  expect(await client.rows("SELECT to_char(DATE '2024-03-01', 'YYYY'), try(7 / 2)")).toEqual(['2024|3']);
+  expect(await client.rows(`SELECT line->>'k' LIKE 'a\\_b' FROM (SELECT '{"k": "a_b"}' line)`)).toEqual(['t']);
+  await client.rows('SET dialect = postgres');
+  expect(await client.rows('SELECT try(7 / 2)')).toEqual(['3']);
+});
+
+test('the catalog tells nothing of a topic that the token may not read', async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  const rows = [...catalogColumns.keys()].map((name) => `SELECT t::text AS whole FROM ${name} t`).join(' UNION ALL ');
+  const sql = `SELECT bool_or(whole LIKE '%audit%'), bool_or(whole LIKE '%web-api%'), to_regclass('audit') FROM (${rows})`;
+  expect(await client.rows(sql)).toEqual(['f|t|NULL']);
+  for (const refused of [
+    'SELECT * FROM pg_class, pg_catalog.audit',
+    "SELECT format('%s', (SELECT min(line) FROM audit))",
+    'WITH pg_class AS (SELECT * FROM audit) SELECT * FROM pg_class',
+  ])
+    expect.soft(await client.query(refused), refused).toContain('ERROR 42501');
+  expect(await client.query("SELECT * FROM pg_class, pg_catalog.query('SELECT 1')")).toContain('ERROR 25006');
 });
 
 test('every relation of the catalog can be read, and no other name is taken for one', async () => {
