@@ -3,7 +3,7 @@ import { topicLabel } from '../../query/common/records.js';
 import type { Batch, Entry, Labels, SeqRange } from '../../query/common/records.js';
 import { detectedLevelLabel } from '../../query/pipeline/detected-level.js';
 import { BatchReader } from '../../query/records/batch-reader.js';
-import { exportPipelineOf, queryOf } from '../../query/scan/compiled.js';
+import { pipelineOf, queryOf } from '../../query/scan/compiled.js';
 import { exactPairsOf, pairsOf, StoredPairs, type Pairs } from './pairs.js';
 import type { RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
@@ -71,7 +71,7 @@ class RowMaker {
     const text = queryOfFilter(filter);
     const query = queryOf(text);
     this.reader = new BatchReader(topic);
-    this.#pipeline = exportPipelineOf(text);
+    this.#pipeline = pipelineOf(text);
     this.#changesLabels =
       query.type === 'log' && query.stages.some(({ type }) => ['drop', 'keep', 'label-format'].includes(type));
   }

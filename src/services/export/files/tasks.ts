@@ -5,7 +5,7 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { labelName, type SeqRange } from '../../query/common/records.js';
-import { exportPipelineOf } from '../../query/scan/compiled.js';
+import { pipelineOf } from '../../query/scan/compiled.js';
 import { packBatches, unpackBatches, type PackedBatches } from '../../query/scan/packing.js';
 import { queryOfFilter, rowsOf } from './from-batches.js';
 import type { Piece } from './index-entry.js';
@@ -49,7 +49,7 @@ function checkSpec({ format, compression, filter, fields }: FileSpec): void {
     }
     taken.add(name.toLowerCase());
   }
-  exportPipelineOf(queryOfFilter(filter));
+  pipelineOf(queryOfFilter(filter));
 }
 
 export const checkTask: Task<FileSpec, void> = { name: 'check-file-spec', run: checkSpec };

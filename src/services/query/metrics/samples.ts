@@ -6,7 +6,8 @@ import type { Entry, RecordView, SourceCount, TimeRange } from '../common/record
 import type { Steps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
-import { ImpliedNames } from '../pipeline/implied.js';
+import type { ImpliedNames } from '../pipeline/implied.js';
+import { impliedNamesOf } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { checkLength } from '../pipeline/plain-entry.js';
@@ -48,7 +49,7 @@ export class SampleCollector {
   readonly #table: SampleTable;
   readonly #countsBytes: boolean;
   readonly #mayFail: boolean;
-  readonly #implied: ImpliedNames;
+  readonly #implied: ImpliedNames | undefined;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
   /** Of the last record. The next one is nearly always in it too. */
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
@@ -72,7 +73,7 @@ export class SampleCollector {
     const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
     const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
     this.#mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
-    this.#implied = new ImpliedNames(text);
+    this.#implied = impliedNamesOf(text);
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
 
@@ -100,7 +101,7 @@ export class SampleCollector {
     const isOfSource = (name: string): boolean =>
       isNoAttribute(name) &&
       isNoAttribute(name.replace(/_extracted$/, '')) &&
-      this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined;
+      (this.#implied === undefined || this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined);
     return this.#grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
   }
 
@@ -110,7 +111,7 @@ export class SampleCollector {
     if (key === undefined || source.records === 0) return;
     const { labels } = source;
     const row = this.#rowBy({
-      label: (name) => labels.get(name) ?? this.#implied.ofSource(labels, name, () => false) ?? '',
+      label: (name) => labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '',
     });
     this.#table.add(row, key, this.#countsBytes ? source.bytes : source.records);
   }

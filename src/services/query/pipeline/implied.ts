@@ -1,7 +1,7 @@
 /**
  * Names that Loki stores and Logboom works out from what a record has: `service_name`, and Loki's names for the fields of OTLP.
  *
- * They exist only for a query that uses them, or in Loki mode, so that no other answer has more labels than were stored.
+ * They exist only in Loki mode. Any other query sees what was stored, so `{service_name=""}` finds the records without one.
  */
 import { isLokiMode, withoutMode } from '../common/loki-mode.js';
 import type { Labels, RecordView } from '../common/records.js';
@@ -50,27 +50,27 @@ export function namesIn(text: string): ReadonlySet<string> {
       return replacesLabels || token.value.includes('{{') ? (token.value.match(/\w+/g) ?? []) : [];
     }),
   );
-  if (isLokiMode(text)) names.add(serviceLabel);
   last = { text, names };
   return names;
 }
 
+/** Undefined outside Loki mode. */
+export function impliedNamesOf(text: string, selector: LogQuery['selector'] = []): ImpliedNames | undefined {
+  return isLokiMode(text) ? new ImpliedNames(namesIn(text), selector) : undefined;
+}
+
 /** Its methods are for names that the record does not store. */
 export class ImpliedNames {
-  readonly #isLokiMode: boolean;
   readonly #names: ReadonlySet<string>;
-  readonly #hasService: boolean;
   readonly #firm: ReadonlySet<string>;
   /** The attributes that may give a name, filled as names are asked for. */
   readonly #sources = new Map<string, readonly string[]>();
 
-  constructor(text: string, selector: LogQuery['selector'] = []) {
-    this.#isLokiMode = isLokiMode(text);
-    const extracted = [...namesIn(text)].filter((name) => name.endsWith(extractedSuffix));
+  constructor(used: ReadonlySet<string>, selector: LogQuery['selector']) {
+    const extracted = [...used].filter((name) => name.endsWith(extractedSuffix));
     const displaced = extracted.map((name) => name.slice(0, -extractedSuffix.length));
     this.#firm = new Set([...selector.map(({ name }) => name), ...displaced]);
-    this.#names = new Set([...namesIn(text), ...displaced]);
-    this.#hasService = this.#names.has(serviceLabel);
+    this.#names = new Set([...used, ...displaced]);
   }
 
   /**
@@ -83,23 +83,21 @@ export class ImpliedNames {
 
   /** '' when there is none. */
   of(record: RecordView, name: string): string {
-    if (name === serviceLabel) return this.#hasService ? serviceOfLast(record.labels) : '';
+    if (name === serviceLabel) return serviceOfLast(record.labels);
     const attributes = record.attributes();
     if (attributes.size === 0) return '';
-    const isUsed = this.#names.has(name);
-    if (!isUsed && !this.#isLokiMode) return '';
     for (const source of this.#sourcesOf(name)) {
       const value = attributes.get(source);
       if (value === undefined) continue;
       // A severity may be all that shows a record to be OTLP's.
-      return (isUsed && storedAs.has(name)) || isOtlp(attributes) ? value : '';
+      return (this.#names.has(name) && storedAs.has(name)) || isOtlp(attributes) ? value : '';
     }
     return '';
   }
 
   /** The value in all records with these labels; undefined when their attributes decide. */
   ofSource(labels: Labels, name: string, mayHaveAttribute: (name: string) => boolean): string | undefined {
-    if (name === serviceLabel) return this.#hasService ? serviceOfLast(labels) : '';
+    if (name === serviceLabel) return serviceOfLast(labels);
     return this.#sourcesOf(name).some(mayHaveAttribute) ? undefined : '';
   }
 
@@ -108,7 +106,7 @@ export class ImpliedNames {
       const value = labels.has(name) || attributes.has(name) ? '' : this.of(record, name);
       if (value !== '') to.set(name, value);
     };
-    if (this.#hasService) add(labels, serviceLabel);
+    add(labels, serviceLabel);
     const stored = record.attributes();
     if (stored.size === 0) return;
     for (const name of storedAs.keys()) add(attributes, name);

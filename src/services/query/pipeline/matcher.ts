@@ -2,7 +2,6 @@
 import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
-import { isDerived } from './implied.js';
 import { compileRegexp } from './regexp.js';
 import type { Known, Place, Verdict } from './stage.js';
 import { isErrorLabel } from './stage.js';
@@ -50,10 +49,10 @@ function wholeMatch(source: string, place: Place): (value: string) => boolean {
   };
 }
 
-/** What a record that it matches has stored. */
+/** What a record that it matches has stored, unless the name is implied. */
 export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
   const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
-  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name) && !isDerived(name);
+  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name);
   return isEquality && isStored ? [{ name, value }] : [];
 }
 

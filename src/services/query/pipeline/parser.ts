@@ -27,7 +27,7 @@ export function textStart({ bytes, start, end }: Line): number {
   return isMarked ? start + 3 : start;
 }
 
-export function parserStage(parser: Parser, input: View, implied: ImpliedNames): CompiledStage {
+export function parserStage(parser: Parser, input: View, implied: ImpliedNames | undefined): CompiledStage {
   const output = new ParserLayer(parser, input, implied);
   const maySet = (name: string): boolean => (isErrorLabel(name) ? parser.canFail : mayGive(parser, name));
   return {
@@ -50,11 +50,11 @@ function mayGive(parser: Parser, name: string): boolean {
 
 class ParserLayer extends Layer {
   readonly #parser: Parser;
-  readonly #implied: ImpliedNames;
+  readonly #implied: ImpliedNames | undefined;
   #isRead = false;
   #failure: Failure | undefined;
 
-  constructor(parser: Parser, input: View, implied: ImpliedNames) {
+  constructor(parser: Parser, input: View, implied: ImpliedNames | undefined) {
     super(input);
     this.#implied = implied;
     this.#parser = parser;
@@ -128,7 +128,7 @@ class ParserLayer extends Layer {
     const record = this.record();
     if (name === detectedLevelLabel || isErrorLabel(name)) return true;
     if (record.labels.has(name) || record.attributes().has(name)) return true;
-    return this.#implied.isFirm(name) && this.#implied.of(record, name) !== '';
+    return this.#implied?.isFirm(name) === true && this.#implied.of(record, name) !== '';
   }
 }
 

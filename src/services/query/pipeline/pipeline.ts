@@ -6,7 +6,8 @@ import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
 import { compileLabelFormat, compileLineFormat } from './format.js';
-import { ImpliedNames, scopeAttributeOf } from './implied.js';
+import type { ImpliedNames } from './implied.js';
+import { impliedNamesOf, isDerived, scopeAttributeOf } from './implied.js';
 import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
@@ -29,12 +30,7 @@ export { compileLabelFilter } from './label-filter.js';
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
 export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): QueryPipeline {
-  return new CompiledPipeline(query, log, new ImpliedNames(text, log.selector));
-}
-
-/** As `compilePipeline`, but no name is implied. */
-export function compileStoredPipeline(text: string, log: LogQuery): QueryPipeline {
-  return new CompiledPipeline(compilationOf(text), log, new ImpliedNames(''));
+  return new CompiledPipeline(query, log, impliedNamesOf(text, log.selector));
 }
 
 const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'pattern', 'unpack'];
@@ -43,13 +39,13 @@ class CompiledPipeline implements QueryPipeline {
   readonly requirements: Requirements;
   /** For each required field, what a record has in which OTLP's scope gives that field. */
   readonly #scoped: readonly { readonly name: string; readonly requirements: Requirements }[];
-  readonly #implied: ImpliedNames;
+  readonly #implied: ImpliedNames | undefined;
   readonly #hasParser: boolean;
   readonly #stored: StoredView;
   readonly #stages: CompiledStage[];
   readonly #entry: Entry;
 
-  constructor(query: Compilation, { selector, stages }: LogQuery, implied: ImpliedNames) {
+  constructor(query: Compilation, { selector, stages }: LogQuery, implied: ImpliedNames | undefined) {
     this.#implied = implied;
     this.#hasParser = stages.some((stage) => parserTypes.includes(stage.type));
     this.#stored = new StoredView(this.#implied);
@@ -61,13 +57,13 @@ class CompiledPipeline implements QueryPipeline {
       view = compiled.output ?? view;
     }
     this.#entry = new ViewEntry(view);
-    this.requirements = {
-      literals: before(this.#stages, (stage) => stage.changesLine).flatMap(({ literals = [] }) => literals),
-      fields: before(this.#stages, (stage) => stage.setsLabels).flatMap(({ equalities = [] }) => equalities),
-    };
-    const { literals, fields } = this.requirements;
+    const literals = before(this.#stages, (stage) => stage.changesLine).flatMap((stage) => stage.literals ?? []);
+    const fields = before(this.#stages, (stage) => stage.setsLabels)
+      .flatMap(({ equalities = [] }) => equalities)
+      .filter(({ name }) => implied === undefined || !isDerived(name));
+    this.requirements = { literals, fields };
     this.#scoped = fields.flatMap(({ name: plain, value }) => {
-      const name = plain === topicLabel ? undefined : scopeAttributeOf(plain);
+      const name = implied === undefined || plain === topicLabel ? undefined : scopeAttributeOf(plain);
       return name === undefined ? [] : [{ name, requirements: { literals, fields: [{ name, value }] } }];
     });
   }
@@ -84,6 +80,7 @@ class CompiledPipeline implements QueryPipeline {
       if (isErrorLabel(name)) return '';
       const stored = labels.get(name);
       if (stored !== undefined || name === detectedLevelLabel || mayHaveAttribute(name)) return stored;
+      if (this.#implied === undefined) return '';
       const implied = this.#implied.ofSource(labels, name, mayHaveAttribute);
       return implied !== '' && this.#hasParser && !this.#implied.isFirm(name) ? undefined : implied;
     };
@@ -109,7 +106,7 @@ function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolea
   return end < 0 ? stages : stages.slice(0, end);
 }
 
-function compileStage(stage: Stage, place: Place, input: View, implied: ImpliedNames): CompiledStage {
+function compileStage(stage: Stage, place: Place, input: View, implied: ImpliedNames | undefined): CompiledStage {
   const parsing = (parser: Parser): CompiledStage => parserStage(parser, input, implied);
   switch (stage.type) {
     case 'line-filter':

@@ -1,12 +1,11 @@
 /** The queries that this thread compiled last: one search sends it the same text with each task. */
 import { getHeapStatistics } from 'node:v8';
 import { invalidQuery } from '../common/errors.js';
-import { isLokiMode } from '../common/loki-mode.js';
 import type { QueryPipeline } from '../common/records.js';
 import type { LogQuery, MetricQuery, Query } from '../common/syntax.js';
 import { leavesOf } from '../logql/leaves.js';
 import { parseQuery } from '../logql/parse.js';
-import { compileLabelFilter, compilePipeline, compileStoredPipeline } from '../pipeline/pipeline.js';
+import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
 import { compilationOf } from '../pipeline/stage.js';
 
 const cachedMax = 32;
@@ -40,11 +39,6 @@ function logQueryOf(text: string): LogQuery {
 }
 
 export const pipelineOf: (text: string) => QueryPipeline = cached((text) => compilePipeline(text, logQueryOf(text)));
-
-/** An export outlives releases. With implied names, a filter of 0.2.0 such as `{service_name=""}` would silently pass no more records. */
-export const exportPipelineOf: (text: string) => QueryPipeline = cached((text) =>
-  (isLokiMode(text) ? compilePipeline : compileStoredPipeline)(text, logQueryOf(text)),
-);
 
 export function metricQueryOf(text: string): MetricQuery {
   const query = queryOf(text);

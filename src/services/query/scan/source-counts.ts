@@ -1,10 +1,10 @@
 /** Counts records by their labels, for ListSources. */
 import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { isLokiMode } from '../common/loki-mode.js';
 import type { Entry, Labels, SourceCount, TimeRange } from '../common/records.js';
 import { serviceLabel, withService } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
-import { namesIn } from '../pipeline/implied.js';
 import { isIn } from './spans.js';
 
 /** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
@@ -74,8 +74,7 @@ export class SourceCollector {
     this.time = search.time;
     this.#search = search;
     this.#list = new SourceList(search.limit);
-    this.#showsService =
-      search.by.length > 0 ? search.by.includes(serviceLabel) : namesIn(search.selector).has(serviceLabel);
+    this.#showsService = isLokiMode(search.selector) && (search.by.length === 0 || search.by.includes(serviceLabel));
   }
 
   add({ record }: Entry): void {

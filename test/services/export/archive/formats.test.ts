@@ -219,7 +219,7 @@ describe('a filter', () => {
     expect(JSON.stringify(row)).not.toMatch(/ann|x@y|topic|detected_level/);
   });
 
-  test('means what it meant before names were implied, unless it asks for them', async () => {
+  test('sees implied names only in Loki mode', async () => {
     const sent = [
       recordOf('{"service_name":"inner"}', { labels: pairs({ app: 'cart' }), attributes: pairs({ level: 'INFO' }) }),
       recordOf('{}', { labels: pairs({ service_name: 'cart' }) }),

@@ -105,6 +105,7 @@ describe('a dashboard or an alert', () => {
     const kafka = await tenantWith('kafka', { job: 'plain' }, '{"msg":"no topic"}');
     for (const [query, isWarned] of [
       ['{job="parsed"} | json | topic="orders"', true],
+      ['{service_name="parsed"} | json | topic="orders"', true],
       ['sum by (topic) (count_over_time({job="parsed"} | json [1m]))', true],
       ['{job="parsed"} | json | line_format "{{.topic}}"', true],
       ['{job="plain"} | regexp "no (?P<topic>.+)"', true],
@@ -164,6 +165,18 @@ describe('Logs Drilldown', () => {
   it('lists the services by volume, each with its levels and lines', async () => {
     expect((await grafana.get('labels', times)).data).toContain('service_name');
     expect((await grafana.get('label/service_name/values', times)).data).toEqual(['backup', 'cart', 'unknown_service']);
+    expect((await grafana.get('series', { 'match[]': '{service_name="backup"}', ...times })).data).toEqual([
+      { job: 'backup', service_name: 'backup', topic: 'drilldown' },
+    ]);
+    expect(await grafana.get('index/stats', { query: '{service_name="cart"}', ...times })).toMatchObject({
+      entries: 3,
+    });
+    const steps = await grafana.get<Result<Series>>('index/volume_range', {
+      query: '{service_name="backup"}',
+      step: '60s',
+      ...times,
+    });
+    expect(steps.data.result).toEqual([{ metric: { service_name: 'backup' }, values: [[t0 + 60, '12']] }]);
     const volumes = async (query: string): Promise<unknown[]> => {
       const { data } = await grafana.get<Result<Series>>('index/volume', { query, limit: 5000, ...times });
       return data.result.map(({ metric, value }) => [metric['service_name'], Number(value?.[1])]);

@@ -7,7 +7,7 @@ import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { packageDefinition } from '../../../support/proto-codecs.js';
 import { type ServerStream, type TestNode, collect, detailsOf, unary } from '../../../support/test-node.js';
 import { type Metric, Unanswerable } from './metrics.js';
-import { type Pairs, type Row, type StoredRecord, inOrder, keyOf, namingOf } from './model.js';
+import { type Pairs, type Row, type StoredRecord, inOrder, keyOf } from './model.js';
 import { RandomQueries } from './random-queries.js';
 import { type NewBatch, firstMs, randomBatches, spanMs, times } from './random-records.js';
 import { logQuery } from './stages.js';
@@ -187,15 +187,17 @@ export class Comparison {
 
   async #compareHits(random: SeededRandom): Promise<void> {
     const scope = this.#scope(random);
-    const query = new RandomQueries(random, this.#records).log();
+    const queries = new RandomQueries(random, this.#records);
+    const query = queries.log();
+    const text = `${query.selector} ${query.stages}${queries.ending}`;
     const isBackward = random.below(2) === 0;
-    const rows = query.rows(scope.records).sort((one, other) => inOrder(one.record, other.record));
+    const rows = query.rows(scope.records, text).sort((one, other) => inOrder(one.record, other.record));
     if (isBackward) rows.reverse();
     const limit = random.pick([1, 7, 100, 100, Math.max(1, Math.ceil(rows.length / 2)), Math.max(1, rows.length)]);
     const direction = isBackward ? 'DIRECTION_BACKWARD' : 'DIRECTION_FORWARD';
     const request = {
       ...scope.request,
-      query: `${query.selector} ${query.stages}`,
+      query: text,
       direction,
       limit: Math.min(limit, 1000),
     };
@@ -219,7 +221,9 @@ export class Comparison {
 
   async #compareSeries(random: SeededRandom): Promise<void> {
     const scope = this.#topics(random);
-    const metric = new RandomQueries(random, this.#records).metric();
+    const queries = new RandomQueries(random, this.#records);
+    const made = queries.metric();
+    const metric = { ...made, text: made.text + queries.ending };
     const stepMs = random.pick([0, 0, 120_000, 600_000, 600_000, spanMs, random.between(100_000, 1_000_000)]);
     const startMs = firstMs + random.pick([0, 120_000 * random.below(30), random.below(spanMs), spanMs]);
     const moments = times(stepMs === 0 ? 1 : random.between(1, 8), (step) => startMs + step * stepMs);
@@ -258,20 +262,20 @@ export class Comparison {
 
   async #compareSources(random: SeededRandom): Promise<void> {
     const scope = this.#scope(random);
-    const query = logQuery(new RandomQueries(random, this.#records).matchers(), []);
+    const queries = new RandomQueries(random, this.#records);
+    const query = logQuery(queries.matchers(), []);
     const by = random.pick([[], [], ['app'], ['topic', 'env'], ['service_name']]);
     const request = {
       ...scope.request,
-      selector: query.selector,
+      selector: query.selector + queries.ending,
       by,
       namesOnly: by.length === 0 && random.below(3) === 0,
     };
     const sources = new Map<string, { records: number; bytes: number }>();
     const names = new Set<string>();
-    const whole = `${query.selector} ${by.join()}`;
-    const showsService = namingOf(whole, '').uses('service_name');
-    for (const row of query.rows(scope.records, whole)) {
-      const shown = { ...row.values('labels'), ...(showsService && { service_name: row.get('service_name') }) };
+    for (const row of query.rows(scope.records, request.selector)) {
+      // As in Loki, a record is also listed under a `service_name` that it has as an attribute.
+      const shown = { ...row.values('labels'), ...(row.isAsInLoki && { service_name: row.get('service_name') }) };
       const labels = Object.entries(shown).filter(([name]) => by.length === 0 || by.includes(name));
       for (const [name] of labels) names.add(name);
       const key = keyOf(Object.fromEntries(labels));

@@ -15,7 +15,12 @@ export interface Metric {
   readonly binding: number;
   /** Its values are whole numbers, so no order of additions can change how they compare. */
   readonly isExact: boolean;
-  readonly over: (records: readonly StoredRecord[], whole: string) => (timeMs: number) => Sample[];
+  /** @param sums the groupings of the sums right around it */
+  readonly over: (
+    records: readonly StoredRecord[],
+    whole: string,
+    sums?: readonly Grouping[],
+  ) => (timeMs: number) => Sample[];
 }
 
 export interface Grouping {
@@ -118,6 +123,12 @@ function counterRate(readings: readonly Reading[], start: bigint, end: bigint): 
   return (slope * (ends - begins)) / (length / 1e9);
 }
 
+/** Whether these sums, one inside the other, leave no label. */
+function isTotal(sums: readonly Grouping[]): boolean {
+  const isKept = (name: string): boolean => sums.every(({ mode, names }) => names.includes(name) === (mode === 'by'));
+  return sums.some(({ mode, names }) => mode === 'by' && !names.some(isKept));
+}
+
 export function overTime(range: Range): Metric {
   const { operation, unwrap, rangeMs, offsetMs } = range;
   const valueOf = (row: Row): number | undefined => {
@@ -143,11 +154,12 @@ export function overTime(range: Range): Metric {
     text: rangeText(range),
     binding: atom,
     isExact: /^(count|bytes|sum|min|max|first|last)_over/.test(operation) && unwrap?.conversion !== 'duration',
-    over(records, whole) {
+    over(records, whole, sums = []) {
+      const needsNoParser = !unwrap && range.log.usesNoField && isTotal(sums);
       const rows = range.log.rows(records, whole).sort((one, other) => inOrder(one.record, other.record));
       const samples = rows.flatMap((row) => {
         const value = valueOf(row);
-        const hasFailed = row.get('__error__') !== '' && !row.isPartlyRead;
+        const hasFailed = row.get('__error__') !== '' && !row.isPartlyRead && !(row.isAsInLoki && needsNoParser);
         return value === undefined ? [] : [{ value, hasFailed, labels: row.values(), timeNanos: row.record.timeNanos }];
       });
       return (timeMs) => {
@@ -171,11 +183,16 @@ export function overTime(range: Range): Metric {
   };
 }
 
-function derived(operand: Metric, facts: Omit<Metric, 'over'>, change: (samples: Sample[]) => Sample[]): Metric {
+function derived(
+  operand: Metric,
+  facts: Omit<Metric, 'over'>,
+  change: (samples: Sample[]) => Sample[],
+  summed?: Grouping,
+): Metric {
   return {
     ...facts,
-    over(records, whole) {
-      const at = operand.over(records, whole);
+    over(records, whole, sums = []) {
+      const at = operand.over(records, whole, summed ? [...sums, summed] : []);
       return (timeMs) => change(at(timeMs));
     },
   };
@@ -190,9 +207,9 @@ export function aggregate(
   const [argument, by] = [`(${operand.text})`, groupingText(grouping)];
   const text = name + (isGroupingFirst ? by + argument : argument + by);
   const isExact = name === 'count' || (operand.isExact && ['sum', 'min', 'max'].includes(name));
-  return derived(operand, { text, binding: atom, isExact }, (samples) =>
-    reduce(samples, grouping ?? { mode: 'by', names: [] }, statistics[name]),
-  );
+  const groups = grouping ?? { mode: 'by', names: [] };
+  const change = (samples: Sample[]): Sample[] => reduce(samples, groups, statistics[name]);
+  return derived(operand, { text, binding: atom, isExact }, change, name === 'sum' ? groups : undefined);
 }
 
 /** Their sum, because which of two equal series is taken is open. */

@@ -21,29 +21,35 @@ export interface StoredRecord extends NewRecord {
 
 export type FieldKind = 'labels' | 'attributes' | 'parsed';
 
+/** The last line of a query that asks for Loki's answer. */
+export const asInLoki = '\n# as in Loki';
+
 /** What the text of a whole query says of names. */
 export interface Naming {
+  readonly isAsInLoki: boolean;
   readonly uses: (name: string) => boolean;
   readonly selects: (name: string) => boolean;
 }
 
-const anyName: Naming = { uses: () => true, selects: () => false };
+export const anyName: Naming = { isAsInLoki: true, uses: () => true, selects: () => false };
 
-/** Of strings, only templates and the source of `label_replace` name labels. */
+/** Of strings, only templates name `severity_text`, the one name whose use matters. */
 export function namingOf(query: string, selector: string): Naming {
   const wordsOf = (text: string): string[] =>
-    text
-      .replaceAll(/"(?:[^"\\]|\\.)*"|`[^`]*`/gsu, (string) =>
-        string.includes('{{') || string === '"service_name"' ? string : '',
-      )
-      .match(/\w+/g) ?? [];
+    text.replaceAll(/"(?:[^"\\]|\\.)*"|`[^`]*`/gsu, (string) => (string.includes('{{') ? string : '')).match(/\w+/g) ??
+    [];
   const [used, selected] = [wordsOf(query), wordsOf(selector)];
-  return { uses: (name) => used.includes(name), selects: (name) => selected.includes(name) };
+  return {
+    isAsInLoki: query.endsWith(asInLoki),
+    uses: (name) => used.includes(name),
+    selects: (name) => selected.includes(name),
+  };
 }
 
 /** A record on its way through the stages. */
 export class Row {
   readonly record: StoredRecord;
+  readonly isAsInLoki: boolean;
   readonly fields = new Map<string, { value: string; kind: FieldKind }>();
   readonly #storedNames: Set<string>;
   /** Implied values that a parser may still replace. */
@@ -54,6 +60,7 @@ export class Row {
 
   constructor(record: StoredRecord, naming = anyName) {
     this.record = record;
+    this.isAsInLoki = naming.isAsInLoki;
     this.line = record.value;
     this.set('topic', record.topic, 'labels');
     for (const [key, value] of record.labels) this.#add(key, value, 'labels', (name) => name === 'topic');
@@ -64,17 +71,18 @@ export class Row {
     const level = /level(?:=|":")(info|warn|error)/.exec(record.value.toString('latin1'))?.[1];
     this.set('detected_level', level ?? 'unknown', 'attributes');
     this.#storedNames = new Set(this.fields.keys());
+    if (!naming.isAsInLoki) return;
     const labels = this.values('labels');
     const attributes = this.values('attributes');
     const imply = (name: string, value: string | undefined, kind: FieldKind): void => {
-      if (value === undefined || this.fields.has(name) || !naming.uses(name)) return;
+      if (value === undefined || this.fields.has(name)) return;
       this.set(name, value, kind);
       (naming.selects(name) ? this.#storedNames : this.#yielding).add(name);
     };
     imply('service_name', labels['app'] ?? labels['job'] ?? 'unknown_service', 'labels');
-    imply('severity_text', attributes['level'], 'attributes');
-    if ('scope_name' in attributes)
-      for (const name of ['team', 'user']) imply(name, attributes[`scope_${name}`], 'attributes');
+    const isOtlp = 'scope_name' in attributes;
+    if (isOtlp || naming.uses('severity_text')) imply('severity_text', attributes['level'], 'attributes');
+    if (isOtlp) for (const name of ['team', 'user']) imply(name, attributes[`scope_${name}`], 'attributes');
   }
 
   get(name: string): string {

@@ -1,7 +1,7 @@
 /** Queries whose names, values and needles are cut from the records, so that most of them find something. */
 import type { SeededRandom } from '../../../integration/support/random.js';
 import * as metrics from './metrics.js';
-import { Row, type StoredRecord } from './model.js';
+import { Row, anyName, asInLoki, type StoredRecord } from './model.js';
 import { spanMs, times } from './random-records.js';
 import * as stages from './stages.js';
 import type { Comparison, Conversion, Expression, LogQuery, Step } from './stages.js';
@@ -63,6 +63,8 @@ const quantities: readonly (readonly [name: string, conversion: Conversion, limi
 const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
 export class RandomQueries {
+  /** What follows the text of its queries: half of the time they ask for Loki's answer. */
+  readonly ending: string;
   readonly #random: SeededRandom;
   readonly #records: readonly StoredRecord[];
   /** Most parts of a query are true of this one. */
@@ -72,6 +74,11 @@ export class RandomQueries {
     this.#random = random;
     this.#records = records;
     this.#model = random.pick(records);
+    this.ending = random.pick(['', asInLoki]);
+  }
+
+  #row(record: StoredRecord): Row {
+    return new Row(record, { ...anyName, isAsInLoki: this.ending === asInLoki });
   }
 
   #oneIn(count: number): boolean {
@@ -129,6 +136,7 @@ export class RandomQueries {
 
   #matcher(row: Row, names: readonly string[]): Step {
     const name = this.#random.pick(names);
+    // The other record has its implied names, also for a query that must not find them.
     const value = (this.#oneIn(6) ? new Row(this.#random.pick(this.#records)) : row).get(name);
     const isNegated = this.#oneIn(6);
     return this.#oneIn(3) && !value.includes('\n')
@@ -137,7 +145,7 @@ export class RandomQueries {
   }
 
   matchers(): Step[] {
-    return this.#some(0, 2, () => this.#matcher(new Row(this.#record()), storedNames));
+    return this.#some(0, 2, () => this.#matcher(this.#row(this.#record()), storedNames));
   }
 
   #lineFilter(): Step {
@@ -210,7 +218,7 @@ export class RandomQueries {
     if (!this.#oneIn(3)) steps.push(this.#parser());
     for (let count = this.#random.below(4); count > 0; count--) {
       // What the stages so far make of the record, which the index knows nothing of.
-      const row = new Row(this.#model);
+      const row = this.#row(this.#model);
       for (const step of steps) step.passes(row);
       const kind = this.#random.below(5);
       if (kind < 2) steps.push(stages.labelFilter(this.#condition(row, 2)));

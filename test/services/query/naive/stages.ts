@@ -12,8 +12,10 @@ export interface Step {
 export interface LogQuery {
   readonly selector: string;
   readonly stages: string;
-  /** @param whole the metric query that it is a part of */
-  readonly rows: (records: readonly StoredRecord[], whole?: string) => Row[];
+  /** Its stages filter lines or parse JSON and logfmt, and none uses a field. */
+  readonly usesNoField: boolean;
+  /** @param whole the text that is sent, which it is a part of */
+  readonly rows: (records: readonly StoredRecord[], whole: string) => Row[];
 }
 
 /** The same regular expression in two syntaxes. */
@@ -41,7 +43,8 @@ export function logQuery(matchers: readonly Step[], stages: readonly Step[]): Lo
   return {
     selector,
     stages: rest,
-    rows(records, whole = selector + rest) {
+    usesNoField: stages.every((step) => step !== pattern && /^[|!]([=~>]| json| logfmt| decolorize)/.test(step.text)),
+    rows(records, whole) {
       const naming = namingOf(whole, selector);
       return records.map((record) => new Row(record, naming)).filter((row) => steps.every((step) => step.passes(row)));
     },
@@ -95,13 +98,14 @@ export function containsMatch(expressions: readonly Expression[], isNegated: boo
   };
 }
 
-/** The whole line is the pieces, with any text between them. */
+/** The whole line is the pieces, with any text between them: as in Loki, one byte at least. */
 export function hasForm(pieces: readonly string[], isNegated: boolean): Step {
   const sources = pieces.map((piece) => Buffer.from(piece).toString('hex').replaceAll(/../g, '\\x$&'));
-  const whole = new RegExp(`^${sources.join('.*')}$`, 's');
+  const wholeOf = (gap: string): RegExp => new RegExp(`^${sources.join(gap)}$`, 's');
+  const [ofLoki, own] = [wholeOf('.+'), wholeOf('.*')];
   return {
     text: `${isNegated ? '!>' : '|>'} ${quoted(pieces.join('<_>'))}`,
-    passes: (row) => whole.test(row.line.toString('latin1')) !== isNegated,
+    passes: (row) => (row.isAsInLoki ? ofLoki : own).test(row.line.toString('latin1')) !== isNegated,
   };
 }
 

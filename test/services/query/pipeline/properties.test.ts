@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, it } from 'vitest';
+import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
 import type { Literal, RecordView } from '../../../../src/services/query/common/records.js';
 import { Needle } from '../../../../src/services/query/pipeline/needle.js';
-import { ImpliedNames } from '../../../../src/services/query/pipeline/implied.js';
+import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
 import { StoredView } from '../../../../src/services/query/pipeline/plain-entry.js';
 import { compileRegexp } from '../../../../src/services/query/pipeline/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
@@ -145,7 +146,7 @@ describe('judge', () => {
 
 /** The record before the first stage of a query. */
 function withImplied(record: RecordView, query: string): StoredView {
-  const view = new StoredView(new ImpliedNames(query));
+  const view = new StoredView(impliedNamesOf(query));
   view.show(record);
   return view;
 }
@@ -196,7 +197,9 @@ describe('any pipeline', () => {
       ...['| line_format "{{div 1 .a}}"', '| label_format b="{{div 2 .a}}", a=__error__'],
     ),
   );
-  const query = fc.tuple(joined(matcher, 1), joined(stage, 4, ' ')).map(([left, right]) => `{${left}} ${right}`);
+  const query = fc
+    .tuple(joined(matcher, 1), joined(stage, 4, ' '), fc.constantFrom('', inLokiMode('')))
+    .map(([left, right, ending]) => `{${left}} ${right}${ending}`);
   const key = fc.constantFrom(...names, 'a.b', '_entry', 'level');
   const pairs = fc.array(fc.tuple(key, value), { maxLength: 3 });
   const line = fc.oneof(

@@ -1,5 +1,6 @@
 /** Logs of Kafka and MQTT programs have a `topic` of their own. A query written for Loki means that one. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
+import { inLokiMode } from '../../../query/common/loki-mode.js';
 import type { Searches } from '../../http/search/searches.js';
 import { rangeFields, type LokiRequest, type Range } from './request.js';
 import type { lokiTopicTask } from './text-tasks.js';
@@ -23,8 +24,10 @@ export async function topicWarning(
   const startNanos = range.startNanos - plan.reachNanos;
   const asked = { ...tenants, ...rangeFields({ ...range, startNanos }), direction: 1, limit: 1 } as const;
   try {
-    for (const probe of plan.probes)
-      if ((await searches.query(exchange, { ...asked, query: probe, allowPartial: true })).count > 0) return warning;
+    for (const probe of plan.probes) {
+      const { count } = await searches.query(exchange, { ...asked, query: inLokiMode(probe), allowPartial: true });
+      if (count > 0) return warning;
+    }
     return false;
   } catch (error) {
     if (!isLogboomError(error)) throw error;
