@@ -201,7 +201,7 @@ describe('appends and reads', () => {
         () =>
           append(
             'refused',
-            Array.from({ length: 1_000_001 }, () => ''),
+            Array.from({ length: 10_001 }, () => ''),
           ),
         'BATCH_TOO_LARGE',
       ],
@@ -410,7 +410,7 @@ describe('the cluster', () => {
     });
     expect(Number(described.nodes[0]!.walBytes)).toBeGreaterThan(0);
     expect(Number(described.nodes[0]!.diskFreeBytes)).toBeGreaterThan(0);
-    expect(described.limits).toMatchObject({ recordBytes: 2 ** 20, batchBytes: 8 * 2 ** 20, batchRecords: 1_000_000 });
+    expect(described.limits).toMatchObject({ recordBytes: 2 ** 20, batchBytes: 8 * 2 ** 20, batchRecords: 10_000 });
     expect(described.leaders.map(({ partition, node: leader }) => [partition, leader])).toEqual([
       [1, 1],
       [2, 1],

@@ -10,7 +10,6 @@ import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { RecordReader } from '../../lib/records/reader.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import { nodePorts } from '../../client/common/ports.js';
-import { pageRecordsMax } from '../../client/read/reader.js';
 import { BufferPool } from '../sending/buffer-pool.js';
 import { Lane } from '../sending/lane.js';
 import { SavedLines } from './checkpoints.js';
@@ -89,7 +88,7 @@ export class Outbox {
       clock: nodePorts.clock,
       openWriter: (closing) => this.#openWriter(closing),
       onOpened: ({ limits }) => {
-        this.#batchLinesMax = Math.min(pageRecordsMax, limits.batchRecords);
+        this.#batchLinesMax = limits.batchRecords;
         this.#sentCount = 0;
         this.#send();
       },

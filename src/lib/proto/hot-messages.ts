@@ -40,6 +40,7 @@ export const appendRequest = message({
   expectedEpoch: field.optionalUint64(6),
   checkpoint: field.message(7, checkpointChange),
   checkpointedBatch: field.message(8, recordBatch),
+  fromKafka: field.optionalBool(9),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

@@ -190,7 +190,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
   const streams = new StreamMethods({ ...writing, streamsMax: limits.streams, bounds, confirm });
-  const appender = new Appender(writing);
+  const appender = new Appender({ ...writing, kafkaBatchRecordsMax: configuration.kafka.batchRecords });
   const localAppends = new LocalAppends(appender, sessionError);
   const sessionOptions = {
     inFlightBytesMax: append.sessionInFlightBytes,

@@ -75,6 +75,13 @@ export const listenerSettings = {
       description:
         'HOST:PORT at which Kafka clients reach this node. After their first request they connect to the advertised address of every node.',
     }),
+    batchRecords: integer({
+      default: 1_000_000,
+      min: 1,
+      max: 1_000_000,
+      description:
+        "Maximum number of records in a Kafka client's batch. It replaces limits.batchRecords, because these clients limit only the bytes of a batch.",
+    }),
   },
   postgres: {
     ...addressSettings('postgres', 'PostgreSQL clients'),

@@ -216,10 +216,10 @@ export const settings = {
       description: 'Maximum encoded size of a batch, before compression.',
     }),
     batchRecords: integer({
-      default: 1_000_000,
+      default: 10_000,
       min: 1,
       max: 1_000_000,
-      description: "Maximum number of records in a batch. Kafka's clients limit only the bytes of theirs.",
+      description: 'Maximum number of records in a batch.',
     }),
     attributesPerRecord: integer({
       default: 64,

@@ -13,8 +13,6 @@ export interface EncodedBatch {
 
 /** Large enough to compress well, small enough that checking it keeps the main thread for about a millisecond. */
 const batchBytesTarget = 2 ** 20;
-/** One page of a read. A reader of a larger batch decompresses it again for each page. */
-const batchRecordsTarget = 10_000;
 
 export class ShardBatches {
   readonly #bytesMax: number;
@@ -24,7 +22,7 @@ export class ShardBatches {
 
   constructor(limits: StreamsLimits) {
     this.#bytesMax = Math.min(batchBytesTarget, limits.batchBytesMax);
-    this.#recordsMax = Math.min(batchRecordsTarget, limits.batchRecordsMax);
+    this.#recordsMax = limits.batchRecordsMax;
   }
 
   /**

@@ -13,7 +13,7 @@ export interface ServerLimits {
   readonly changeEntries: number;
 }
 
-/** Those of the default settings. They stand in until a server has answered. No batch gets more records than here. */
+/** Those of the default settings. They stand in until a server has answered. */
 export const defaultLimits: ServerLimits = {
   recordBytes: 1024 * 1024,
   attributes: 1024,

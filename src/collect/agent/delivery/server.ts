@@ -3,7 +3,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { TopicTime } from '../common/source.js';
 import type { LogboomClient } from '../../../client/index.js';
 import type { LaneWriter } from '../../sending/lane.js';
-import { defaultLimits, type ServerLimits } from './limits.js';
+import type { ServerLimits } from './limits.js';
 
 /** A restore changes the cluster and the epoch; a topic that is deleted and created again differs in time and epoch. */
 export interface TopicLife {
@@ -99,7 +99,7 @@ export function serverOf(client: LogboomClient): Server {
           labels: labels.labelsPerSet,
           labelBytes: labels.labelBytesPerSet,
           batchBytes,
-          batchRecords: Math.min(batchRecords, defaultLimits.batchRecords),
+          batchRecords,
           changeEntries: checkpoints.changeEntries,
         },
         saved: version === 0 ? undefined : entries,

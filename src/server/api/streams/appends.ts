@@ -39,6 +39,8 @@ export interface AppenderParts {
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly limits: StreamsLimits;
+  /** The records in a batch of a Kafka client. Without it, such a batch has the limit of all others. */
+  readonly kafkaBatchRecordsMax?: number;
   /** The cluster's: what may be written to the log. */
   readonly featureLevel: () => number;
 }
@@ -53,6 +55,7 @@ export class Appender {
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #limits: StreamsLimits;
+  readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
   readonly #producerLimit: ProducerLimit;
   readonly #records: Counter;
@@ -66,6 +69,10 @@ export class Appender {
     this.#router = parts.router;
     this.#admission = parts.admission;
     this.#limits = parts.limits;
+    this.#kafkaLimits = {
+      ...parts.limits,
+      batchRecordsMax: parts.kafkaBatchRecordsMax ?? parts.limits.batchRecordsMax,
+    };
     this.#featureLevel = parts.featureLevel;
     this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
     const { metrics } = parts.environment;
@@ -134,7 +141,7 @@ export class Appender {
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const request = decodeAppendRequest(bytes);
     const { compressor, crc32 } = this.#environment;
-    const limits = this.#limits;
+    const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
     if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
     const batch = request.batch && (await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits }));

@@ -20,6 +20,7 @@ export interface AppendRequest {
   readonly expectedEpoch: number | undefined;
   /** An encoded CheckpointChange, without copy. With it `batch` is the request's `checkpointed_batch`. */
   readonly checkpoint: Uint8Array | undefined;
+  readonly fromKafka: boolean;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -90,6 +91,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let expectedEpoch: number | undefined;
     let checkpoint: Uint8Array | undefined;
     let isCheckpointed = false;
+    let fromKafka = false;
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -118,6 +120,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
           once(checkpoint, 'checkpoint');
           checkpoint = reader.bytes();
           break;
+        case 9:
+          fromKafka = reader.bool();
+          break;
         default:
           reader.skip();
       }
@@ -125,7 +130,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     if (batch !== undefined && isCheckpointed !== (checkpoint !== undefined)) {
       throw new ProtobufError('records go in checkpointed_batch with a checkpoint, and in batch without one');
     }
-    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint };
+    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint, fromKafka };
   });
 }
 

@@ -55,6 +55,7 @@ const append = fc.record({
   expectedNextSeq: optional(uint53),
   fencingToken: optional(text),
   expectedEpoch: optional(uint53),
+  fromKafka: optional(fc.boolean()),
 });
 const start = fc.oneof(
   fc.constant({}),
@@ -148,6 +149,7 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       expectedNextSeq: numberOrNone(message['expectedNextSeq']),
       fencingToken: message['fencingToken'],
       expectedEpoch: numberOrNone(message['expectedEpoch']),
+      fromKafka: message['fromKafka'] ?? false,
     };
   },
   Read: (message) => ({

@@ -42,7 +42,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
     throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
   if (recordCount > limits.batchRecordsMax) {
-    const message = `The batch has ${recordCount} records, and limits.batchRecords is ${limits.batchRecordsMax}; send smaller batches.`;
+    const message = `The batch has ${recordCount} records, and kafka.batchRecords is ${limits.batchRecordsMax}; send smaller batches.`;
     throw new LogboomError('BATCH_TOO_LARGE', message);
   }
   const records = decompress(header.codec, batch.subarray(headerBytes), limits.batchBytesMax);

@@ -135,11 +135,12 @@ class Transcoding {
   readonly #results: Promise<Transcoded[]>;
 
   /** @param isLast whether no other task needs the request's buffer, which is then moved to the worker */
-  constructor({ workers, sink }: KafkaParts, version: number, isLast: boolean) {
+  constructor({ workers, sink, configuration }: KafkaParts, version: number, isLast: boolean) {
     this.#results = Promise.resolve().then(() => {
       const batches = isLast ? this.#batches : copied(this.#batches);
       const filled = batches.find((batch) => batch.length > 0);
-      const job = { batches, limits: sink.limits, allowsZstd: version >= versions.zstd };
+      const records = { ...sink.limits.records, batchRecordsMax: configuration.kafka.batchRecords };
+      const job = { batches, limits: { ...sink.limits, records }, allowsZstd: version >= versions.zstd };
       const moved = filled === undefined ? [] : [filled.buffer as ArrayBuffer];
       return batches.length === 0 ? [] : workers.run<ProduceJob, Transcoded[]>({ name: 'kafka-produce' }, job, moved);
     });

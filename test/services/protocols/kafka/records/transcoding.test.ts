@@ -205,7 +205,7 @@ describe('refusals', () => {
 
   test('of too many records', () => {
     const refusal = refusalOf(good(), { batchRecordsMax: 1 });
-    expect(refusal).toEqual([ErrorCode.messageTooLarge, expect.stringContaining('limits.batchRecords')]);
+    expect(refusal).toEqual([ErrorCode.messageTooLarge, expect.stringContaining('kafka.batchRecords')]);
   });
 
   test.each(codecNames)('of a batch that %s expands beyond the limit', (compression) => {

@@ -396,7 +396,14 @@ export interface AppendRequest {
    * With `checkpoint` the records go here, in place of `batch`: a node that knows no checkpoints then finds no records and refuses
    * the append. Without records only the checkpoint changes, once all records below producer.first_record_number are stored.
    */
-  readonly checkpointedBatch: RecordBatch | undefined;
+  readonly checkpointedBatch:
+    | RecordBatch
+    | undefined;
+  /**
+   * The Kafka listener sets this, because its clients limit only the bytes of a batch. The setting kafka.batchRecords then applies in
+   * place of limits.batchRecords.
+   */
+  readonly fromKafka?: boolean | undefined;
 }
 
 /** For a checkpoint change without records, the positions are 0. */
@@ -3063,6 +3070,7 @@ function createBaseAppendRequest(): AppendRequest {
     expectedEpoch: undefined,
     checkpoint: undefined,
     checkpointedBatch: undefined,
+    fromKafka: undefined,
   };
 }
 
@@ -3091,6 +3099,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.checkpointedBatch !== undefined) {
       RecordBatch.encode(message.checkpointedBatch, writer.uint32(66).fork()).join();
+    }
+    if (message.fromKafka !== undefined) {
+      writer.uint32(72).bool(message.fromKafka);
     }
     return writer;
   },
@@ -3172,6 +3183,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.checkpointedBatch = RecordBatch.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.fromKafka = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3205,6 +3224,7 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     message.checkpointedBatch = (object.checkpointedBatch !== undefined && object.checkpointedBatch !== null)
       ? RecordBatch.fromPartial(object.checkpointedBatch)
       : undefined;
+    message.fromKafka = object.fromKafka ?? undefined;
     return message;
   },
 };
