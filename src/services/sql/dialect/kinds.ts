@@ -132,7 +132,10 @@ const results = new Map(
     ),
     ...each<Result>('to_date make_date current_date date written:date', 'date'),
     ...each<Result>('age to_years to_months to_days to_hours to_minutes to_seconds', 'interval'),
-    ...each<Result>('~~ !~~ ~~* !~~* regexp_matches starts_with bool_and bool_or every', 'boolean'),
+    ...each<Result>(
+      '~~ !~~ ~~* !~~* regexp_matches regexp_full_match regexp_like starts_with bool_and bool_or every',
+      'boolean',
+    ),
   }),
 );
 
