@@ -2,7 +2,7 @@
 import type { RecordView } from '../common/records.js';
 import { topicLabel } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
-import { exactOf, plus, rounded, times } from './exact.js';
+import { exactOf, exactSum, exactSumOfSquares, plus, rounded, times } from './exact.js';
 import type { Exact } from './exact.js';
 import { slidingMerge, slidingQuantile } from './sliding.js';
 import type { Slider } from './sliding.js';
@@ -12,6 +12,12 @@ export interface Accumulator<State = unknown> {
   /** What a state counts for against query.resultBytes. */
   bytes(state: State): number;
   of(value: number, record: RecordView, shard: number): State;
+  /**
+   * What merging `of` of each value gives. Only accumulators that need no record have it.
+   *
+   * @param values one at least; the caller may use the array again
+   */
+  ofAll?(values: Float64Array): State;
   /** May change and return `a`. */
   merge(a: State, b: State): State;
   /** To and from what JSON can hold. */
@@ -38,8 +44,13 @@ function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (sta
 }
 
 function numbers(merge: (a: number, b: number) => number, divisor = 1): Accumulator {
+  const ofAll = (values: Float64Array): number => {
+    let state = values[0] ?? NaN;
+    for (let at = 1; at < values.length; at++) state = merge(state, values[at] ?? NaN);
+    return state;
+  };
   return merging<number>(
-    { bytes: () => 16, of: (value) => value, merge, save: saveNumber, load: Number },
+    { bytes: () => 16, of: (value) => value, ofAll, merge, save: saveNumber, load: Number },
     (value) => value / divisor,
   );
 }
@@ -72,6 +83,11 @@ function moments(valueOf: (state: Moments) => number, hasSquares = false): Accum
         const sum = exactOf(value);
         return { count: 1, sum, squares: hasSquares ? times(sum, sum) : zero };
       },
+      ofAll: (values) => ({
+        count: values.length,
+        sum: exactSum(values),
+        squares: hasSquares ? exactSumOfSquares(values) : zero,
+      }),
       merge: (a, b) => ({
         count: a.count + b.count,
         sum: plus(a.sum, b.sum),
@@ -152,6 +168,11 @@ function quantile(parameter: number): Accumulator<number[]> {
   return {
     bytes: (values) => 32 + 8 * values.length,
     of: (value) => [value],
+    ofAll(values) {
+      const state: number[] = [];
+      for (let at = 0; at < values.length; at++) state.push(values[at] ?? NaN);
+      return state;
+    },
     merge: append,
     save: (values) => values.map(saveNumber),
     load: (saved: SavedNumber[]) => saved.map(Number),

@@ -35,6 +35,67 @@ export function times(a: Exact, b: Exact): Exact {
   return { mantissa: a.mantissa * b.mantissa, exponent: a.exponent + b.exponent, nonFinite };
 }
 
+/** A sum in a few doubles, each of which takes the rounding errors of the one before. Only what the last loses needs a bigint. */
+class RunningSum {
+  readonly #levels = [0, 0, 0, 0];
+  #rest = exactOf(0);
+
+  /** @param term far from overflowing */
+  add(term: number): void {
+    const levels = this.#levels;
+    let error = term;
+    for (let level = 0; level < levels.length; level++) {
+      // Knuth's sum of two doubles with its error.
+      const before = levels[level] ?? 0;
+      const sum = before + error;
+      const taken = sum - before;
+      error = before - (sum - taken) + (error - taken);
+      levels[level] = sum;
+      if (error === 0) return;
+    }
+    this.addExact(exactOf(error));
+  }
+
+  addExact(term: Exact): void {
+    this.#rest = plus(this.#rest, term);
+  }
+
+  get total(): Exact {
+    return this.#levels.reduce((total, level) => (level === 0 ? total : plus(total, exactOf(level))), this.#rest);
+  }
+}
+
+/** Between these, neither sums nor squares overflow or lose digits to underflow. */
+const [tiny, huge] = [2 ** -400, 2 ** 400];
+
+export function exactSum(values: Float64Array): Exact {
+  const sum = new RunningSum();
+  for (let at = 0; at < values.length; at++) {
+    const value = values[at] ?? NaN;
+    if (Math.abs(value) < huge) sum.add(value);
+    else sum.addExact(exactOf(value));
+  }
+  return sum.total;
+}
+
+export function exactSumOfSquares(values: Float64Array): Exact {
+  const sum = new RunningSum();
+  for (let at = 0; at < values.length; at++) {
+    const value = values[at] ?? NaN;
+    if (Math.abs(value) > tiny && Math.abs(value) < huge) {
+      // Veltkamp's split into two halves of 26 bits, whose products are exact.
+      const scaled = value * (2 ** 27 + 1);
+      const high = scaled - (scaled - value);
+      const low = value - high;
+      sum.add(high * high);
+      if (low === 0) continue;
+      sum.add(2 * high * low);
+      sum.add(low * low);
+    } else if (value !== 0) sum.addExact(times(exactOf(value), exactOf(value)));
+  }
+  return sum.total;
+}
+
 /** Up to three more than it has. */
 const bitLength = (value: bigint): number => value.toString(16).length * 4;
 
