@@ -17,9 +17,14 @@ export interface Job {
 
 export type StartAgent = (job: Job) => ChildProcess;
 
-const launcher = path.resolve(import.meta.dirname, '../../bin/logboom.cjs');
+export const launcher = path.resolve(import.meta.dirname, '../../bin/logboom.cjs');
 
-function startWith(command: string, args: readonly string[], directory: string, configuration: object): ChildProcess {
+export function startWith(
+  command: string,
+  args: readonly string[],
+  directory: string,
+  configuration: object,
+): ChildProcess {
   const file = path.join(directory, 'configuration.json');
   writeFileSync(file, JSON.stringify(configuration));
   return spawn(command, [...args, '--config', file], { env: {}, stdio: ['ignore', 'ignore', 'inherit'] });

@@ -21,16 +21,22 @@ function givenSamples(): Piece[] | undefined {
 const originOf = (samples: readonly Piece[] | undefined): string =>
   samples === undefined ? 'made-up logs' : `${samples.length} real system logs`;
 
-/** Returns a few megabytes to cut records from, one service after the other, and says what they are. */
-export function readText(): { readonly source: string; readonly bytes: Buffer } {
+/** Returns a few megabytes of lines, one service after the other, and says what they are. */
+export function readPieces(): { readonly origin: string; readonly pieces: readonly Piece[] } {
   const samples = givenSamples();
   const pieces =
     samples ??
     [...madeUpLogs(madeUpTextBytes, new SeededRandom(defaultSeed))].sort((a, b) =>
       a.service.localeCompare(b.service, 'en'),
     );
+  return { origin: originOf(samples), pieces };
+}
+
+/** Returns the same as one text to cut records from. */
+export function readText(): { readonly source: string; readonly bytes: Buffer } {
+  const { origin, pieces } = readPieces();
   const bytes = Buffer.concat(pieces.map((piece) => piece.bytes));
-  return { source: `${originOf(samples)}, ${(bytes.length / 1e6).toFixed(1)} MB`, bytes };
+  return { source: `${origin}, ${(bytes.length / 1e6).toFixed(1)} MB`, bytes };
 }
 
 /** Writes one file for each service, and returns a description of them. The same arguments give the same bytes. */

@@ -55,8 +55,15 @@ export async function startLogboom(parentDirectory: string, nodeFlags: readonly 
   };
 }
 
-export async function startVictoriaLogs(parentDirectory: string): Promise<Server> {
-  const directory = await mkdtemp(path.join(parentDirectory, 'victoria-logs-bench-'));
+export interface VictoriaLogsProcess {
+  readonly pid: number;
+  readonly address: string;
+  readonly ask: (route: string) => Promise<string>;
+  /** Leaves its directory as it is. */
+  readonly stop: () => Promise<void>;
+}
+
+export async function runVictoriaLogs(directory: string): Promise<VictoriaLogsProcess> {
   const address = `127.0.0.1:${await freePorts(1)}`;
   const flags = [
     `-httpListenAddr=${address}`,
@@ -72,9 +79,19 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
     if (child.exitCode !== null) throw new Error(`VictoriaLogs ended with code ${child.exitCode}`);
     await delay(20);
   }
+  const stop = async (): Promise<void> => {
+    child.kill('SIGTERM');
+    await exited;
+  };
+  return { pid: child.pid as number, address, ask, stop };
+}
+
+export async function startVictoriaLogs(parentDirectory: string): Promise<Server> {
+  const directory = await mkdtemp(path.join(parentDirectory, 'victoria-logs-bench-'));
+  const { pid, address, ask, stop } = await runVictoriaLogs(directory);
   const jsonLines = '/insert/jsonline?_msg_field=message&_time_field=time&_stream_fields=app,host';
   return {
-    pid: child.pid as number,
+    pid,
     urlOf: (protocol) => `http://${address}${protocol === 'json-lines' ? jsonLines : '/insert/opentelemetry/v1/logs'}`,
     settle: async () => void (await ask('/internal/force_flush')),
     async countRecords() {
@@ -82,8 +99,7 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
       return Number((JSON.parse(answer) as { n: string }).n);
     },
     async stop() {
-      child.kill('SIGTERM');
-      await exited;
+      await stop();
       await rm(directory, { recursive: true, force: true });
     },
   };

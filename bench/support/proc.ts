@@ -1,5 +1,5 @@
 /** What Linux says of a process. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 const clockTicksPerSecond = 100;
 
@@ -9,11 +9,51 @@ export const cpuSecondsOf = (pid: number): number => cpuSecondsIn(`/proc/${pid}/
 /** The same of its first thread alone. In Node.js that one runs the event loop, so it bounds what more cores can add. */
 const mainThreadSecondsOf = (pid: number): number => cpuSecondsIn(`/proc/${pid}/task/${pid}/stat`);
 
-function cpuSecondsIn(file: string): number {
+/** The name in parentheses may hold anything. Behind it come the state, the parent, and from the 12th field on the four times. */
+function statFieldsIn(file: string): number[] {
   const stat = readFileSync(file, 'utf8');
-  // The name in parentheses may hold anything; utime and stime are the 12th and 13th field behind it.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / clockTicksPerSecond;
+  return stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .map(Number);
+}
+
+const secondsOf = (ticks: readonly number[]): number =>
+  ticks.reduce((sum, each) => sum + each, 0) / clockTicksPerSecond;
+
+const cpuSecondsIn = (file: string): number => secondsOf(statFieldsIn(file).slice(11, 13));
+
+/** A process may end at any time between two looks at it. */
+function unlessEnded<Value>(read: () => Value): Value[] {
+  try {
+    return [read()];
+  } catch {
+    return [];
+  }
+}
+
+export interface TreeUsage {
+  /** It includes the children that have ended. */
+  readonly cpuSeconds: number;
+  readonly residentBytes: number;
+  readonly anonymousBytes: number;
+}
+
+/** What a process and all its descendants take now. */
+export function usageOfTree(root: number): TreeUsage {
+  const processes = readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .flatMap((name) => unlessEnded(() => ({ pid: Number(name), fields: statFieldsIn(`/proc/${name}/stat`) })));
+  const tree = processes.filter(({ pid }) => pid === root);
+  for (const parent of tree) tree.push(...processes.filter(({ fields }) => fields[1] === parent.pid));
+  const statuses = tree.flatMap(({ pid }) => unlessEnded(() => readFileSync(`/proc/${pid}/status`, 'utf8')));
+  const bytes = (line: RegExp): number =>
+    statuses.reduce((sum, text) => sum + 1024 * Number(line.exec(text)?.[1] ?? 0), 0);
+  return {
+    cpuSeconds: secondsOf(tree.flatMap(({ fields }) => fields.slice(11, 15))),
+    residentBytes: bytes(/^VmRSS:\s+(\d+)/m),
+    anonymousBytes: bytes(/^RssAnon:\s+(\d+)/m),
+  };
 }
 
 /** RssAnon, in bytes: without pages that are mapped from files. */

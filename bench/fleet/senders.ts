@@ -1,0 +1,93 @@
+/** The two ways in which the fleet's lines reach a server. */
+import { once } from 'node:events';
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { LogboomClient } from '../../src/client/index.js';
+import { launcher, startWith } from '../agent/agents.js';
+import { countRecords, topic } from '../ingest/servers.js';
+import { cpuSecondsOf } from '../support/proc.js';
+import { addTo, type Burst, type Fleet, type Pod, type Tally } from './fleet.js';
+import { call, type System } from './systems.js';
+
+/** A query may find any line that is sent, and must find those that are acknowledged. */
+export interface Progress {
+  readonly sent: Tally;
+  readonly acknowledged: Tally;
+}
+
+export interface Load {
+  readonly fleet: Fleet;
+  readonly system: System;
+  readonly progress: Progress;
+  readonly linesPerSecond: number;
+}
+
+/** Agents that store nothing for so long have lost lines. */
+const stallMs = 120_000;
+
+async function* paced({ fleet, progress: { sent }, linesPerSecond }: Load): AsyncGenerator<Burst> {
+  const startedMs = performance.now();
+  for (const burst of fleet.bursts()) {
+    const earlyMs = startedMs + (1000 * (sent.get('lines') ?? 0)) / linesPerSecond - performance.now();
+    if (earlyMs >= 1) await delay(earlyMs);
+    addTo(sent, burst.tally);
+    yield burst;
+  }
+}
+
+/** Sends each burst as one push of Loki's protocol, over so many connections. Resolves with the time that each took. */
+export async function push(load: Load, connections: number): Promise<number[]> {
+  const bursts = paced(load);
+  const timesMs: number[] = [];
+  const sendSome = async (): Promise<void> => {
+    for await (const { pod, entries, tally } of bursts) {
+      const body = JSON.stringify({ streams: [{ stream: { ...pod.labels, container: 'main' }, values: entries }] });
+      const sentMs = performance.now();
+      await call(load.system.pushUrl, body);
+      timesMs.push(performance.now() - sentMs);
+      addTo(load.progress.acknowledged, tally);
+    }
+  };
+  await Promise.all(Array.from({ length: connections }, sendSome));
+  return timesMs;
+}
+
+/** Appends each burst to its pod's file, and lets so many agents share the files. Resolves with the agents' CPU seconds. */
+export async function writeForAgents(load: Load, agentCount: number, directory: string): Promise<number> {
+  const { fleet, system, progress } = load;
+  const fileOf = ({ labels }: Pod): string => path.join(directory, `${labels.pod}.log`);
+  const client = new LogboomClient({ address: system.address });
+  await client.topics.create(topic);
+  for (const pod of fleet.pods) writeFileSync(fileOf(pod), '');
+  const agents = Array.from({ length: agentCount }, (_, index) => {
+    const own = path.join(directory, `agent-${index}`);
+    mkdirSync(own);
+    return startWith(process.execPath, [launcher, 'agent'], own, {
+      address: system.address,
+      name: `agent-${index}`,
+      stateDir: path.join(own, 'state'),
+      log: { level: 'warn' },
+      pipelines: fleet.pods
+        .filter((_pod, number) => number % agentCount === index)
+        .map((pod, number) => ({ name: `pod-${number}`, topic, files: fileOf(pod), labels: pod.labels })),
+    });
+  });
+  const exits = agents.map((agent) => once(agent, 'exit'));
+  try {
+    for await (const { pod, entries } of paced(load))
+      appendFileSync(fileOf(pod), entries.map(([, line]) => `${line}\n`).join(''));
+    const written = progress.sent.get('lines') ?? 0;
+    for (let [stored, changedMs] = [0, performance.now()]; stored !== written; await delay(100)) {
+      const before = stored;
+      stored = await countRecords(client);
+      if (stored !== before) changedMs = performance.now();
+      if (stored > written || performance.now() - changedMs > stallMs || agents.some((a) => a.exitCode !== null))
+        throw new Error(`${written} lines were written, and ${stored} are stored`);
+    }
+    return agents.reduce((sum, { pid }) => sum + cpuSecondsOf(pid as number), 0);
+  } finally {
+    for (const agent of agents) agent.kill('SIGTERM');
+    await Promise.all([...exits, client.close()]);
+  }
+}

@@ -1,0 +1,95 @@
+/** The two servers, each on a directory that may have data already. */
+import { Agent, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { apiPortOf, runVictoriaLogs } from '../ingest/servers.js';
+import { startNodeProcess } from '../support/node-process.js';
+import { stepMs } from './fleet.js';
+import { linesMax, type Answer, type Question, type Scope } from './questions.js';
+
+export interface System {
+  readonly pid: number;
+  /** Where agents send to. */
+  readonly address: string;
+  readonly pushUrl: string;
+  /** Whether a query finds every line that has been acknowledged. */
+  readonly findsAtOnce: boolean;
+  /** Makes all acknowledged lines visible. */
+  flush(): Promise<unknown>;
+  ask(question: Question, scope: Scope): Promise<Answer>;
+  stop(): Promise<void>;
+}
+
+interface Series {
+  readonly metric?: Readonly<Record<string, string>>;
+  readonly value?: [number, string];
+  readonly values?: [unknown, string][];
+}
+
+/** It closes an idle connection before either server does, so that no request meets a closed one. */
+const connections = new Agent({ keepAlive: true, timeout: 2000 });
+
+/** `fetch` takes several times the CPU of this, on the cores that the servers need. */
+export function call(url: string, body?: string): Promise<string> {
+  const post = body !== undefined && { method: 'POST', headers: { 'content-type': 'application/json' } };
+  return new Promise((resolve, reject) => {
+    const sent = request(url, { agent: connections, ...post }, (response) => {
+      const { statusCode = 0 } = response;
+      text(response).then(
+        (answer) => (statusCode < 300 ? resolve(answer) : reject(new Error(`${statusCode}: ${answer.slice(0, 300)}`))),
+        reject,
+      );
+    });
+    sent.once('error', reject).end(body);
+  });
+}
+
+function summed(numbers: readonly (readonly [key: string | undefined, value: unknown])[]): Answer {
+  const sums = new Map<string, number>();
+  for (const [key = '', value] of numbers) sums.set(key, (sums.get(key) ?? 0) + Number(value));
+  return sums;
+}
+
+export async function logboomIn(
+  dataDirectory: string,
+  flags: readonly string[],
+  nodeFlags: readonly string[],
+): Promise<System> {
+  const node = await startNodeProcess({ parentDirectory: dataDirectory, dataDirectory, flags, nodeFlags });
+  const loki = `http://127.0.0.1:${apiPortOf(node)}/loki/api/v1`;
+  return {
+    pid: node.pid,
+    address: node.address,
+    pushUrl: `${loki}/push`,
+    findsAtOnce: true,
+    flush: () => Promise.resolve(),
+    async ask({ logql, kind, by = '' }, { startMs, endMs }) {
+      const range = `query_range?start=${startMs / 1000}&end=${endMs / 1000}&step=${stepMs / 1000}&limit=${linesMax}`;
+      const route = kind === 'instant' ? `query?time=${endMs / 1000}` : range;
+      const answer = await call(`${loki}/${route}&query=${encodeURIComponent(logql)}`);
+      const { result } = (JSON.parse(answer) as { data: { result: Series[] } }).data;
+      return summed(
+        result.flatMap(({ metric, value, values = value ? [value] : [] }) =>
+          values.map(([, number]) => [metric?.[by], kind === 'lines' ? 1 : number] as const),
+        ),
+      );
+    },
+    stop: () => node.kill('SIGTERM'),
+  };
+}
+
+export async function victoriaLogsIn(directory: string): Promise<System> {
+  const { pid, address, ask, stop } = await runVictoriaLogs(directory);
+  return {
+    pid,
+    address,
+    pushUrl: `http://${address}/insert/loki/api/v1/push?_msg_field=msg`,
+    findsAtOnce: false,
+    flush: () => ask('/internal/force_flush'),
+    async ask({ logsql, kind, by = '' }) {
+      const answer = await call(`http://${address}/select/logsql/query?query=${encodeURIComponent(logsql)}`);
+      const rows = answer.split('\n').flatMap((line) => (line ? [JSON.parse(line) as Record<string, string>] : []));
+      return summed(rows.map((row) => [row[by], kind === 'lines' ? 1 : row['n']]));
+    },
+    stop,
+  };
+}
