@@ -52,14 +52,8 @@ export class Semaphore {
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
     const release = this.tryAcquire(amount);
     if (release !== undefined) return Promise.resolve(release);
-    const used = this.#waiters.length;
-    if (!alwaysWaits && this.#waiting !== undefined && used >= this.#waiting.max) {
-      const { max, setting, what } = this.#waiting;
-      const message = `${used} ${what} are already waiting (${setting}); retry after the suggested delay`;
-      return Promise.reject(
-        new LogboomError('QUEUE_FULL', message, { facts: { limit: setting, used, max }, retryAfterMs: 50 }),
-      );
-    }
+    const refusal = alwaysWaits ? undefined : this.refusal();
+    if (refusal !== undefined) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
         const index = this.#waiters.indexOf(waiter);
@@ -71,6 +65,15 @@ export class Semaphore {
       this.#waiters.push(waiter);
       signal?.addEventListener('abort', onAbort, { once: true });
     });
+  }
+
+  /** QUEUE_FULL, if as many wait as may. */
+  refusal(): LogboomError | undefined {
+    const used = this.#waiters.length;
+    if (this.#waiting === undefined || used < this.#waiting.max) return undefined;
+    const { max, setting, what } = this.#waiting;
+    const message = `${used} ${what} are already waiting (${setting}); retry after the suggested delay`;
+    return new LogboomError('QUEUE_FULL', message, { facts: { limit: setting, used, max }, retryAfterMs: 50 });
   }
 
   /** As `acquire`; undefined where that would wait. */

@@ -6,7 +6,7 @@ import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { isTransferable } from './free-bytes.js';
-import { Semaphore } from '../async/semaphore.js';
+import { FairQueue, type Share } from '../async/fair-queue.js';
 
 /** Work for a worker. Input and output are copied between threads, so they are plain data; a Buffer arrives as a Uint8Array. */
 export interface Task<Input, Output> {
@@ -26,6 +26,7 @@ export interface Workers {
    *
    * @param moved buffers of `input` that the worker gets without a copy; the caller cannot use them afterwards
    * @param signal drops the task if it waits, and ends its thread if it runs on for long
+   * @param share is charged with the task's time, and decides its place in the queue
    * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN; the signal's reason
    */
   run<Input, Output>(
@@ -33,6 +34,7 @@ export interface Workers {
     input: Input,
     moved?: ArrayBuffer[],
     signal?: AbortSignal,
+    share?: Share,
   ): Promise<Output>;
 }
 
@@ -96,12 +98,12 @@ export class WorkerPool implements Workers {
   readonly #threads = new Set<Worker>();
   /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
   readonly #idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout }[] = [];
-  readonly #turns: Semaphore;
+  readonly #turns: FairQueue;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
-    this.#turns = new Semaphore(options.threads);
+    this.#turns = new FairQueue(options.threads);
   }
 
   async run<Input, Output>(
@@ -109,10 +111,12 @@ export class WorkerPool implements Workers {
     input: Input,
     moved: ArrayBuffer[] = [],
     signal?: AbortSignal,
+    share?: Share,
   ): Promise<Output> {
     signal?.throwIfAborted();
-    const release = this.#turns.tryAcquire(1) ?? (await this.#turns.acquire(1, signal));
-    const running = this.#runNow({ name, input }, moved, signal).finally(release);
+    const release = this.#turns.tryAcquire(share) ?? (await this.#turns.acquire(share, signal));
+    const startMs = performance.now();
+    const running = this.#runNow({ name, input }, moved, signal).finally(() => release(performance.now() - startMs));
     const outcome = await orAborted(running, signal);
     if ('output' in outcome) return outcome.output as Output;
     const { reason, message, facts } = outcome.refusal;

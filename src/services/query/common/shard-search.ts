@@ -1,4 +1,5 @@
 /** Searching one shard: what the node that was asked wants from the node that has the replica. */
+import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
 import type { Batch, EncodedHit, SeqRange, TimeRange } from './records.js';
@@ -93,6 +94,8 @@ export interface ShardResult {
 
 export interface ShardSearchOptions {
   readonly signal: AbortSignal;
+  /** The pool as this query is to use it, so that queries take turns. */
+  readonly workers?: Workers;
   /** With the work so far. */
   readonly onProgress: (work: Work) => void;
 }

@@ -3,14 +3,14 @@ import type { CallContext, MessageSink } from '../../../server/api/common/contex
 import type { QueryMethods } from '../../../server/api/common/query-methods.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
-import { Semaphore } from '../../../lib/async/semaphore.js';
+import { latencyBoundsSeconds, type Counter, type Histogram } from '../../../lib/base/ports/metrics.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { ResultType, type QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardSearcher } from '../common/shard-search.js';
+import { Admission } from './admission.js';
 import { LocalSearches } from './local-searches.js';
 import { logPage } from './log-page.js';
 import { metricResult } from './metric-result.js';
@@ -31,7 +31,7 @@ export function fanOutMethods(
     query: (request, sink, context) => runs.run(request, context, (run) => answerQuery(parts, run, request, sink)),
     listSources: (request, context) =>
       runs.run(request, context, async (run) => {
-        const sources = await sourceList(parts, run, request);
+        const sources = await run.attempt(() => sourceList(parts, run, request));
         // Encoded messages that follow each other are one message with the fields of all.
         return Buffer.concat([sources, encodeColdResponse(methods.ListSources, { stats: run.stats, gaps: run.gaps })]);
       }),
@@ -48,14 +48,17 @@ async function answerQuery(
   const { signal } = run.context;
   // With the query's signal, so that a caller that stops reading loses its turn at the timeout.
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => orAborted(sink.write(message), signal);
-  const query = await parseInWorker(parts, request.query, signal);
+  const query = await parseInWorker(run.turn, request.query, signal);
   // Whether an instant query is a vector or a scalar is known only with its result.
   const metricType = request.stepMs > 0 ? ResultType.RESULT_TYPE_MATRIX : ResultType.RESULT_TYPE_UNSPECIFIED;
   const expected = query.type === 'log' ? ResultType.RESULT_TYPE_HITS : metricType;
   const answer = await withProgress(
     { clock: parts.environment.clock, signal },
     () => write({ type: expected, stats: run.stats, done: false }),
-    () => (query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query)),
+    () =>
+      run.attempt(() =>
+        query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query),
+      ),
   );
   const { type, messages, nextPageToken = '', tailToken = '' } = answer;
   const head = encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
@@ -66,18 +69,16 @@ async function answerQuery(
 class QueryRuns {
   readonly #parts: QueryParts;
   readonly #searches: RoutedSearches;
-  readonly #turns: Semaphore;
+  readonly #admission: Admission;
   readonly #count: Counter;
   readonly #seconds: Histogram;
   readonly #scannedBytes: Counter;
-  readonly #running: Gauge;
 
   constructor(parts: QueryParts, searches: RoutedSearches) {
     const { metrics } = parts.environment;
-    const { concurrent, waiting } = parts.configuration.query;
+    const { concurrent, waiting, resultBytes } = parts.configuration.query;
     this.#parts = parts;
     this.#searches = searches;
-    this.#turns = new Semaphore(concurrent, { max: waiting, setting: 'query.waiting', what: 'queries' });
     this.#count = metrics.counter(
       'logboom_query_requests_total',
       'Calls of Query and ListSources, by outcome: complete, partial, or the reason of the error.',
@@ -91,8 +92,15 @@ class QueryRuns {
       'logboom_query_scanned_bytes_total',
       'Uncompressed bytes that were scanned, on any node, for the queries that this node received.',
     );
-    this.#running = metrics.gauge('logboom_query_running', 'Running queries, limited by query.concurrent.');
-    this.#running.set(0);
+    const running = metrics.gauge('logboom_query_running', 'Running queries, limited by query.concurrent.');
+    running.set(0);
+    this.#admission = new Admission({
+      workers: parts.workers,
+      turns: concurrent,
+      waiting: { max: waiting, setting: 'query.waiting', what: 'queries' },
+      aheadBytes: resultBytes,
+      onRunning: (turns) => running.set(turns),
+    });
   }
 
   async run<Result>(
@@ -104,19 +112,17 @@ class QueryRuns {
     const startMs = clock.monotonicMs();
     let outcome = 'complete';
     try {
-      return await withTimeLimit(this.#parts, outer, async (context) => {
-        const run = new QueryRun(this.#searches, clock, context, allowPartial);
-        const release = await this.#turns.acquire(1, context.signal);
-        this.#running.set(this.#turns.used);
-        try {
-          return await work(run);
-        } finally {
-          release();
-          this.#running.set(this.#turns.used);
-          this.#scannedBytes.add(run.stats.bytesScanned);
-          if (run.gaps.length > 0) outcome = 'partial';
-        }
-      });
+      return await withTimeLimit(this.#parts, outer, (context) =>
+        this.#admission.run(context.signal, async (turn) => {
+          const run = new QueryRun(this.#searches, clock, context, turn, allowPartial);
+          try {
+            return await work(run);
+          } finally {
+            this.#scannedBytes.add(run.stats.bytesScanned);
+            if (run.gaps.length > 0) outcome = 'partial';
+          }
+        }),
+      );
     } catch (error) {
       outcome = isLogboomError(error) ? error.reason : 'INTERNAL';
       throw error;

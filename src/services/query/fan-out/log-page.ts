@@ -71,7 +71,11 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
 }
 
 async function firstStart(parts: QueryParts, run: QueryRun, request: QueryRequest, query: LogQuery): Promise<Start> {
-  const { shards, gaps } = await matchingShards(parts, { ...request, text: request.query, query }, run.context);
+  const { shards, gaps } = await matchingShards(
+    { ...parts, ...run.turn },
+    { ...request, text: request.query, query },
+    run.context,
+  );
   for (const gap of gaps) run.miss(gap);
   return { shards, isPartial: gaps.length > 0 };
 }

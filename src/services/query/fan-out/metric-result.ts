@@ -15,13 +15,18 @@ export async function metricResult(
   request: QueryRequest,
   parsed: MetricQuery,
 ): Promise<Answer> {
-  const { workers, configuration, environment } = parts;
+  const { configuration, environment } = parts;
+  const { workers } = run.turn;
   const { query } = request;
   const { signal } = run.context;
   if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
   const steps = stepsOf(request, environment.clock.wallMs());
   const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
-  const { byLeaf, gaps } = await matchingShards(parts, { ...request, text: query, query: parsed }, run.context);
+  const { byLeaf, gaps } = await matchingShards(
+    { ...parts, ...run.turn },
+    { ...request, text: query, query: parsed },
+    run.context,
+  );
   for (const gap of gaps) run.miss(gap);
 
   // A query may have a hundred range aggregations. This is far more than evaluating them would accept.

@@ -9,6 +9,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { SeqRange } from '../common/records.js';
 import { noWork, type ShardResult, type ShardSearch } from '../common/shard-search.js';
+import type { Turn } from './admission.js';
 import { shardsAtOnce } from './local-searches.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
@@ -35,24 +36,31 @@ export interface Answer {
 const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
 
 export class QueryRun {
-  readonly context: CallContext;
+  readonly turn: Turn;
+  #context: CallContext;
   readonly #searches: RoutedSearches;
   readonly #clock: Clock;
   readonly #allowsPartial: boolean;
   readonly #startMs: number;
-  readonly #tally = new Tally();
+  #tally = new Tally();
   readonly #failed = new Map<PartitionId, LogboomError>();
   /** By their content: a metric query may search a shard several times. */
   readonly #gaps = new Map<string, Gap>();
   readonly #deleted = new Set<PinnedShard>();
   #shards = 0;
 
-  constructor(searches: RoutedSearches, clock: Clock, context: CallContext, allowsPartial: boolean) {
-    this.context = context;
+  constructor(searches: RoutedSearches, clock: Clock, context: CallContext, turn: Turn, allowsPartial: boolean) {
+    this.turn = turn;
+    this.#context = context;
     this.#searches = searches;
     this.#clock = clock;
     this.#allowsPartial = allowsPartial;
     this.#startMs = clock.monotonicMs();
+  }
+
+  /** Within `attempt`, its signal is that of the attempt. */
+  get context(): CallContext {
+    return this.#context;
   }
 
   get stats(): QueryStats {
@@ -61,6 +69,16 @@ export class QueryRun {
 
   get gaps(): Gap[] {
     return [...this.#gaps.values()];
+  }
+
+  /** As `Turn.attempt`. A second attempt knows nothing of the first. */
+  attempt<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.turn.attempt((signal) => {
+      this.#context = { ...this.#context, signal };
+      this.#tally = new Tally();
+      for (const known of [this.#failed, this.#gaps, this.#deleted]) known.clear();
+      return work();
+    });
   }
 
   isDeleted(shard: PinnedShard): boolean {
@@ -98,7 +116,8 @@ export class QueryRun {
     const { authorization, deadlineUnixMs } = this.context;
     const search = job.search();
     const onProgress = this.#tally.track();
-    const call = { shard, search, signal, onProgress, authorization, deadlineUnixMs, failed: this.#failed };
+    const { turn } = this;
+    const call = { shard, search, signal, turn, onProgress, authorization, deadlineUnixMs, failed: this.#failed };
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#fail(shard, error);

@@ -12,12 +12,12 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
-import type { ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
-import type { LocalSearches } from './local-searches.js';
+import type { ShardResult, ShardSearch, Work } from '../common/shard-search.js';
+import type { LocalSearches, SearchInTurn } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
 
-export interface RoutedSearch extends ShardSearchOptions, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
+export interface RoutedSearch extends SearchInTurn, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
   readonly shard: PinnedShard;
   readonly search: ShardSearch;
   /** Partitions that the query has given up, so that it waits once for each. */
@@ -110,6 +110,7 @@ export class RoutedSearches {
     const write = (message: Buffer): Promise<void> => {
       silence.cancel();
       silence = watch();
+      call.turn.hold(message.length);
       responses.add(response.decode(message));
       call.onProgress(responses.work);
       return Promise.resolve();

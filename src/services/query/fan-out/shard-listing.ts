@@ -18,10 +18,11 @@ import { leavesOf } from '../logql/leaves.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
+import type { Turn } from './admission.js';
 import { invalidField } from './requests.js';
 import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, type PinnedShard } from './shards.js';
 
-export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'>;
+export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> & Partial<Pick<Turn, 'hold'>>;
 
 export interface ListingRequest {
   /** Each must be readable; empty for all that the query may match, as far as equalities on `topic` tell. */
@@ -41,6 +42,8 @@ export const readRight = { on: 'stream', anyOf: ['read'] } as const;
 
 const topicsMax = 10_000;
 const callsAtOnce = 32;
+/** About what a query keeps for each shard. */
+const shardBytes = 512;
 /** A leader that hangs is given up after an election has had its time. */
 const answerWithinMs = 2 * leaderWaitMs;
 
@@ -141,6 +144,7 @@ class Lister {
 
   #add(stream: Stream): void {
     this.#streams.set(stream.name, stream);
+    this.#parts.hold?.(shardBytes);
     if (this.#streams.size <= shardsMax) return;
     const message = `The query covers more than ${shardsMax} shards. Name the topics to search.`;
     throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'shards', max: shardsMax } });

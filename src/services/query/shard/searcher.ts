@@ -2,7 +2,6 @@
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import { Semaphore } from '../../../lib/async/semaphore.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
@@ -35,11 +34,6 @@ export interface SearcherOptions {
 
 const mib = 2 ** 20;
 const loadBytes = mib;
-/**
- * Of all searches. A load of many small batches costs the main thread some 10 ms, and those that end together do so in one turn of
- * the event loop.
- */
-const loadsAtOnce = 3;
 /** Uncompressed bytes of a task. Within these bounds it is sized to take `taskMs`, since other queries wait behind it. */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
@@ -48,7 +42,6 @@ const progressMs = 100;
 
 export class Searcher implements ShardSearcher {
   readonly #options: SearcherOptions;
-  readonly #loads = new Semaphore(loadsAtOnce);
 
   constructor(options: SearcherOptions) {
     this.#options = options;
@@ -58,20 +51,13 @@ export class Searcher implements ShardSearcher {
     shard: LocalShard,
     range: SeqRange,
     search: ShardSearch,
-    { signal, onProgress }: ShardSearchOptions,
+    { signal, onProgress, workers = this.#options.workers }: ShardSearchOptions,
   ): Promise<ShardResult> {
     signal.throwIfAborted();
     const stop = new AbortController();
     const unlink = linkAbort(stop, signal);
-    const inTurns: LocalShard = {
-      stream: () => shard.stream(),
-      load: async (part, storedBytesMax) => {
-        const release = await this.#loads.acquire(1, stop.signal);
-        return shard.load(part, storedBytesMax).finally(release);
-      },
-    };
     try {
-      return await new Search(this.#options, inTurns, search, stop, onProgress).run(range);
+      return await new Search({ ...this.#options, workers }, shard, search, stop, onProgress).run(range);
     } finally {
       unlink();
     }

@@ -38,6 +38,7 @@ it.each([
     signal: new AbortController().signal,
     authorization: undefined,
     onProgress() {},
+    turn: { hold() {} } as never,
     failed: new Map(),
   });
   expect(asked).toEqual([searcher]);

@@ -318,17 +318,3 @@ describe('a search that is disturbed', () => {
     expect([shard.loads, progress]).toMatchObject([9, [{ recordsTotal: 200 }]]);
   });
 });
-
-test('all searches together load a few runs of batches at a time', async () => {
-  const shard = new FakeShard(linesOf(20), { batchRecords: 1, blockBatches: 2, segmentBlocks: 2, states: ['absent'] });
-  let [loading, most] = [0, 0];
-  shard.beforeLoad = async () => {
-    most = Math.max(most, ++loading);
-    await new Promise((resolve) => setImmediate(resolve));
-    loading -= 1;
-  };
-  const searcher = shard.searcher();
-  const searches = Array.from({ length: 10 }, () => searcher.search(shard, everything(shard), hitsOf(), options));
-  expect((await Promise.all(searches)).map(({ hits }) => hits.length)).toEqual(Array(10).fill(20));
-  expect(most).toBe(3);
-});

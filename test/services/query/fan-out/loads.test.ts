@@ -1,0 +1,26 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { Share } from '../../../../src/lib/async/fair-queue.js';
+import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
+import { Loads } from '../../../../src/services/query/fan-out/loads.js';
+
+test('all searches together load a few runs of batches at a time, and a newcomer passes those that wait', async () => {
+  const loads = new Loads();
+  const begun: number[] = [];
+  let [loading, most, held] = [0, 0, 0];
+  const shard = {
+    async load({ fromSeq }) {
+      begun.push(fromSeq);
+      most = Math.max(most, ++loading);
+      await setImmediate();
+      loading -= 1;
+      return [{ payload: new Uint8Array(1000) }];
+    },
+  } as LocalShard;
+  const load = (fromSeq: number): Promise<unknown> =>
+    loads
+      .inTurns(shard, { share: new Share(), hold: (bytes) => (held += bytes) }, new AbortController().signal)
+      .load({ fromSeq, toSeq: fromSeq + 1 }, 1);
+  await Promise.all(Array.from({ length: 10 }, (_, seq) => load(seq)));
+  expect([most, held, begun.slice(0, 4)]).toEqual([3, 10_000, [0, 1, 2, 9]]);
+});
