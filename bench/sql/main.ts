@@ -122,10 +122,11 @@ async function fullScan(stored: number, { lines, textBytes }: Size): Promise<voi
   console.log(`  GROUP BY over time, line and attributes: ${megabytes(rate)}/s, ${ratio}`);
 }
 
-/** Of the node's one child process. */
+/** Of the child process that runs statements. */
 function childPeakBytes(): number {
   const children = readFileSync(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8').trim().split(' ');
-  return Math.max(...children.map((pid) => peakResidentBytesOf(Number(pid))));
+  const engines = children.filter((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('sql/child'));
+  return Math.max(...engines.map((pid) => peakResidentBytesOf(Number(pid))));
 }
 
 /** Starts the node again, so that its memory is that of SQL alone. */

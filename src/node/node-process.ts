@@ -150,14 +150,15 @@ class NodeProcess implements RunningNode {
     this.#replay = new ReplayReporter(this.#environment);
     const { threads, heapBytes, timeoutMs } = configuration.query;
     this.#queryWorkers = new WorkerPool({
-      // The same from src/ and dist/: a worker thread cannot load TypeScript.
+      // The same from src/ and dist/: a worker cannot load TypeScript.
       module: new URL('../../dist/node/query-worker.js', import.meta.url),
+      inProcesses: true,
       wording: { section: 'query', advice: 'narrow the query' },
       logger: this.#environment.logger,
       threads,
       heapBytes,
       timeoutMs,
-      // A new thread takes longer to load and to warm up than most queries take, and a person waits for it.
+      // A new process takes longer to load and to warm up than most queries take, and a person waits for it.
       idleMs: 12 * 60 * 60_000,
     });
   }

@@ -1,4 +1,4 @@
-/** The module of the query pool's threads: all that they can do. */
+/** The module of the query pool's processes: all that they can do. */
 import { fileTasks } from '../services/export/files/tasks.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
@@ -19,7 +19,7 @@ serveTasks([
   ...fileTasks,
   {
     name: 'check-pipelines',
-    // Loaded late: most threads only search.
+    // Loaded late: most processes only search.
     run: async (given) => (await import('../server/pipelines/central.js')).checkPipelines(given),
   },
   {

@@ -1,18 +1,16 @@
-/** Worker threads for whatever decodes records, so that the thread that runs consensus does not. */
-import { once } from 'node:events';
-import { parentPort, Worker } from 'node:worker_threads';
+/** Workers for whatever decodes records, so that the thread that runs consensus does not. */
 import { orAborted } from '../async/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
-import { isTransferable } from './free-bytes.js';
 import { FairQueue, type Share } from '../async/fair-queue.js';
+import { connectToPool, startProcess, startThread, type Ending, type Host } from './worker-hosts.js';
 
-/** Work for a worker. Input and output are copied between threads, so they are plain data; a Buffer arrives as a Uint8Array. */
+/** Work for a worker. Input and output are copied, so they are plain data; a Buffer arrives as a Uint8Array. */
 export interface Task<Input, Output> {
   readonly name: string;
   run(input: Input): Output | Promise<Output>;
-  /** Buffers of the output that the caller gets without a copy. */
+  /** Buffers of the output that the task gives up. Between threads they are not copied. */
   moved?(output: Output): ArrayBuffer[];
 }
 
@@ -24,8 +22,8 @@ export interface Workers {
   /**
    * Callers bound what they queue, by the bytes that they were admitted with.
    *
-   * @param moved buffers of `input` that the worker gets without a copy; the caller cannot use them afterwards
-   * @param signal drops the task if it waits, and ends its thread if it runs on for long
+   * @param moved buffers of `input` that the caller gives up; between threads they are not copied
+   * @param signal drops the task if it waits, and ends its worker if it runs on for long
    * @param share is charged with the task's time, and decides its place in the queue
    * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN; the signal's reason
    */
@@ -43,16 +41,17 @@ interface Job {
   readonly input: unknown;
 }
 
-/** An error loses its class and fields between threads. */
-type Outcome =
+/** An error loses its class and fields on the way. */
+type Outcome = { readonly cpuMs?: number | undefined } & (
   | { readonly output: unknown }
-  | { readonly refusal: { readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts } };
+  | { readonly refusal: { readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts } }
+);
 
-/** All that a worker's module does. A task that throws anything but a LogboomError ends the thread, whose state may be broken. */
+/** All that a worker's module does. A task that throws anything but a LogboomError ends the worker, whose state may be broken. */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
-  const send = (outcome: Outcome, moved?: ArrayBuffer[]): void =>
-    parentPort?.postMessage(outcome, moved?.filter(isTransferable));
+  const send = (outcome: Outcome, moved: ArrayBuffer[] = []): void =>
+    pool.send((cpuMs) => ({ ...outcome, cpuMs }), moved);
   const serve = async ({ name, input }: Job): Promise<void> => {
     const task = byName.get(name);
     if (task === undefined) throw new Error(`the workers have no task ${name}`);
@@ -64,40 +63,55 @@ export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
       send({ refusal: { reason: error.reason, message: error.message, facts: error.facts } });
     }
   };
-  parentPort?.on('message', (job: Job) => void serve(job));
-  parentPort?.postMessage('loaded');
+  const pool = connectToPool((job) => void serve(job as Job));
+  send({ output: 'loaded' });
 }
 
 export interface WorkerPoolOptions {
   /** A module that calls `serveTasks`. */
   readonly module: URL;
+  /**
+   * Each worker is a child process in place of a thread. That costs memory and a copy of each message. But V8 ends the whole process
+   * when one allocation overshoots a thread's heap, so tasks that run what users wrote need it.
+   */
+  readonly inProcesses?: boolean;
   readonly threads: number;
   readonly heapBytes: number;
-  /** The time that one task may take. After it the task's thread is ended. */
+  /** The time that one task may take. After it the task's worker is ended. */
   readonly timeoutMs: number;
-  /** A thread ends after so long without work; a minute when it is not set. */
+  /** A worker ends after so long without work; a minute when it is not set. */
   readonly idleMs?: number;
   /** For errors: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
 }
 
-const mib = 2 ** 20;
 const idleMsDefault = 60_000;
-/** A task that nobody waits for may run this much longer: most end sooner than a new thread would be ready. */
+/** A task that nobody waits for may run this much longer: most end sooner than a new worker would be ready. */
 const abandonedMs = 500;
-/** V8's own is 48 MiB a thread; what a task allocates for one record dies long before this is full. */
-const youngGenerationMib = 16;
+
+interface Failure {
+  readonly cause: Ending['cause'] | 'late' | 'abandoned';
+  readonly error?: unknown;
+}
+
+interface PoolWorker {
+  readonly host: Host;
+  /** Of the task that it runs, or of its start. */
+  onOutcome: (outcome: Outcome) => void;
+  onEnded: (ending: Ending) => void;
+  idleTimer?: NodeJS.Timeout;
+}
 
 /**
- * Tasks run in the order in which they came, one a thread. Threads start when there is work, and end when there has been none for
- * a while. (Piscina 5 reorders tasks that have a timeout, and leaves them waiting when its last thread has died.)
+ * A worker runs one task at a time, in the order of a `FairQueue`. Workers start when there is work, and end when there has been none
+ * for a while. (Piscina 5 reorders tasks that have a timeout, and leaves them waiting when its last thread has died.)
  */
 export class WorkerPool implements Workers {
   readonly #options: WorkerPoolOptions;
-  readonly #threads = new Set<Worker>();
+  readonly #workers = new Set<PoolWorker>();
   /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
-  readonly #idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout }[] = [];
+  readonly #idle: PoolWorker[] = [];
   readonly #turns: FairQueue;
   #isStopped = false;
 
@@ -116,7 +130,18 @@ export class WorkerPool implements Workers {
     signal?.throwIfAborted();
     const release = this.#turns.tryAcquire(share) ?? (await this.#turns.acquire(share, signal));
     const startMs = performance.now();
-    const running = this.#runNow({ name, input }, moved, signal).finally(() => release(performance.now() - startMs));
+    const running = this.#runNow({ name, input }, moved, signal);
+    const end = (cpuMs = Infinity): void => {
+      // Processor time where it is known, so that a busy machine makes no small task a large one.
+      const costMs = Math.min(cpuMs, performance.now() - startMs);
+      // A little later, so that the task that follows from this one is among those that the queue chooses from.
+      if (share !== undefined && this.#turns.isAwaited) setImmediate(release, costMs);
+      else release(costMs);
+    };
+    running.then(
+      ({ cpuMs }) => end(cpuMs),
+      () => end(),
+    );
     const outcome = await orAborted(running, signal);
     if ('output' in outcome) return outcome.output as Output;
     const { reason, message, facts } = outcome.refusal;
@@ -126,89 +151,97 @@ export class WorkerPool implements Workers {
   /** Tasks in progress are rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await Promise.all([...this.#threads].map((worker) => this.#end(worker)));
+    await Promise.all([...this.#workers].map((worker) => this.#end(worker)));
   }
 
   async #runNow(job: Job, moved: ArrayBuffer[], signal: AbortSignal | undefined): Promise<Outcome> {
     if (this.#isStopped) throw stopped();
     signal?.throwIfAborted();
     let isLoaded = this.#idle.length > 0;
-    const worker = this.#take();
-    const over = new AbortController();
-    const onExit = (): void => over.abort('exit');
-    let timer = setTimeout(() => over.abort('late'), this.#options.timeoutMs);
+    const worker = this.#idle.pop() ?? this.#start();
+    clearTimeout(worker.idleTimer);
+    let giveUp: (why: Failure) => void;
+    const next = (): Promise<Outcome | Failure> =>
+      new Promise((resolve) => (worker.onOutcome = worker.onEnded = giveUp = resolve));
+    let timer = setTimeout(() => giveUp({ cause: 'late' }), this.#options.timeoutMs);
     const onAbort = (): void => {
+      // A worker that is still loading is not to blame, and the next task would have to wait for another.
+      if (!isLoaded) return;
       clearTimeout(timer);
-      timer = setTimeout(() => over.abort('abandoned'), abandonedMs);
+      timer = setTimeout(() => giveUp({ cause: 'abandoned' }), abandonedMs);
     };
     signal?.addEventListener('abort', onAbort, { once: true });
-    worker.once('exit', onExit);
-    try {
-      if (!isLoaded) await once(worker, 'message', { signal: over.signal });
+    let result = isLoaded ? undefined : await next();
+    if (result === undefined || !('cause' in result)) {
       isLoaded = true;
-      worker.postMessage(job, moved.filter(isTransferable));
-      const [outcome] = (await once(worker, 'message', { signal: over.signal })) as [Outcome];
-      const { idleMs = idleMsDefault } = this.#options;
-      this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
-      return outcome;
-    } catch (error) {
-      const why: unknown = over.signal.reason;
-      const failure =
-        why === 'abandoned' ? error : this.#failure(job.name, error, { isLoaded, isLate: why === 'late' });
+      if (signal?.aborted) onAbort();
+      try {
+        worker.host.send(job, moved);
+        result = await next();
+      } catch (error) {
+        result = { cause: 'other', error };
+      }
+    }
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', onAbort);
+    if ('cause' in result) {
+      const failure: unknown =
+        result.cause === 'abandoned' ? signal?.reason : this.#failure(job.name, result, isLoaded);
       await this.#end(worker);
       throw failure;
-    } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', onAbort);
-      worker.off('exit', onExit);
     }
+    const { idleMs = idleMsDefault } = this.#options;
+    worker.idleTimer = setTimeout(() => void this.#end(worker), idleMs).unref();
+    this.#idle.push(worker);
+    return result;
   }
 
-  #take(): Worker {
-    const idle = this.#idle.pop();
-    clearTimeout(idle?.timer);
-    if (idle !== undefined) return idle.worker;
-    const { module, heapBytes } = this.#options;
-    const worker = new Worker(module, {
-      // Loaders and the like are for the main thread; a profile is of use only with the workers in it.
-      execArgv: process.execArgv.filter((flag) => flag.startsWith('--cpu-prof')),
-      resourceLimits: {
-        maxOldGenerationSizeMb: Math.ceil(heapBytes / mib),
-        maxYoungGenerationSizeMb: youngGenerationMib,
-      },
+  #start(): PoolWorker {
+    const { module, heapBytes, inProcesses = false } = this.#options;
+    const onMessage = (outcome: unknown): void => worker.onOutcome(outcome as Outcome);
+    const host = (inProcesses ? startProcess : startThread)({ module, heapBytes, onMessage });
+    const worker: PoolWorker = { host, onOutcome() {}, onEnded() {} };
+    this.#workers.add(worker);
+    void host.ended.then((ending) => {
+      this.#retire(worker);
+      this.#workers.delete(worker);
+      worker.onEnded(ending);
     });
-    // A running task hears of the error as well, and reports it.
-    worker.on('error', () => void this.#end(worker));
-    this.#threads.add(worker);
     return worker;
   }
 
-  async #end(worker: Worker): Promise<void> {
-    const index = this.#idle.findIndex((idle) => idle.worker === worker);
-    if (index >= 0) clearTimeout(this.#idle.splice(index, 1)[0]?.timer);
-    await worker.terminate();
-    this.#threads.delete(worker);
+  #retire(worker: PoolWorker): void {
+    clearTimeout(worker.idleTimer);
+    const index = this.#idle.indexOf(worker);
+    if (index >= 0) this.#idle.splice(index, 1);
   }
 
-  #failure(task: string, error: unknown, { isLoaded, isLate }: { isLoaded: boolean; isLate: boolean }): LogboomError {
+  async #end(worker: PoolWorker): Promise<void> {
+    this.#retire(worker);
+    worker.host.kill();
+    await worker.host.ended;
+  }
+
+  #failure(task: string, { cause, error }: Failure, isLoaded: boolean): LogboomError {
     if (this.#isStopped) return stopped();
-    const { timeoutMs, heapBytes, logger, wording } = this.#options;
+    const { timeoutMs, heapBytes, logger, wording, inProcesses = false } = this.#options;
     const { section, advice } = wording;
-    logger.error('a task failed in its worker thread', { task, error });
+    const worker = inProcesses ? 'worker process' : 'worker thread';
+    logger.error(`a task failed in its ${worker}`, { task, cause, error });
     // Not WORKER_FAILED, which blames the request, and on which senders discard it.
     if (!isLoaded) {
-      return new LogboomError('INTERNAL', "a worker thread cannot start; the node's log has the cause", {
-        cause: error,
-      });
+      return new LogboomError('INTERNAL', `a ${worker} cannot start; the node's log has the cause`, { cause: error });
     }
-    if (isLate) {
+    if (cause === 'late') {
       const message = `the request took more than the ${timeoutMs} ms of ${section}.timeoutMs; ${advice}`;
-      return new LogboomError('DEADLINE_EXCEEDED', message, { cause: error });
+      return new LogboomError('DEADLINE_EXCEEDED', message);
     }
     const message =
-      (error as NodeJS.ErrnoException).code === 'ERR_WORKER_OUT_OF_MEMORY'
+      cause === 'memory'
         ? `the request needs more than the ${heapBytes} bytes of ${section}.heapBytes; ${advice}`
-        : "a worker thread failed on this request; the node's log has the cause";
+        : cause === 'container'
+          ? `the request was ended near the container's memory limit, which would kill the node too; raise the limit, or ${advice}`
+          : `a ${worker} failed on this request; the node's log has the cause`;
     return new LogboomError('WORKER_FAILED', message, { cause: error });
   }
 }

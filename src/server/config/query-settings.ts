@@ -12,14 +12,14 @@ export const querySettings = {
       default: 2,
       min: 1,
       max: 256,
-      description: 'Maximum number of threads that run searches and build the search index. They start on demand.',
+      description: 'Maximum number of worker processes that run searches, each on one core. They start on demand.',
     }),
     heapBytes: bytes({
       default: 512 * mib,
       min: 32 * mib,
       max: 16 * gib,
       description:
-        'JavaScript heap limit per query thread. A query that needs more fails, and the thread is replaced. A single very large allocation beyond the limit can crash the node.',
+        'JavaScript heap limit per query process. A query that needs more fails, and the process is replaced.',
     }),
     timeoutMs: durationMs({
       default: minuteMs,
@@ -31,7 +31,7 @@ export const querySettings = {
       default: 8,
       min: 1,
       max: 1024,
-      description: 'Maximum number of concurrent queries on the node. Further queries are queued.',
+      description: 'Maximum number of concurrent queries on the node. Further queries are queued, and run ahead while they hold little memory.',
     }),
     waiting: integer({
       default: 256,

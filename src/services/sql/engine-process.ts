@@ -1,15 +1,15 @@
 /** The node's side of one child process. */
 import { spawn, type ChildProcess } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
 import { setPriority } from 'node:os';
 import type { Duplex } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
-import { groupKilledTogether } from './common/container-memory.js';
+import { groupKilledTogether } from '../../lib/platform/container-memory.js';
+import { containerMemoryMarker, memoryMarker, offerToKernel } from '../../lib/platform/watched-child.js';
 import { outOfMemory } from './common/errors.js';
-import { channelDescriptor, containerMemoryMarker, frameOf, lengthBytes, memoryMarker } from './common/messages.js';
+import { channelDescriptor, frameOf, lengthBytes } from './common/messages.js';
 import type { Answer, ChildOptions, Job, Outcome, Question } from './common/messages.js';
 
 /** The same from src/ and dist/: the child cannot load TypeScript. */
@@ -119,7 +119,7 @@ export class EngineProcess {
 
 /** When processors or memory are short, the node comes first. Neither is possible everywhere. */
 function yieldToNode(pid: number): void {
-  writeFile(`/proc/${pid}/oom_score_adj`, '1000', { flag: 'r+' }).catch(() => {});
+  offerToKernel(pid);
   try {
     setPriority(pid, niceness);
   } catch {

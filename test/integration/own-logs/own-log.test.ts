@@ -7,6 +7,7 @@ import { agentLogTopic, serverLogTopic } from '../../../src/lib/base/shards.js';
 import { runHere } from '../../cli/command-runner.js';
 import { bytesOf, linesOf, messagesOf, numbersOf } from '../../lib/own-logs/support.js';
 import { eventually } from '../../support/patience.js';
+import { childOf } from '../../support/child-processes.js';
 import { rounds } from '../../support/rounds.js';
 import { tokensFileOf } from '../../support/secured-node.js';
 import { AgentProcess, fieldsOf, recordsOf } from '../agent/agent-process.js';
@@ -20,7 +21,7 @@ const settings = { ...smallSettings, partitions: 1 };
 
 /** Whether a thread of the process's child sleeps in the kernel, where no signal reaches it. */
 function hasHangingChild(pid: number): boolean {
-  const tasks = `/proc/${Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'))}/task`;
+  const tasks = `/proc/${childOf(pid, 'own-logs/writer')}/task`;
   return readdirSync(tasks).some((task) => readFileSync(`${tasks}/${task}/stat`, 'utf8').includes(') D '));
 }
 

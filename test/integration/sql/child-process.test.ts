@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { childOf, isRunning } from '../../support/child-processes.js';
 import { isSoak } from '../../support/rounds.js';
 import { editedBuild } from '../support/edited-build.js';
 import { ServerHost } from '../support/server-process.js';
@@ -8,17 +9,6 @@ import { needsLinux } from '../../support/linux.js';
 
 /** Rows at once, which show that the child runs it; then none for ever. */
 const endless = 'SELECT range FROM range(1e15::BIGINT) WHERE range < 1e6 OR hash(range) = 0';
-
-const childOf = (pid: number): number => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'));
-
-/** An orphan that has ended stays a zombie where nobody reaps it. */
-function isRunning(pid: number): boolean {
-  try {
-    return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
-  } catch {
-    return false;
-  }
-}
 
 test('the node outlives its child process, and the child does not outlive the node', async (context) => {
   needsLinux(context, 'the child processes in /proc');
@@ -31,7 +21,7 @@ test('the node outlives its child process, and the child does not outlive the no
     const ended = (async (): Promise<void> => {
       while ((await pieces.next()).done !== true);
     })().catch((error: unknown) => error);
-    return { child: childOf(host.process.pid), ended };
+    return { child: childOf(host.process.pid, 'sql/child'), ended };
   };
 
   const first = await running();

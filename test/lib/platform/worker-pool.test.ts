@@ -1,11 +1,16 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { isDeepStrictEqual } from 'node:util';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { isTransient } from '../../../src/services/ingest/errors.js';
 import { WorkerPool } from '../../../src/lib/platform/worker-pool.js';
+import { isRunning } from '../../support/child-processes.js';
+import { needsLinux } from '../../support/linux.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const built = (file: string): string => JSON.stringify(new URL(`../../../dist/${file}`, import.meta.url).href);
@@ -21,14 +26,20 @@ serveTasks([
   { name: 'throw', run() { throw new TypeError('a bug'); } },
   { name: 'grow', run() { for (const all = []; ; ) all.push(new Array(10000).fill(0.5)); } },
   { name: 'hang', run() { for (;;); } },
+  { name: 'echo', run: (value) => value },
+  { name: 'pid', run: () => process.pid },
+  { name: 'overshoot', run: () => 'x'.repeat(2 ** 28).split('').length },
+  { name: 'outgrow', run() { for (const all = []; ; ) all.push(Buffer.alloc(2 ** 24, 1)); } },
+  { name: 'abort', run: () => process.kill(process.pid, 'SIGKILL') },
 ]);
 `;
 
-async function startPool(timeoutMs: number, module = source, idleMs = 60_000): Promise<WorkerPool> {
+async function poolOf(inProcesses: boolean, timeoutMs: number, module = source, idleMs = 60_000): Promise<WorkerPool> {
   const file = path.join(await temporaryDirectory(), 'worker.mjs');
   writeFileSync(file, module);
   const pool = new WorkerPool({
     module: pathToFileURL(file),
+    inProcesses,
     threads: 1,
     heapBytes: 32 * 2 ** 20,
     timeoutMs,
@@ -40,58 +51,115 @@ async function startPool(timeoutMs: number, module = source, idleMs = 60_000): P
   return pool;
 }
 
-test('a task that is refused, fails or runs out of memory costs only itself', async () => {
-  const pool = await startPool(60_000);
-  const outcomes = await Promise.allSettled(
-    ['refuse', 'throw', 'grow', 'double'].map((name) => pool.run({ name }, 21)),
-  );
-  expect(outcomes).toMatchObject([
-    { reason: { reason: 'INVALID_ARGUMENT', message: 'no', facts: { field: 'a' } } },
-    { reason: { reason: 'WORKER_FAILED' } },
-    { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining('workers.heapBytes') as string } },
+describe.each([false, true])('in processes: %s', (inProcesses) => {
+  const startPool = poolOf.bind(undefined, inProcesses);
+
+  test('a task that is refused, fails or runs out of memory costs only itself', async () => {
+    const pool = await startPool(60_000);
+    const outcomes = await Promise.allSettled(
+      ['refuse', 'throw', 'grow', 'double'].map((name) => pool.run({ name }, 21)),
+    );
+    expect(outcomes).toMatchObject([
+      { reason: { reason: 'INVALID_ARGUMENT', message: 'no', facts: { field: 'a' } } },
+      { reason: { reason: 'WORKER_FAILED' } },
+      { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining('workers.heapBytes') as string } },
+      { value: 42 },
+    ]);
+  });
+
+  test('a worker is kept for as long as the pool is told', async () => {
+    const counts = async (idleMs: number): Promise<unknown[]> => {
+      const pool = await startPool(60_000, source, idleMs);
+      const first = await pool.run({ name: 'count' }, 0);
+      await setTimeout(5);
+      return [first, await pool.run({ name: 'count' }, 0)];
+    };
+    expect(await Promise.all([counts(1), counts(60_000)])).toEqual([
+      [1, 1],
+      [1, 2],
+    ]);
+  });
+
+  test('a worker that cannot start is not the fault of the request', async () => {
+    const pool = await startPool(60_000, "throw new Error('EMFILE: too many open files');");
+    await expect(pool.run({ name: 'double' }, 1)).rejects.toSatisfy(isTransient);
+  });
+
+  test('a task that does not end is stopped, and so is the pool', async () => {
+    const pool = await startPool(300);
+    // The time limit includes the start of a worker, which takes long on a busy machine.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    await pool.run({ name: 'double' }, 1);
+    const late = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'DEADLINE_EXCEEDED' });
+    await vi.advanceTimersByTimeAsync(300);
+    await late;
+    const underWay = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
+    await pool.stop();
+    await underWay;
+  });
+
+  test('tasks that nobody waits for any more give their worker to the next', async () => {
+    const pool = await startPool(600_000);
+    await pool.run({ name: 'double' }, 1);
+    const left = new AbortController();
+    const abandoned = Promise.allSettled([0, 1, 2].map(() => pool.run({ name: 'hang' }, 0, [], left.signal)));
+    const next = pool.run({ name: 'double' }, 21);
+    left.abort('gone');
+    expect(await abandoned).toEqual(Array(3).fill({ status: 'rejected', reason: 'gone' }));
+    expect(await next).toBe(42);
+  });
+
+  test('plain data arrives whole, each array with its kind and without a Buffer', async () => {
+    const pool = await startPool(60_000);
+    const large = Float64Array.from({ length: 300_000 }, (_, index) => index / 3);
+    const value = {
+      arrays: [
+        large,
+        large.subarray(7, 5000),
+        new Uint8Array(0),
+        BigInt64Array.of(-1n),
+        new Uint8Array(16_384).fill(3),
+      ],
+      others: [2n ** 70n, new Map([['a', undefined]]), NaN, '\ud800'],
+    };
+    const echoed = await pool.run<object, typeof value & { bytes: Uint8Array }>(
+      { name: 'echo' },
+      { ...value, bytes: Buffer.from('ab') },
+    );
+    expect(isDeepStrictEqual(echoed, { ...value, bytes: Uint8Array.of(97, 98) })).toBe(true);
+  });
+});
+
+test.each([
+  // In a thread, V8 ends the whole process for this.
+  ['overshoot', 'workers.heapBytes'],
+  ['outgrow', 'workers.heapBytes'],
+  ['abort', 'a worker process failed'],
+])('a task that is fatal to its process costs only itself: %s', async (name, words) => {
+  const pool = await poolOf(true, 60_000);
+  expect(await Promise.allSettled([pool.run({ name }, 0), pool.run({ name: 'double' }, 21)])).toMatchObject([
+    { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining(words) as string } },
     { value: 42 },
   ]);
 });
 
-test('a thread is kept for as long as the pool is told', async () => {
-  const counts = async (idleMs: number): Promise<unknown[]> => {
-    const pool = await startPool(60_000, source, idleMs);
-    const first = await pool.run({ name: 'count' }, 0);
-    await setTimeout(5);
-    return [first, await pool.run({ name: 'count' }, 0)];
-  };
-  expect(await Promise.all([counts(1), counts(60_000)])).toEqual([
-    [1, 1],
-    [1, 2],
-  ]);
-});
-
-test('a thread that cannot start is not the fault of the request', async () => {
-  const pool = await startPool(60_000, "throw new Error('EMFILE: too many open files');");
-  await expect(pool.run({ name: 'double' }, 1)).rejects.toSatisfy(isTransient);
-});
-
-test('a task that does not end is stopped, and so is the pool', async () => {
-  const pool = await startPool(300);
-  // The time limit includes the start of a thread, which takes long on a busy machine.
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  onTestFinished(() => void vi.useRealTimers());
-  await pool.run({ name: 'double' }, 1);
-  const late = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'DEADLINE_EXCEEDED' });
-  await vi.advanceTimersByTimeAsync(300);
-  await late;
-  const underWay = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
-  await pool.stop();
-  await underWay;
-});
-
-test('tasks that nobody waits for any more give their thread to the next', async () => {
-  const pool = await startPool(600_000);
-  await pool.run({ name: 'double' }, 1);
-  const left = new AbortController();
-  const abandoned = Promise.allSettled([0, 1, 2].map(() => pool.run({ name: 'hang' }, 0, [], left.signal)));
-  const next = pool.run({ name: 'double' }, 21);
-  left.abort('gone');
-  expect(await abandoned).toEqual(Array(3).fill({ status: 'rejected', reason: 'gone' }));
-  expect(await next).toBe(42);
+test('busy and idle processes end with a parent that is killed', async (context) => {
+  needsLinux(context, 'the state of a process in /proc');
+  const file = path.join(await temporaryDirectory(), 'worker.mjs');
+  writeFileSync(file, source);
+  const program = `
+    import { WorkerPool } from ${built('lib/platform/worker-pool.js')};
+    const module = new URL(${JSON.stringify(pathToFileURL(file).href)});
+    const pool = new WorkerPool({ module, inProcesses: true, threads: 2, heapBytes: 2 ** 25, timeoutMs: 600000 });
+    const pids = await Promise.all([pool.run({ name: 'pid' }), pool.run({ name: 'pid' })]);
+    void pool.run({ name: 'hang' });
+    await pool.run({ name: 'pid' });
+    console.log(JSON.stringify(pids));`;
+  const parent = spawn(process.execPath, ['--input-type=module', '-e', program]);
+  onTestFinished(() => void parent.kill('SIGKILL'));
+  const pids = JSON.parse(String(await once(parent.stdout, 'data'))) as number[];
+  expect(pids.map(isRunning)).toEqual([true, true]);
+  parent.kill('SIGKILL');
+  await expect.poll(() => pids.map(isRunning)).toEqual([false, false]);
 });

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
-import { groupKilledTogether, isNearLimit } from '../../../src/services/sql/common/container-memory.js';
+import { groupKilledTogether, isNearLimit } from '../../../src/lib/platform/container-memory.js';
 import { EngineProcess } from '../../../src/services/sql/engine-process.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -4,6 +4,7 @@
  */
 import { serialize } from 'node:v8';
 import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
+import type { WatchOptions } from '../../../lib/platform/watched-child.js';
 import type { SqlColumn } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { SeqRange, TimeRange } from '../../query/common/records.js';
 import type { Description, Execution, Statement, TableName } from './sql.js';
@@ -11,17 +12,10 @@ import type { Description, Execution, Statement, TableName } from './sql.js';
 /** Not standard output, to which a native library may print. */
 export const channelDescriptor = 3;
 export const lengthBytes = 4;
-/** What the child writes to standard error before it ends itself at its limit. */
-export const memoryMarker = 'logboom: past sql.memoryBytes';
-export const containerMemoryMarker = "logboom: near the container's memory limit";
 
 /** The child's only argument, as JSON. */
-export interface ChildOptions {
-  readonly memoryBytes: number;
+export interface ChildOptions extends WatchOptions {
   readonly threads: number;
-  readonly parentPid: number;
-  /** The directory of a control group whose limit the process must not reach. */
-  readonly group?: string | undefined;
 }
 
 export type Job = ({ readonly type: 'describe' } & Statement) | ({ readonly type: 'execute' } & Execution);

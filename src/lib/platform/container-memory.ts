@@ -1,6 +1,6 @@
 /**
- * The memory of a container whose processes the kernel kills all together, as Kubernetes arranges on cgroup v2. There a statement
- * cannot be sacrificed for the node, so it has to end before the kernel acts.
+ * The memory of a container whose processes the kernel kills all together, as Kubernetes arranges on cgroup v2. There a child
+ * process cannot be sacrificed for the node, so it has to end before the kernel acts.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';

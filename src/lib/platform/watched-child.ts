@@ -1,0 +1,46 @@
+/** What the child processes of queries and of SQL share: they end before they can harm their node, and with it. */
+import { writeFile } from 'node:fs/promises';
+import { Worker } from 'node:worker_threads';
+
+/** What a child writes to standard error before it ends itself at a limit. */
+export const memoryMarker = 'logboom: past the memory limit of the process';
+export const containerMemoryMarker = "logboom: near the container's memory limit";
+
+export interface WatchOptions {
+  /** Resident, of the whole process. */
+  readonly memoryBytes: number;
+  readonly parentPid: number;
+  /** The directory of a control group whose limit the process must not reach. */
+  readonly group?: string | undefined;
+}
+
+export interface WatchdogData extends WatchOptions {
+  /** 1 while the process waits for a job, in a read that ends with the node. */
+  readonly isIdle: Int32Array;
+}
+
+export interface Watch {
+  readonly isWatched: Promise<unknown>;
+  readonly setIdle: (isIdle: boolean) => void;
+}
+
+/** For the child. */
+export function watchThisProcess(options: WatchOptions): Watch {
+  // A terminal sends these to the node's whole process group. The node decides when its children end.
+  for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {});
+  const isIdle = new Int32Array(new SharedArrayBuffer(4));
+  const workerData: WatchdogData = { ...options, isIdle };
+  const watchdog = new Worker(new URL('./watchdog.js', import.meta.url), { workerData, execArgv: [] });
+  return {
+    isWatched: new Promise((resolve) => watchdog.once('online', resolve)),
+    setIdle(value) {
+      Atomics.store(isIdle, 0, Number(value));
+      Atomics.notify(isIdle, 0);
+    },
+  };
+}
+
+/** For the node: when memory runs out, Linux is to kill this child first. */
+export function offerToKernel(pid: number): void {
+  writeFile(`/proc/${pid}/oom_score_adj`, '1000', { flag: 'r+' }).catch(() => {});
+}
