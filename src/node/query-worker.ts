@@ -4,7 +4,7 @@ import { serveTasks } from '../lib/platform/worker-pool.js';
 import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
 import { lokiTasks } from '../services/protocols/loki/search/tasks.js';
 import { neighboursTask } from '../services/query/follow/neighbours-task.js';
-import { evaluateTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
+import { evaluateTask, joinSeriesTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
 import { scanTasks } from '../services/query/scan/tasks.js';
 import { writeSegmentTask } from '../services/query/index/tasks.js';
 
@@ -12,6 +12,7 @@ serveTasks([
   writeSegmentTask,
   mergeSamplesTask,
   evaluateTask,
+  joinSeriesTask,
   neighboursTask,
   ...scanTasks,
   renderSearchTask,

@@ -12,7 +12,7 @@ import { hasServices, releases } from './support/releases.js';
 async function ledBy(
   release: Build,
   lines: string[],
-): Promise<{ cluster: ClusterHosts; stream: { name: string }; holder: number }> {
+): Promise<{ cluster: ClusterHosts; stream: { name: string; partition: number }; holder: number }> {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { replicationFactor: 2 } });
   cluster.node(3).program = release.server;
   await cluster.start();
@@ -61,5 +61,14 @@ describe.runIf(isSoak).each(releases.filter(({ version }) => version === '0.2.0'
         Number(await today.output(['search', stream.name, '-c', 'line', '--address', cluster.node(id).address])),
       );
     expect(counts).toEqual([2, 1, 1]);
+  });
+
+  test('samples pass from it and to it', async () => {
+    const { cluster, stream, holder } = await ledBy(release, ['v=1', 'v=2', 'v=6']);
+    const query = 'quantile_over_time(0.5, {} | logfmt | unwrap v [1h]) by () + sum(count_over_time({} [1h]))';
+    const answerOf = (id: number): Promise<unknown> => cluster.node(id).client().search.metrics(query);
+    expect(await answerOf(3 - holder)).toMatchObject({ series: [{ values: [5] }] });
+    await cluster.client().cluster.transferLeadership(stream.partition, { node: holder });
+    expect(await answerOf(3)).toMatchObject({ series: [{ values: [5] }] });
   });
 });

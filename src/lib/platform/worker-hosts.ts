@@ -152,7 +152,10 @@ export function connectToPool(onMessage: (message: unknown) => void): PoolPort {
     },
   };
   const channel = new Socket({ fd: channelDescriptor, onread } as SocketConstructorOpts);
-  channel.on('error', () => {}).on('close', () => process.exit()).resume();
+  channel
+    .on('error', () => {})
+    .on('close', () => process.exit())
+    .resume();
   return {
     send(message, moved) {
       const { user, system } = process.cpuUsage(before);

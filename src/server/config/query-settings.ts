@@ -31,7 +31,8 @@ export const querySettings = {
       default: 8,
       min: 1,
       max: 1024,
-      description: 'Maximum number of concurrent queries on the node. Further queries are queued, and run ahead while they hold little memory.',
+      description:
+        'Maximum number of concurrent queries on the node. Further queries are queued, and run ahead while they hold little memory.',
     }),
     waiting: integer({
       default: 256,
@@ -50,7 +51,8 @@ export const querySettings = {
       default: 10_000,
       min: 1,
       max: 1_000_000,
-      description: 'Maximum number of series in the final and intermediate results of a metric query.',
+      description:
+        'Maximum number of series in the result of a metric query. Operators such as topk may take in 25 times as many.',
     }),
     sources: integer({
       default: 10_000,

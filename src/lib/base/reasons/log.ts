@@ -41,7 +41,7 @@ export const logReasons = {
   WORKER_FAILED: {
     status: GrpcStatus.internal,
     retryable: false,
-    explanation: 'A worker thread ran out of memory or failed on this request. Other requests are not affected.',
+    explanation: 'A worker ran out of memory or failed on this request. Other requests are not affected.',
   },
   STREAM_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,

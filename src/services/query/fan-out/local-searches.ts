@@ -9,6 +9,7 @@ import type { QueryParts } from '../common/parts.js';
 import { noWork } from '../common/shard-search.js';
 import type { ShardResult, ShardSearch, ShardSearcher, ShardSearchOptions, Work } from '../common/shard-search.js';
 import { leavesOf } from '../logql/leaves.js';
+import { mergeSamplesTask } from '../shard/pool-tasks.js';
 import { Admission, type Turn } from './admission.js';
 import { Loads } from './loads.js';
 import { holdsShard, openShard } from './open-shard.js';
@@ -85,7 +86,10 @@ export class LocalSearches {
           () =>
             turn.attempt(async (attempt) => {
               await this.#check(search, turn, attempt);
-              return this.search(shard, search, { signal: attempt, onProgress, turn });
+              const found = await this.search(shard, search, { signal: attempt, onProgress, turn });
+              if (search.type !== 'samples' || request.samples?.binary === true) return found;
+              const input = { ...search, limits: configuration.query, partials: [found.partial], asJson: true };
+              return { ...found, partial: await turn.workers.run(mergeSamplesTask, input, [], attempt) };
             }),
         );
         for (const message of shardResponsesOf(result)) await write(message);

@@ -1,13 +1,31 @@
 /** A metric query: each shard sums up each range aggregation, and a worker here evaluates the rest. */
-import type { QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { limitExceeded } from '../common/errors.js';
 import type { QueryParts } from '../common/parts.js';
+import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
+import { pushedDown } from '../metrics/push-down.js';
+import type { SampleLimits } from '../metrics/sample-table.js';
 import { partialsOf, type Partials } from '../shard/partials.js';
-import { evaluateTask } from '../shard/pool-tasks.js';
+import { evaluateTask, joinSeriesTask } from '../shard/pool-tasks.js';
 import { matchingShards } from './plan.js';
 import type { Answer, QueryRun, ShardJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
+import type { PinnedShard } from './shards.js';
+
+const mib = 2 ** 20;
+/** A pass that was too large is tried again with this part of its steps. */
+const narrowing = 1 / 4;
+/** So that one dense minute does not leave all later passes short. */
+const widening = 5 / 4;
+
+interface Pass {
+  readonly query: string;
+  readonly isInstant: boolean;
+  readonly limits: SampleLimits;
+  readonly byLeaf: readonly (readonly PinnedShard[])[];
+}
 
 export async function metricResult(
   parts: QueryParts,
@@ -16,9 +34,7 @@ export async function metricResult(
   parsed: MetricQuery,
 ): Promise<Answer> {
   const { configuration, environment } = parts;
-  const { workers } = run.turn;
   const { query } = request;
-  const { signal } = run.context;
   if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
   const steps = stepsOf(request, environment.clock.wallMs());
   const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
@@ -29,11 +45,47 @@ export async function metricResult(
   );
   for (const gap of gaps) run.miss(gap);
 
+  const pass = { query, isInstant: request.stepMs === 0, limits, byLeaf };
+  return pushedDown(parsed).some(({ range }) => range.isReduced)
+    ? inPasses(run, pass, steps)
+    : overSteps(run, pass, steps);
+}
+
+/** The samples behind a small result, such as that of `topk`, need not fit into memory at once: no step depends on another. */
+async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer> {
+  let messages: Uint8Array[] = [];
+  for (let done = 0, width = steps.count; done < steps.count;) {
+    const count = Math.min(width, steps.count - done);
+    let later: Answer;
+    try {
+      later = await overSteps(run, pass, {
+        ...steps,
+        firstNanos: steps.firstNanos + BigInt(done) * steps.stepNanos,
+        count,
+      });
+    } catch (error) {
+      const isTooLarge = isLogboomError(error, 'QUERY_LIMIT_EXCEEDED') && error.facts['limit'] === 'query.resultBytes';
+      if (!isTooLarge || count === 1) throw error;
+      width = Math.ceil(narrowing * count);
+      continue;
+    }
+    if (count === steps.count) return later;
+    const input = { messages: [...messages, ...later.messages], limits: pass.limits };
+    messages = await run.turn.workers.run(joinSeriesTask, input, [], run.context.signal);
+    done += count;
+    width = Math.ceil(widening * width);
+  }
+  return { type: ResultType.RESULT_TYPE_MATRIX, messages };
+}
+
+async function overSteps(run: QueryRun, { query, isInstant, limits, byLeaf }: Pass, steps: Steps): Promise<Answer> {
+  const { workers } = run.turn;
+  const { signal } = run.context;
   // A query may have a hundred range aggregations. This is far more than evaluating them would accept.
-  const heldBytesMax = 4 * limits.resultBytes + 64 * 2 ** 20;
+  const heldBytesMax = 4 * limits.resultBytes + 64 * mib;
   const leaves = byLeaf.map((shards, leaf): { held: Partials; jobs: ShardJob[] } => {
     const search = { type: 'samples', query, leaf, steps } as const;
-    const held = partialsOf(workers, { search, limits }, signal);
+    const held = partialsOf(workers, { search, limits }, signal, Math.max(mib, (8 * mib) / byLeaf.length));
     const jobs = shards.map((shard, rank): ShardJob => ({
       shard,
       search: () => search,
@@ -50,5 +102,5 @@ export async function metricResult(
 
   const partials: Uint8Array[] = [];
   for (const { held } of leaves) partials.push(await held.finish());
-  return workers.run(evaluateTask, { query, steps, isInstant: request.stepMs === 0, limits, partials }, [], signal);
+  return workers.run(evaluateTask, { query, steps, isInstant, limits, partials }, [], signal);
 }

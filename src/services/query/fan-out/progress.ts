@@ -18,6 +18,11 @@ export class Tally {
     this.#sum.recordsTotal += records;
   }
 
+  /** Searches that have failed are over too, for a query that goes on without them. */
+  settle(): void {
+    this.#sum.recordsDone = this.#sum.recordsTotal;
+  }
+
   /** Answers the function that one search reports to. */
   track(): (work: Work) => void {
     let before = noWork;

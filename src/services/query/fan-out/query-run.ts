@@ -102,9 +102,13 @@ export class QueryRun {
     const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
     this.#shards = new Set(jobs.map(({ shard }) => shard)).size;
     for (const { shard } of jobs) this.#tally.expect(recordsOf(shard));
-    await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal, pause: setImmediate }, (job, signal) =>
-      this.#do(job, signal),
-    );
+    try {
+      await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal, pause: setImmediate }, (job, signal) =>
+        this.#do(job, signal),
+      );
+    } finally {
+      this.#tally.settle();
+    }
     // A right may have been withdrawn meanwhile.
     for (const topic of new Set(jobs.map(({ shard }) => shard.topic))) this.context.caller.require(readRight, topic);
   }

@@ -24,7 +24,7 @@ export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<Se
         ...range,
         startUnixNanos: String(steps.firstNanos),
         query,
-        samples: { leaf, stepMs, steps: steps.count },
+        samples: { leaf, stepMs, steps: steps.count, binary: true },
       };
     }
     case 'sources': {

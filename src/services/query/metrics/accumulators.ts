@@ -4,8 +4,10 @@ import { topicLabel } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
 import { exactOf, exactSum, exactSumOfSquares, plus, rounded, times } from './exact.js';
 import type { Exact } from './exact.js';
-import { slidingMerge, slidingQuantile } from './sliding.js';
+import { slidingQuantile } from './quantiles.js';
+import { slidingMerge } from './sliding.js';
 import type { Slider } from './sliding.js';
+import { ValueList } from './value-list.js';
 
 /** The order and the grouping of merges never change the value of a window. */
 export interface Accumulator<State = unknown> {
@@ -36,9 +38,23 @@ const saveNumber = (value: number): SavedNumber => (Number.isFinite(value) ? val
 
 /** For states that `merge` does not change. */
 function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (state: State) => number): Accumulator {
+  const merge = (a: State, b: State): State => parts.merge(a, b);
+  const constant =
+    (value: number): Slider =>
+    () =>
+      value;
   const slider = (states: readonly State[]): Slider => {
-    const window = slidingMerge(states, (a, b) => parts.merge(a, b));
-    return (from, to) => valueOf(window(from, to));
+    // Of very many series, most have one state.
+    if (states.length === 1) return constant(valueOf(states[0] as State));
+    const window = slidingMerge(states, merge);
+    // Most steps of a wide window neither gain nor lose a state.
+    let [start, end, value] = [0, 0, NaN];
+    return (from, to) => {
+      if (from !== start || to !== end) value = valueOf(window(from, to));
+      start = from;
+      end = to;
+      return value;
+    };
   };
   return { ...parts, slider };
 }
@@ -164,19 +180,23 @@ function append<Item>(a: Item[], b: readonly Item[]): Item[] {
   return a;
 }
 
-function quantile(parameter: number): Accumulator<number[]> {
+function quantile(parameter: number): Accumulator<ValueList> {
   return {
-    bytes: (values) => 32 + 8 * values.length,
-    of: (value) => [value],
-    ofAll(values) {
-      const state: number[] = [];
-      for (let at = 0; at < values.length; at++) state.push(values[at] ?? NaN);
-      return state;
+    bytes: (list) => 32 + 8 * list.length,
+    of(value) {
+      const values = new Float64Array(1);
+      values[0] = value;
+      return new ValueList(values);
     },
-    merge: append,
-    save: (values) => values.map(saveNumber),
-    load: (saved: SavedNumber[]) => saved.map(Number),
-    slider: (states) => slidingQuantile(states, parameter),
+    ofAll: (values) => new ValueList(values.slice()),
+    merge: (a, b) => a.append(b),
+    save: ({ values }) => Array.from(values, saveNumber),
+    load: (saved: SavedNumber[]) => new ValueList(Float64Array.from(saved, Number)),
+    slider: (states) =>
+      slidingQuantile(
+        states.map(({ values }) => values),
+        parameter,
+      ),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Aggregations over the series of one step. */
 import type { VectorAggregation, VectorOperation } from '../common/syntax.js';
 import { greater, lesser } from './accumulators.js';
-import { compareLabelSets, grouped, remembered } from './label-sets.js';
+import { compareLabelSets, grouped, noLabels, remembered } from './label-sets.js';
 import type { LabelSet } from './label-sets.js';
 import { oneGroup } from './push-down.js';
 import type { Sample, Vector } from './range-vector.js';
@@ -36,13 +36,28 @@ function byValue(sign: 1 | -1): (a: Sample, b: Sample) => number {
     compareLabelSets(a.labels, b.labels);
 }
 
+/** The first in `order`, sorted. A sample that is behind the last of those so far costs one comparison. */
+function firstOf(samples: Vector, count: number, order: (a: Sample, b: Sample) => number): Vector {
+  let kept: Sample[] = [];
+  let last: Sample | undefined;
+  for (const sample of samples) {
+    if (last !== undefined && order(sample, last) > 0) continue;
+    if (kept.push(sample) < 2 * count + 16) continue;
+    kept = kept.sort(order).slice(0, count);
+    last = kept.at(-1);
+  }
+  return kept.sort(order).slice(0, count);
+}
+
 /** @param intern gives one object for equal sets */
 export function compileAggregation(
   { operation, parameter = 0, grouping = oneGroup }: VectorAggregation,
   intern: (labels: LabelSet) => LabelSet,
 ): (vector: Vector) => Vector {
   const groupOf = remembered((labels) => intern(grouped(labels, grouping)));
-  const groupsOf = (vector: Vector): [LabelSet, Sample[]][] => {
+  const isOneGroup = grouping.mode === 'by' && grouping.names.length === 0;
+  const groupsOf = (vector: Vector): [LabelSet, Vector][] => {
+    if (isOneGroup) return vector.length === 0 ? [] : [[noLabels, vector]];
     const groups = new Map<LabelSet, Sample[]>();
     for (const sample of vector) {
       const labels = groupOf(sample.labels);
@@ -55,7 +70,7 @@ export function compileAggregation(
   const order = byValue(operation === 'topk' || operation === 'sort_desc' ? -1 : 1);
   if (operation === 'sort' || operation === 'sort_desc') return (vector) => vector.toSorted(order);
   if (operation === 'topk' || operation === 'bottomk') {
-    return (vector) => groupsOf(vector).flatMap(([, samples]) => samples.sort(order).slice(0, parameter));
+    return (vector) => groupsOf(vector).flatMap(([, samples]) => firstOf(samples, parameter, order));
   }
   const reduce = reductions[operation];
   return (vector) => groupsOf(vector).map(([labels, samples]) => ({ labels, value: reduce(samples) }));

@@ -9,9 +9,10 @@ import { compileLabelReplace } from './label-replace.js';
 import { compareLabelSets, noLabels } from './label-sets.js';
 import type { LabelSet } from './label-sets.js';
 import { compileMatching, compileWithScalar, scalarOperator } from './operators.js';
+import { pushedDown, type Leaf } from './push-down.js';
 import { rangeEvaluator } from './range-vector.js';
 import type { Evaluator } from './range-vector.js';
-import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
+import { intermediateFactor, SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 
 export interface Evaluation {
@@ -29,7 +30,7 @@ export interface ResultSeries {
 }
 
 /** A time and a value. */
-const sampleBytes = 16;
+export const sampleBytes = 16;
 /** All range aggregations are in memory at once. Together they may have as much as the two of a ratio. */
 const fullLeavesMax = 2;
 
@@ -84,7 +85,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
     const same = known.get(labels.key);
     if (same !== undefined) return same;
     bytes += labels.key.length;
-    if (known.size >= operands * limits.series) throw tooManySeries(limits);
+    if (known.size >= operands * intermediateFactor * limits.series) throw tooManySeries(limits, intermediateFactor);
     if (bytes > operands * limits.resultBytes) throw tooManySamples(limits);
     known.set(labels.key, labels);
     return labels;
@@ -94,6 +95,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
 function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
   const compilation = compilationOf(text);
   const asLoki = isLokiMode(text);
+  const pushed = pushedDown(root);
   let leaves = 0;
   let leafBytes = 0;
   const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
@@ -110,15 +112,17 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
       case 'vector':
         return constant(query.value);
       case 'range': {
+        const { range } = pushed[leaves] as Leaf;
         const partial = partials[leaves++];
         assert(partial !== undefined, () => `${partials.length} partial results are too few`);
-        const table = new SampleTable(query, limits);
+        const table = new SampleTable(range, limits);
         table.addPartial(partial);
         leafBytes += table.bytes;
         if (leafBytes > fullLeavesMax * limits.resultBytes) throw tooManySamples(limits);
         return rangeEvaluator(query, table, steps, limits);
       }
       case 'aggregation':
+        if (query.operand.type === 'range' && pushed[leaves]?.isCombined === true) return visit(query.operand);
         return after(query.operand, compileAggregation(query, interning(limits)));
       case 'label-replace':
         return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));

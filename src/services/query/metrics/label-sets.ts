@@ -18,6 +18,22 @@ export function labelSetOf(pairs: Iterable<Pair>): LabelSet {
   return { pairs: sorted, key: JSON.stringify(sorted) };
 }
 
+/** Merging needs only the keys of series, so the pairs are read when they are asked for. */
+class KeyedSet implements LabelSet {
+  readonly key: string;
+  #pairs: readonly Pair[] | undefined;
+
+  constructor(key: string) {
+    this.key = key;
+  }
+
+  get pairs(): readonly Pair[] {
+    return (this.#pairs ??= JSON.parse(this.key) as Pair[]);
+  }
+}
+
+export const labelSetOfKey = (key: string): LabelSet => new KeyedSet(key);
+
 export const noLabels = labelSetOf([]);
 
 export function valueOfLabel(labels: LabelSet, name: string): string {
@@ -33,14 +49,14 @@ export function withLabels(labels: LabelSet, changes: readonly Pair[]): LabelSet
   return labelSetOf(new Map([...labels.pairs, ...changes]));
 }
 
-export function compareLabelSets(a: LabelSet, b: LabelSet): number {
-  for (const [index, [name, value]] of a.pairs.entries()) {
-    const other = b.pairs[index];
-    if (other === undefined) return 1;
-    const order = compareText(name, other[0]) || compareText(value, other[1]);
+export function compareLabelSets({ pairs: a }: LabelSet, { pairs: b }: LabelSet): number {
+  for (let index = 0; index < a.length && index < b.length; index++) {
+    const one = a[index] as Pair;
+    const other = b[index] as Pair;
+    const order = compareText(one[0], other[0]) || compareText(one[1], other[1]);
     if (order !== 0) return order;
   }
-  return a.pairs.length - b.pairs.length;
+  return a.length - b.length;
 }
 
 /** For messages: long values are cut. */

@@ -2,10 +2,17 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { Grouping, MetricQuery, RangeAggregation, RangeOperation, VectorOperation } from '../common/syntax.js';
 
+export interface LeafRange extends RangeAggregation {
+  /** Something around it, such as `topk` or a comparison, can make few series of many. */
+  readonly isReduced?: boolean;
+}
+
 export interface Leaf {
-  readonly range: RangeAggregation;
+  readonly range: LeafRange;
   /** Its own, narrowed by the aggregations around it where that leaves their result the same. */
   readonly grouping: Grouping;
+  /** The aggregation right around it is done by the grouping, and has nothing left to do. */
+  readonly isCombined: boolean;
 }
 
 export const oneGroup: Grouping = { mode: 'by', names: [] };
@@ -40,33 +47,38 @@ function ownGrouping({ operation, grouping, unwrap }: RangeAggregation): Groupin
   return { mode: 'without', names: [...(grouping?.names ?? []), ...(unwrap === undefined ? [] : [unwrap.name])] };
 }
 
-function leavesUnder(query: MetricQuery, outer?: Outer): Leaf[] {
+/** @param outers the aggregations around the query with nothing between, innermost first */
+function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: boolean): Leaf[] {
   switch (query.type) {
     case 'range': {
-      const own = ownGrouping(query);
-      const isExact = outer !== undefined && outer.operation === combinedBy[query.operation];
-      return [{ range: query, grouping: isExact ? both(own, outer.grouping) : own }];
+      const firstOther = outers.findIndex(({ operation }) => operation !== combinedBy[query.operation]);
+      const exact = firstOther < 0 ? outers : outers.slice(0, firstOther);
+      const grouping = exact.reduce((kept, outer) => both(kept, outer.grouping), ownGrouping(query));
+      const range = { ...query, isReduced: isReduced || outers.slice(exact.length).some(reduces) };
+      return [{ range, grouping, isCombined: exact.length > 0 }];
     }
     case 'aggregation': {
       const { operation, grouping = oneGroup } = query;
-      return leavesUnder(query.operand, {
-        operation,
-        grouping: outer?.operation === operation ? both(grouping, outer.grouping) : grouping,
-      });
+      return leavesUnder(query.operand, [{ operation, grouping }, ...outers], isReduced);
     }
     case 'binary':
-      return [...leavesUnder(query.left), ...leavesUnder(query.right)];
+      return [...leavesUnder(query.left, [], true), ...leavesUnder(query.right, [], true)];
     case 'label-replace':
-      return leavesUnder(query.operand);
+      return leavesUnder(query.operand, [], isReduced || outers.some(reduces));
     case 'literal':
     case 'vector':
       return [];
   }
 }
 
+const reduces = ({ operation }: Outer): boolean => operation !== 'sort' && operation !== 'sort_desc';
+
+/** From the left. */
+export const pushedDown = (query: MetricQuery): Leaf[] => leavesUnder(query, [], false);
+
 /** @param index from the left, from 0 */
 export function leafAt(query: MetricQuery, index: number): Leaf {
-  const leaf = leavesUnder(query)[index];
+  const leaf = pushedDown(query)[index];
   assert(leaf !== undefined, () => `the query has no range aggregation ${index}`);
   return leaf;
 }

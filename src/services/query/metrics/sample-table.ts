@@ -1,12 +1,13 @@
 /** The partial result of a range aggregation: a state for each series and interval that has samples. */
-import { decodeUtf8 } from '../../../lib/base/bytes.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { limitExceeded } from '../common/errors.js';
-import type { RangeAggregation } from '../common/syntax.js';
 import { accumulatorOf } from './accumulators.js';
 import type { Accumulator } from './accumulators.js';
-import { labelSetOf } from './label-sets.js';
-import type { LabelSet, Pair } from './label-sets.js';
+import type { LabelSet } from './label-sets.js';
+import { addPartialTo, encodePartial, type Row } from './partial-format.js';
+import type { LeafRange } from './push-down.js';
+
+export type { Row };
 
 /** The settings query.series and query.resultBytes. */
 export interface SampleLimits {
@@ -14,20 +15,17 @@ export interface SampleLimits {
   readonly resultBytes: number;
 }
 
-export interface Row {
-  readonly labels: LabelSet;
-  /** By the keys of intervals. */
-  readonly states: Map<number, unknown>;
-}
+/** The series on the way to a result may be so many times query.series. */
+export const intermediateFactor = 25;
 
-/** A partial result is a JSON array of these. It passes between threads and nodes, and is never stored. */
-type SavedRow = [labels: readonly Pair[], intervals: number[], states: unknown[]];
-
-export function tooManySeries(limits: SampleLimits): LogboomError {
+/** @param factor of query.series that was exceeded */
+export function tooManySeries(limits: SampleLimits, factor = 1): LogboomError {
   return limitExceeded(
     'query.series',
     limits.series,
-    'The query has too many series',
+    factor === 1
+      ? 'The query has too many series'
+      : `The query aggregates more than ${factor} times as many series as it may answer`,
     'Each set of labels, attributes and parsed fields is a series. Group by fewer, as in sum by (app) (...), or select less.',
   );
 }
@@ -43,13 +41,13 @@ export function tooManySamples(limits: SampleLimits): LogboomError {
 
 export class SampleTable {
   readonly accumulator: Accumulator;
-  readonly #leaf: RangeAggregation;
+  readonly #leaf: LeafRange;
   readonly #limits: SampleLimits;
   readonly #rows = new Map<string, Row>();
   /** Depends on the samples alone, so that how they were split does not decide whether a query is refused. */
   #bytes = 0;
 
-  constructor(leaf: RangeAggregation, limits: SampleLimits) {
+  constructor(leaf: LeafRange, limits: SampleLimits) {
     this.accumulator = accumulatorOf(leaf);
     this.#leaf = leaf;
     this.#limits = limits;
@@ -67,7 +65,8 @@ export class SampleTable {
   rowOf(labels: LabelSet): Row {
     let row = this.#rows.get(labels.key);
     if (row === undefined) {
-      if (this.#rows.size >= this.#limits.series) throw tooManySeries(this.#limits);
+      const factor = this.#leaf.isReduced === true ? intermediateFactor : 1;
+      if (this.#rows.size >= factor * this.#limits.series) throw tooManySeries(this.#limits, factor);
       this.#grow(labels.key.length);
       this.#rows.set(labels.key, (row = { labels, states: new Map() }));
     }
@@ -86,21 +85,12 @@ export class SampleTable {
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
   addPartial(partial: Uint8Array): void {
-    if (partial.length === 0) return;
-    for (const [pairs, intervals, states] of JSON.parse(decodeUtf8(partial)) as SavedRow[]) {
-      const row = this.rowOf(labelSetOf(pairs));
-      intervals.forEach((interval, index) => this.add(row, interval, this.accumulator.load(states[index] as never)));
-    }
+    addPartialTo(this, partial);
   }
 
   /** The bytes have a buffer of their own, which can be moved to another thread. */
   toPartial(): Uint8Array {
-    const saved = this.rows().map(({ labels, states }): SavedRow => [
-      labels.pairs,
-      [...states.keys()],
-      [...states.values()].map((state) => this.accumulator.save(state)),
-    ]);
-    return new TextEncoder().encode(saved.length === 0 ? '' : JSON.stringify(saved));
+    return encodePartial(this.rows(), this.accumulator);
   }
 
   #grow(bytes: number): void {

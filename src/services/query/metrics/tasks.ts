@@ -6,10 +6,12 @@ import { messageBytes } from '../common/messages.js';
 import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { parseQuery } from '../logql/parse.js';
-import { evaluate, scalarOf } from './evaluate.js';
-import type { Evaluation, ResultSeries } from './evaluate.js';
+import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
+import type { Evaluation } from './evaluate.js';
+import { compareLabelSets, labelSetOf, type LabelSet } from './label-sets.js';
+import { encodeJsonPartial } from './partial-format.js';
 import { leafAt } from './push-down.js';
-import { SampleTable } from './sample-table.js';
+import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 
 interface MergeSamplesInput {
@@ -18,6 +20,8 @@ interface MergeSamplesInput {
   readonly steps: Steps;
   readonly limits: SampleLimits;
   readonly partials: readonly Uint8Array[];
+  /** For a node of release 0.2.0. */
+  readonly asJson?: boolean;
 }
 
 interface EvaluateInput extends Evaluation {
@@ -31,6 +35,12 @@ interface EvaluateOutput {
   readonly messages: Uint8Array[];
 }
 
+interface TimedSeries {
+  readonly labels: LabelSet;
+  readonly timesUnixMs: number[];
+  readonly values: number[];
+}
+
 function parseMetricQuery(text: string): MetricQuery {
   const query = parseQuery(text);
   assert(query.type !== 'log', () => 'a log query has no samples');
@@ -40,10 +50,10 @@ function parseMetricQuery(text: string): MetricQuery {
 /** Partial results of one range aggregation, in any order, to one. */
 export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
   name: 'merge-samples',
-  run({ query, leaf, limits, partials }) {
+  run({ query, leaf, limits, partials, asJson = false }) {
     const table = new SampleTable(leafAt(parseMetricQuery(query), leaf).range, limits);
     for (const partial of partials) table.addPartial(partial);
-    return table.toPartial();
+    return asJson ? encodeJsonPartial(table.rows(), table.accumulator) : table.toPartial();
   },
   moved: (partial) => [partial.buffer as ArrayBuffer],
 };
@@ -53,29 +63,62 @@ export const evaluateTask: Task<EvaluateInput, EvaluateOutput> = {
   run(input) {
     const query = parseMetricQuery(input.query);
     const instant = scalarOf(query) === undefined ? ResultType.RESULT_TYPE_VECTOR : ResultType.RESULT_TYPE_SCALAR;
+    const timesMs = timesMsOf(input.steps);
+    const series = evaluate(input.query, query, input).map(({ labels, steps, values }) => ({
+      labels,
+      timesUnixMs: steps.map((step) => timesMs[step] ?? 0),
+      values,
+    }));
     return {
       type: input.isInstant ? instant : ResultType.RESULT_TYPE_MATRIX,
-      messages: encodeSeries(evaluate(input.query, query, input), input.steps),
+      messages: encodeSeries(series),
     };
   },
   moved: ({ messages }) => messages.map((message) => message.buffer as ArrayBuffer),
 };
 
-function encodeSeries(result: readonly ResultSeries[], { firstNanos, stepNanos, count }: Steps): Uint8Array[] {
-  const timesMs = Array.from({ length: count }, (_, step) => {
+/** The messages of a range query's earlier and later steps, in that order, to those of all. */
+export const joinSeriesTask: Task<
+  { readonly messages: readonly Uint8Array[]; readonly limits: SampleLimits },
+  Uint8Array[]
+> = {
+  name: 'join-series',
+  run({ messages, limits }) {
+    const all = new Map<string, TimedSeries>();
+    let bytes = 0;
+    for (const { labels: attributes, timesUnixMs, values } of messages.flatMap(
+      (each) => QueryResponse.decode(each).series,
+    )) {
+      const labels = labelSetOf(attributes.map(({ key, value }) => [key, value]));
+      const earlier = all.get(labels.key);
+      bytes += sampleBytes * values.length + (earlier === undefined ? labels.key.length : 0);
+      all.set(labels.key, {
+        labels,
+        timesUnixMs: [...(earlier?.timesUnixMs ?? []), ...timesUnixMs],
+        values: [...(earlier?.values ?? []), ...values],
+      });
+    }
+    if (all.size > limits.series) throw tooManySeries(limits);
+    if (bytes > limits.resultBytes) throw tooManySamples(limits);
+    return encodeSeries([...all.values()].sort((a, b) => compareLabelSets(a.labels, b.labels)));
+  },
+  moved: (messages) => messages.map((message) => message.buffer as ArrayBuffer),
+};
+
+function timesMsOf({ firstNanos, stepNanos, count }: Steps): number[] {
+  return Array.from({ length: count }, (_, step) => {
     const nanos = firstNanos + BigInt(step) * stepNanos;
     return Number(nanos / 1_000_000n) - (nanos % 1_000_000n < 0n ? 1 : 0);
   });
+}
+
+function encodeSeries(result: readonly TimedSeries[]): Uint8Array[] {
   const empty = QueryResponse.create();
   // Encoded messages that follow each other are one message with the series of all.
   const messages: Uint8Array[][] = [];
   let bytes = Infinity;
-  for (const { labels, steps, values } of result) {
-    const series = {
-      labels: labels.pairs.map(([key, value]) => ({ key, value })),
-      timesUnixMs: steps.map((step) => timesMs[step] ?? 0),
-      values,
-    };
+  for (const { labels, timesUnixMs, values } of result) {
+    const series = { labels: labels.pairs.map(([key, value]) => ({ key, value })), timesUnixMs, values };
     const encoded = QueryResponse.encode({ ...empty, series: [series] }).finish();
     if (bytes + encoded.length > messageBytes) {
       messages.push([]);

@@ -1,22 +1,26 @@
 /** The partial results of tasks or of shards, which a worker merges before they take much memory. */
 import { assert } from '../../../lib/base/assert.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
+import { isJsonPartial } from '../metrics/partial-format.js';
 import type { Subject } from '../scan/goal.js';
 import { mergeSamplesTask, mergeSourcesTask } from './pool-tasks.js';
 
 const heldMax = 64;
-const heldBytesMin = 2 ** 20;
+const heldBytesDefault = 4 * 2 ** 20;
 
-type Merge = (partials: Uint8Array[]) => Promise<Uint8Array>;
+/** @param isLast its result will not be held, so it need not be small */
+type Merge = (partials: Uint8Array[], isLast: boolean) => Promise<Uint8Array>;
 
 export class Partials {
   readonly #merge: Merge;
   readonly #held: { readonly rank: number; readonly bytes: Uint8Array }[] = [];
   /** Twice the last merged result, so that a large one is not merged again for each small one. */
-  #heldBytesMax = heldBytesMin;
+  #heldBytesMax: number;
+  readonly #heldBytesMin: number;
 
-  constructor(merge: Merge) {
+  constructor(merge: Merge, heldBytes: number) {
     this.#merge = merge;
+    this.#heldBytesMin = this.#heldBytesMax = heldBytes;
   }
 
   get bytes(): number {
@@ -27,33 +31,40 @@ export class Partials {
   async add(rank: number, bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     this.#held.push({ rank, bytes });
-    if (this.#held.length >= heldMax || this.bytes >= this.#heldBytesMax) await this.#mergeHeld();
+    if (this.#held.length >= heldMax || this.bytes >= this.#heldBytesMax) await this.#mergeHeld(false);
   }
 
   /** After the last `add` has resolved. Empty when all were. */
   async finish(): Promise<Uint8Array> {
-    await this.#mergeHeld();
+    await this.#mergeHeld(true);
     return this.#held[0]?.bytes ?? new Uint8Array(0);
   }
 
-  async #mergeHeld(): Promise<void> {
+  async #mergeHeld(isLast: boolean): Promise<void> {
     if (this.#held.length < 2) return;
     // By rank, not as they came: the rounding of a sum depends on the order.
     const held = this.#held.splice(0).sort((left, right) => left.rank - right.rank);
-    const bytes = await this.#merge(held.map((each) => each.bytes));
-    this.#heldBytesMax = Math.max(heldBytesMin, 2 * bytes.length);
+    const bytes = await this.#merge(
+      held.map((each) => each.bytes),
+      isLast,
+    );
+    this.#heldBytesMax = Math.max(this.#heldBytesMin, 2 * bytes.length);
     this.#held.push({ rank: held[0]?.rank ?? 0, bytes });
   }
 }
 
+/** @param heldBytes are held without a merge */
 export function partialsOf(
   workers: Workers,
   { search, limits }: Pick<Subject, 'search' | 'limits'>,
   signal: AbortSignal,
+  heldBytes = heldBytesDefault,
 ): Partials {
-  return new Partials((partials) => {
+  return new Partials((partials, isLast) => {
     if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
     assert(search.type === 'samples', () => 'hits have no partial results');
+    // Whoever reads them merges them anyway.
+    if (isLast && !partials.some(isJsonPartial)) return Promise.resolve(Buffer.concat(partials));
     return workers.run(mergeSamplesTask, { ...search, limits, partials }, [], signal);
-  });
+  }, heldBytes);
 }

@@ -10,3 +10,4 @@ export const filterTask: TaskName<typeof scan.filterTask> = { name: 'filter-batc
 export const mergeSourcesTask: TaskName<typeof scan.mergeSourcesTask> = { name: 'merge-sources' };
 export const mergeSamplesTask: TaskName<typeof metrics.mergeSamplesTask> = { name: 'merge-samples' };
 export const evaluateTask: TaskName<typeof metrics.evaluateTask> = { name: 'evaluate' };
+export const joinSeriesTask: TaskName<typeof metrics.joinSeriesTask> = { name: 'join-series' };

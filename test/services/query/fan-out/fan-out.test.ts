@@ -136,6 +136,18 @@ test('pages, tokens and gaps', async () => {
 
   // SearchShard is open to programs, which may send anything.
   const { epoch } = await client.streams.get('web');
+  const partialOf = async (binary: boolean): Promise<string> => {
+    const search = {
+      query: count('web'),
+      startUnixNanos: '1000000',
+      samples: { leaf: 0, stepMs: 1, steps: 1, binary },
+    };
+    const messages = await all(api.stream('SearchShard', { stream: 'web', epoch, toSeq: 4, ...search }, {}));
+    return Buffer.concat(messages.map(({ partial }) => partial)).toString();
+  };
+  // A node of release 0.2.0 reads nothing else.
+  expect(await partialOf(false)).toBe('[[[],[0],[3]]]');
+  expect(await partialOf(true)).toMatch(/^[^[]/);
   for (const search of [{}, { samples: { leaf: 0, stepMs: 1, steps: 1 } }, { query: count(''), hits: {} }]) {
     const messages = api.stream('SearchShard', { stream: 'web', epoch, toSeq: 4, query, ...search }, {});
     await expect(all(messages)).rejects.toMatchObject({ reason: 'INVALID_ARGUMENT' });

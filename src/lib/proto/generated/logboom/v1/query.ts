@@ -240,6 +240,8 @@ export interface ShardSamplesSearch {
   readonly leaf: number;
   readonly stepMs: number;
   readonly steps: number;
+  /** The caller also reads samples in the binary format. Release 0.2.0 reads and sends JSON only. */
+  readonly binary: boolean;
 }
 
 /** As in ListSourcesRequest. */
@@ -2145,7 +2147,7 @@ export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
 };
 
 function createBaseShardSamplesSearch(): ShardSamplesSearch {
-  return { leaf: 0, stepMs: 0, steps: 0 };
+  return { leaf: 0, stepMs: 0, steps: 0, binary: false };
 }
 
 export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
@@ -2158,6 +2160,9 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
     }
     if (message.steps !== 0) {
       writer.uint32(24).uint32(message.steps);
+    }
+    if (message.binary !== false) {
+      writer.uint32(32).bool(message.binary);
     }
     return writer;
   },
@@ -2199,6 +2204,14 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
             message.steps = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.binary = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2219,6 +2232,7 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
     message.leaf = object.leaf ?? 0;
     message.stepMs = object.stepMs ?? 0;
     message.steps = object.steps ?? 0;
+    message.binary = object.binary ?? false;
     return message;
   },
 };

@@ -1,0 +1,152 @@
+/**
+ * The bytes of a partial result, which passes between workers and nodes, and is never stored. It is a run of frames, so two that
+ * follow each other are one. A frame, little-endian and padded to 8 bytes, has:
+ *
+ * - six 32-bit words: the mark, and the numbers of rows, states, values, bytes of keys and bytes of JSON;
+ * - the values as doubles: one for a state that is a number, all of a state that is a list;
+ * - 32-bit words: each row's number of states, each state's interval, and each list's length (zero for other states);
+ * - the keys of the rows' label sets, with line feeds between;
+ * - a JSON array of the states that are neither numbers nor lists.
+ *
+ * Release 0.2.0 sends and expects a JSON array of `SavedRow` instead.
+ */
+import { assert } from '../../../lib/base/assert.js';
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import type { Accumulator } from './accumulators.js';
+import { labelSetOf, labelSetOfKey } from './label-sets.js';
+import type { LabelSet, Pair } from './label-sets.js';
+import { ValueList } from './value-list.js';
+
+export interface Row {
+  readonly labels: LabelSet;
+  /** By the keys of intervals. */
+  readonly states: Map<number, unknown>;
+}
+
+interface Table {
+  readonly accumulator: Accumulator;
+  rowOf(labels: LabelSet): Row;
+  add(row: Row, interval: number, state: unknown): void;
+}
+
+type SavedRow = [labels: readonly Pair[], intervals: number[], states: unknown[]];
+
+/** Its first byte begins no JSON. */
+const mark = 0x4c42_5001;
+const headWords = 6;
+const headBytes = 4 * headWords;
+
+export const isJsonPartial = (partial: Uint8Array): boolean => partial[0] === 0x5b;
+
+const padded = (bytes: number): number => Math.ceil(bytes / 8) * 8;
+
+/** Views of the frame that begins at a multiple of 8 in `buffer`, and whose head is there. */
+function partsOf(
+  buffer: ArrayBufferLike,
+  start: number,
+): Record<'counts' | 'intervals' | 'lengths', Uint32Array> & {
+  values: Float64Array;
+  keys: Buffer;
+  json: Buffer;
+  end: number;
+} {
+  const [found, rows = 0, states = 0, values = 0, keyBytes = 0, jsonBytes = 0] = new Uint32Array(
+    buffer,
+    start,
+    headWords,
+  );
+  assert(found === mark, () => 'a partial result is in an unknown format');
+  let at = start + headBytes;
+  const take = (bytes: number): number => (at += bytes) - bytes;
+  return {
+    values: new Float64Array(buffer, take(8 * values), values),
+    counts: new Uint32Array(buffer, take(4 * rows), rows),
+    intervals: new Uint32Array(buffer, take(4 * states), states),
+    lengths: new Uint32Array(buffer, take(4 * states), states),
+    keys: Buffer.from(buffer, take(keyBytes), keyBytes),
+    json: Buffer.from(buffer, take(jsonBytes), jsonBytes),
+    end: padded(at),
+  };
+}
+
+/** The bytes have a buffer of their own. There are none without rows. */
+export function encodePartial(rows: readonly Row[], accumulator: Accumulator): Uint8Array {
+  if (rows.length === 0) return new Uint8Array(0);
+  const saved: unknown[] = [];
+  let [stateCount, valueCount] = [0, 0];
+  for (const { states } of rows) {
+    stateCount += states.size;
+    for (const state of states.values()) {
+      if (typeof state === 'number') valueCount += 1;
+      else if (state instanceof ValueList) valueCount += state.length;
+      else saved.push(accumulator.save(state));
+    }
+  }
+  const keysText = rows.map(({ labels }) => labels.key).join('\n');
+  const jsonText = saved.length === 0 ? '' : JSON.stringify(saved);
+  const [keyBytes, jsonBytes] = [Buffer.byteLength(keysText), Buffer.byteLength(jsonText)];
+  const frame = new Uint8Array(
+    padded(headBytes + 8 * valueCount + 4 * rows.length + 8 * stateCount + keyBytes + jsonBytes),
+  );
+  new Uint32Array(frame.buffer).set([mark, rows.length, stateCount, valueCount, keyBytes, jsonBytes]);
+  const { values, counts, intervals, lengths, keys, json } = partsOf(frame.buffer, 0);
+  keys.write(keysText);
+  json.write(jsonText);
+  let [stateAt, valueAt] = [0, 0];
+  const write = (state: unknown, interval: number): void => {
+    if (typeof state === 'number') values[valueAt++] = state;
+    else if (state instanceof ValueList) {
+      values.set(state.values, valueAt);
+      valueAt += lengths[stateAt] = state.length;
+    }
+    intervals[stateAt++] = interval;
+  };
+  rows.forEach(({ states }, index) => {
+    counts[index] = states.size;
+    states.forEach(write);
+  });
+  return frame;
+}
+
+export function encodeJsonPartial(rows: readonly Row[], accumulator: Accumulator): Uint8Array {
+  const saved = rows.map(({ labels, states }): SavedRow => [
+    labels.pairs,
+    [...states.keys()],
+    [...states.values()].map((state) => accumulator.save(state)),
+  ]);
+  return new TextEncoder().encode(saved.length === 0 ? '' : JSON.stringify(saved));
+}
+
+/** Reads either format. Lists of values stay views of `partial`. */
+export function addPartialTo(table: Table, partial: Uint8Array): void {
+  if (isJsonPartial(partial)) {
+    for (const [pairs, intervals, states] of JSON.parse(asBuffer(partial).toString()) as SavedRow[]) {
+      const row = table.rowOf(labelSetOf(pairs));
+      intervals.forEach((interval, index) => table.add(row, interval, table.accumulator.load(states[index] as never)));
+    }
+    return;
+  }
+  const { buffer, byteOffset, length } = partial.byteOffset % 8 === 0 ? partial : new Uint8Array(partial);
+  for (let start = byteOffset; start < byteOffset + length;) start = addFrameTo(table, buffer, start);
+}
+
+/** Answers its end. */
+function addFrameTo(table: Table, buffer: ArrayBufferLike, start: number): number {
+  const { values, counts, intervals, lengths, keys, json, end } = partsOf(buffer, start);
+  const saved = json.length === 0 ? undefined : (JSON.parse(json.toString()) as never[]);
+  let [stateAt, valueAt] = [0, 0];
+  keys
+    .toString()
+    .split('\n')
+    .forEach((key, index) => {
+      const row = table.rowOf(labelSetOfKey(key));
+      for (const last = stateAt + (counts[index] ?? 0); stateAt < last; stateAt++) {
+        const length = lengths[stateAt] ?? 0;
+        let state: unknown;
+        if (saved !== undefined) state = table.accumulator.load(saved[stateAt] as never);
+        else state = length === 0 ? values[valueAt++] : new ValueList(values.subarray(valueAt, (valueAt += length)));
+        table.add(row, intervals[stateAt] ?? 0, state);
+      }
+    });
+  return end;
+}

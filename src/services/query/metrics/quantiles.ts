@@ -1,0 +1,128 @@
+/** Quantiles of windows. They interpolate between the two nearest ranks, and NaN counts as the least value, as in Prometheus. */
+import type { Slider } from './sliding.js';
+
+/** Sorting a value and passing it through the tree costs about as much as selecting among it this often. */
+const selectionsMax = 16;
+
+/** Selects in each window by itself, until the windows have overlapped so much that a tree of ranks is cheaper. */
+export function slidingQuantile(items: readonly Float64Array[], quantile: number): Slider {
+  if (!(quantile >= 0 && quantile <= 1)) return () => quantile * Infinity;
+  let budget = selectionsMax * countOf(items);
+  let ranks: Ranks | undefined;
+  let start = 0;
+  let end = 0;
+  return (from, to) => {
+    if (budget > 0) {
+      const window = joined(items.slice(from, to));
+      budget -= window.values.length;
+      start = end = from;
+      return interpolate(quantile, window.values.length, selector(window));
+    }
+    const tree = (ranks ??= new Ranks(sorted(joined(items))));
+    for (; end < to; end++) for (const value of items[end] ?? []) tree.change(value, 1);
+    for (; start < from; start++) for (const value of items[start] ?? []) tree.change(value, -1);
+    return interpolate(quantile, tree.size, (rank) => tree.at(rank));
+  };
+}
+
+const countOf = (items: readonly Float64Array[]): number => items.reduce((count, item) => count + item.length, 0);
+
+interface Joined {
+  readonly values: Float64Array;
+  /** So many at the front are NaN. */
+  readonly nans: number;
+}
+
+function joined(items: readonly Float64Array[]): Joined {
+  const values = new Float64Array(countOf(items));
+  let nans = 0;
+  let back = values.length;
+  for (const item of items) {
+    for (let at = 0; at < item.length; at++) {
+      const value = item[at] as number;
+      values[Number.isNaN(value) ? nans++ : --back] = value;
+    }
+  }
+  return { values, nans };
+}
+
+function sorted({ values, nans }: Joined): Float64Array {
+  values.subarray(nans).sort();
+  return values;
+}
+
+/** For ranks that do not go back. */
+function selector({ values, nans }: Joined): (rank: number) => number {
+  let settled = nans;
+  return (rank) => {
+    if (rank >= settled) select(values, settled, rank);
+    settled = Math.max(settled, rank + 1);
+    return values[rank] ?? NaN;
+  };
+}
+
+/** Hoare's selection among the values from `first` on. Its pivots are random, so that no order of values makes it slow. */
+function select(values: Float64Array, first: number, rank: number): void {
+  for (let low = first, high = values.length - 1; low < high;) {
+    const pivot = values[low + Math.floor(Math.random() * (high - low + 1))] as number;
+    let left = low;
+    let right = high;
+    while (left <= right) {
+      while ((values[left] as number) < pivot) left++;
+      while ((values[right] as number) > pivot) right--;
+      if (left > right) break;
+      const value = values[left] as number;
+      values[left++] = values[right] as number;
+      values[right--] = value;
+    }
+    if (rank <= right) high = right;
+    else if (rank >= left) low = left;
+    else return;
+  }
+}
+
+function interpolate(quantile: number, count: number, valueAt: (rank: number) => number): number {
+  const rank = quantile * (count - 1);
+  const weight = rank % 1;
+  const below = valueAt(Math.floor(rank));
+  const above = valueAt(Math.ceil(rank));
+  return below === above ? below : below * (1 - weight) + above * weight;
+}
+
+/** A multiset of some of the sorted values, as a Fenwick tree of counts. */
+class Ranks {
+  size = 0;
+  readonly #sorted: Float64Array;
+  readonly #tree: Int32Array;
+
+  constructor(sorted: Float64Array) {
+    this.#sorted = sorted;
+    this.#tree = new Int32Array(sorted.length + 1);
+  }
+
+  change(value: number, by: number): void {
+    let low = 0;
+    let high = Number.isNaN(value) ? 0 : this.#sorted.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#sorted[middle] ?? NaN) >= value) high = middle;
+      else low = middle + 1;
+    }
+    const tree = this.#tree;
+    for (let node = low + 1; node < tree.length; node += node & -node) tree[node] = (tree[node] ?? 0) + by;
+    this.size += by;
+  }
+
+  /** @param rank from 0 */
+  at(rank: number): number {
+    let position = 0;
+    let left = rank;
+    for (let stride = 2 ** (31 - Math.clz32(this.#sorted.length)); stride > 0; stride >>>= 1) {
+      const count = this.#tree[position + stride] ?? Infinity;
+      if (count > left) continue;
+      position += stride;
+      left -= count;
+    }
+    return this.#sorted[position] ?? NaN;
+  }
+}
