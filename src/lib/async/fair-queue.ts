@@ -1,7 +1,9 @@
 /** Turns for work that comes in pieces, and whose size nobody knows beforehand. */
 
-/** Whoever has had no more than this may well be done after one further piece. */
-const lightMs = 10;
+/** Whoever has had less than this may well be small work, also where its code was cold. */
+const lightMs = 100;
+/** What a piece is expected to cost. */
+const pieceMs = 30;
 /** The service that newcomers may have in a row while the oldest share waits. */
 const overtakingMs = 50;
 
@@ -26,7 +28,7 @@ interface Waiter {
 
 /** Lower goes first. A piece that runs counts already, so that one share does not take every turn at its start. */
 function rankOf({ servedMs, running, allowanceMs }: Share): number {
-  return servedMs > allowanceMs ? Infinity : servedMs + running * lightMs;
+  return servedMs > allowanceMs ? Infinity : servedMs + running * pieceMs;
 }
 
 function goesBefore(a: Share, b: Share): boolean {
@@ -39,7 +41,7 @@ function goesBefore(a: Share, b: Share): boolean {
 /**
  * The share that has had the least service goes first, so small work passes large work. The oldest share gets half of the service
  * all the same, so large work ends however much small work comes. Callers without a share are served in the order in which they
- * came, behind those who have had next to nothing.
+ * came, behind those who have had little.
  */
 export class FairQueue {
   /** Each in the order of arrival, and none is empty. */

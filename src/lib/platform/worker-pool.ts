@@ -89,6 +89,7 @@ export interface WorkerPoolOptions {
 const idleMsDefault = 60_000;
 /** A task that nobody waits for may run this much longer: most end sooner than a new worker would be ready. */
 const abandonedMs = 500;
+const graceMsMax = 20;
 
 interface Failure {
   readonly cause: Ending['cause'] | 'late' | 'abandoned';
@@ -113,6 +114,8 @@ export class WorkerPool implements Workers {
   /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
   readonly #idle: PoolWorker[] = [];
   readonly #turns: FairQueue;
+  /** Of the last tasks. */
+  #usualMs = 0;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
@@ -132,11 +135,15 @@ export class WorkerPool implements Workers {
     const startMs = performance.now();
     const running = this.#runNow({ name, input }, moved, signal);
     const end = (cpuMs = Infinity): void => {
+      const tookMs = performance.now() - startMs;
+      this.#usualMs += (tookMs - this.#usualMs) / 8;
       // Processor time where it is known, so that a busy machine makes no small task a large one.
-      const costMs = Math.min(cpuMs, performance.now() - startMs);
-      // A little later, so that the task that follows from this one is among those that the queue chooses from.
-      if (share !== undefined && this.#turns.isAwaited) setImmediate(release, costMs);
-      else release(costMs);
+      const costMs = Math.min(cpuMs, tookMs);
+      // What follows from a short task gets a moment to join the queue, or each step of a small query would wait for a long task.
+      const graceMs = Math.min(graceMsMax, this.#usualMs / 10);
+      if (share === undefined || !this.#turns.isAwaited) release(costMs);
+      else if (graceMs >= 1 && tookMs < this.#usualMs / 2) setTimeout(release, graceMs, costMs);
+      else setImmediate(release, costMs);
     };
     running.then(
       ({ cpuMs }) => end(cpuMs),

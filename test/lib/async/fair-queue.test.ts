@@ -20,7 +20,7 @@ test('small work passes a burst of large work', async () => {
   const { served, piece, pieces } = line();
   const large = Array.from({ length: 30 }, () => pieces('large', 10, new Share()));
   const share = new Share();
-  for (let count = 0; count < 3; count++) await piece('small', share, 1);
+  for (let count = 0; count < 3; count++) await piece('small', share, 15);
   await Promise.all(large);
   expect(served.lastIndexOf('small')).toBeLessThan(8);
 });
