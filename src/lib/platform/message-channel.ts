@@ -58,11 +58,9 @@ export function sendMessage(channel: Duplex, message: unknown, onSent: () => voi
   writer.writeValue(message);
   const head = writer.releaseBuffer();
   const { large } = writer;
-  const lengths = Uint32Array.from([head.length, large.length, ...large.map(({ length }) => length)]);
-  const parts = [bytesOf(lengths), head, ...large];
-  channel.cork();
-  for (const [index, part] of parts.entries()) channel.write(part, index === parts.length - 1 ? onSent : undefined);
-  channel.uncork();
+  const lengths = new Uint32Array([head.length, large.length, ...large.map(({ length }) => length)]);
+  const parts = [Buffer.concat([bytesOf(lengths), head]), ...large];
+  for (const [index, part] of parts.entries()) channel.write(part, index === large.length ? onSent : undefined);
 }
 
 /** Yields the memory that the next bytes belong in. */

@@ -2,7 +2,9 @@
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
+import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
+import { leavesOf } from '../logql/leaves.js';
 import { planTask } from '../shard/pool-tasks.js';
 import { listShards, topicsOf, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
 import type { PinnedShard } from './shards.js';
@@ -35,10 +37,14 @@ export async function matchingShards(
   context: CallContext,
 ): Promise<MatchingShards> {
   const { shards, gaps } = await listShards(parts, request, context);
+  const { query } = request;
+  // A query that does not name the label rules out no topic.
+  if (!text.includes(topicLabel))
+    return { shards, gaps, byLeaf: query.type === 'log' ? [shards] : leavesOf(query).map(() => shards) };
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
   // A worker's answer takes about a millisecond, which shows in a query that the index answers.
   const topics =
-    topicsOf(request.query)?.map((topic) => [topic]) ??
+    topicsOf(query)?.map((topic) => [topic]) ??
     (await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal)).topics;
   const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {
     const wanted = new Set(names);

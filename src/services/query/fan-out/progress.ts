@@ -1,6 +1,6 @@
 /** The work of a query so far, and the messages that report it. */
 import { orAborted } from '../../../lib/async/abort.js';
-import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 import { noWork, type Work } from '../common/shard-search.js';
 
 const counters = Object.keys(noWork) as (keyof Work)[];
@@ -42,18 +42,22 @@ export async function withProgress<Result>(
   report: () => Promise<void>,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const over = new AbortController();
-  const reportAll = async (): Promise<void> => {
-    for (;;) {
-      await sleep(clock, progressEveryMs, over.signal);
-      if (over.signal.aborted) return;
-      await report();
-    }
+  let isOver = false;
+  let reporting: Promise<void> | undefined;
+  const arm = (): void => {
+    if (!isOver) timer = clock.setTimer(progressEveryMs, onTime);
   };
   // A write fails only when the caller is gone, which ends the work too.
-  const reporting = reportAll().catch(() => {});
-  const result = await work().finally(() => over.abort());
+  const onTime = (): void =>
+    void (reporting = Promise.resolve()
+      .then(report)
+      .then(arm, () => {}));
+  let timer = clock.setTimer(progressEveryMs, onTime);
+  const result = await work().finally(() => {
+    isOver = true;
+    timer.cancel();
+  });
   // A sink takes one message at a time.
-  await orAborted(reporting, signal);
+  if (reporting !== undefined) await orAborted(reporting, signal);
   return result;
 }

@@ -42,6 +42,8 @@ export const readRight = { on: 'stream', anyOf: ['read'] } as const;
 
 const topicsMax = 10_000;
 const callsAtOnce = 32;
+/** So many streams are listed in about a millisecond. */
+const streamsAtOnce = 128;
 /** About what a query keeps for each shard. */
 const shardBytes = 512;
 /** A leader that hangs is given up after an election has had its time. */
@@ -85,6 +87,8 @@ class Lister {
   readonly #failed = new Map<PartitionId, LogboomError>();
   readonly #unlisted: Gap[] = [];
   readonly #turns = new Semaphore(1);
+  /** Of the partitions that were listed without a pause. */
+  #unpaused = 0;
 
   constructor(parts: ListingParts, context: CallContext) {
     this.#parts = parts;
@@ -176,15 +180,19 @@ class Lister {
   }
 
   async #listPartition(partition: PartitionId, prefix: string, context: CallContext): Promise<void> {
-    const { forwarding, streams } = this.#parts.services;
+    const { forwarding, streams, hasReplica, router } = this.#parts.services;
     const { request, response } = methods.ListStreams;
     const send = forwarding.ofPartition({ name: 'ListStreams', isIdempotent: true }, partition, async (bytes) =>
       response.encode(await streams.listStreams(request.decode(bytes), context)),
     );
+    // An empty page costs as much as a few streams.
+    const size = hasReplica(partition) ? router.replica(partition).machine.streamCount + 4 : Infinity;
+    const isSmall = this.#unpaused + size <= streamsAtOnce;
+    if (isSmall) this.#unpaused += size;
     let pageToken = '';
     do {
       // One page in each turn of the event loop: together, those of all partitions would hold up consensus.
-      await this.#turns.run(() => setImmediate());
+      if (!isSmall || pageToken !== '') await this.#turns.run(() => setImmediate());
       const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
       const page = response.decode(await send(asked, context));
       for (const stream of page.streams) {

@@ -47,14 +47,7 @@ function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (sta
     // Of very many series, most have one state.
     if (states.length === 1) return constant(valueOf(states[0] as State));
     const window = slidingMerge(states, merge);
-    // Most steps of a wide window neither gain nor lose a state.
-    let [start, end, value] = [0, 0, NaN];
-    return (from, to) => {
-      if (from !== start || to !== end) value = valueOf(window(from, to));
-      start = from;
-      end = to;
-      return value;
-    };
+    return (from, to) => valueOf(window(from, to));
   };
   return { ...parts, slider };
 }

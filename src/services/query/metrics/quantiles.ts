@@ -35,12 +35,17 @@ interface Joined {
 
 function joined(items: readonly Float64Array[]): Joined {
   const values = new Float64Array(countOf(items));
-  let nans = 0;
-  let back = values.length;
+  let end = 0;
   for (const item of items) {
-    for (let at = 0; at < item.length; at++) {
-      const value = item[at] as number;
-      values[Number.isNaN(value) ? nans++ : --back] = value;
+    values.set(item, end);
+    end += item.length;
+  }
+  let nans = 0;
+  if (values.includes(NaN)) {
+    for (const [at, value] of values.entries()) {
+      if (!Number.isNaN(value)) continue;
+      values[at] = values[nans] as number;
+      values[nans++] = NaN;
     }
   }
   return { values, nans };

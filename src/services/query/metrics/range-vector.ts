@@ -16,7 +16,7 @@ export interface Sample {
 /** No two samples have the same labels. */
 export type Vector = readonly Sample[];
 
-/** Is called for each step in turn, from 0, so that only one step's samples are in memory. */
+/** Is called for each step in turn, from 0, so that only one step's samples are in memory. A vector is good until the next call. */
 export type Evaluator = (step: number) => Vector;
 
 interface Cursor {
@@ -27,6 +27,8 @@ interface Cursor {
   /** The intervals in the window. */
   from: number;
   to: number;
+  /** Of its sample in the vector; -1 while it has none. */
+  place: number;
 }
 
 /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
@@ -36,7 +38,7 @@ export function rangeEvaluator(
   steps: Steps,
   limits: SampleLimits,
 ): Evaluator {
-  /** By the next step at which they have a value. A step then costs nothing for a series that has none. */
+  /** By the next step at which their window gains or loses an interval. A step then costs nothing for the other series. */
   const due = new Map<number, Cursor[]>();
   const schedule = (cursor: Cursor, step: number): void => {
     const cursors = due.get(step);
@@ -52,22 +54,40 @@ export function rangeEvaluator(
     samples += stepsWithValues(keys, steps);
     if (samples > limits.resultBytes) throw tooManySamples(limits);
     const slider = table.accumulator.slider(keys.map((key) => states.get(key)));
-    schedule({ labels, keys, slider, from: 0, to: 0 }, firstStepOf(keys[0] ?? 0, steps));
+    schedule({ labels, keys, slider, from: 0, to: 0, place: -1 }, firstStepOf(keys[0] ?? 0, steps));
   }
 
+  const vector: Sample[] = [];
+  const owners: Cursor[] = [];
+  const remove = (cursor: Cursor): void => {
+    const [sample, owner] = [vector.pop() as Sample, owners.pop() as Cursor];
+    if (owner !== cursor) {
+      owner.place = cursor.place;
+      vector[owner.place] = sample;
+      owners[owner.place] = owner;
+    }
+    cursor.place = -1;
+  };
+  // A counter is continued towards the edges of its window, so its rate changes at every step.
+  const isSteady = leaf.operation !== 'rate_counter';
+
   const evaluate: Evaluator = (step) => {
-    const cursors = due.get(step) ?? [];
-    due.delete(step);
     const endNanos = steps.firstNanos + BigInt(step) * steps.stepNanos - leaf.offsetNanos;
-    return cursors.map((cursor) => {
+    for (const cursor of due.get(step) ?? []) {
       const { keys } = cursor;
       while (cursor.to < keys.length && firstStepOf(keys[cursor.to] ?? 0, steps) <= step) cursor.to += 1;
-      const value = cursor.slider(cursor.from, cursor.to, endNanos);
-      while (cursor.from < keys.length && lastStepOf(keys[cursor.from] ?? 0, steps) <= step) cursor.from += 1;
-      const next = keys[cursor.from];
-      if (next !== undefined) schedule(cursor, Math.max(step + 1, firstStepOf(next, steps)));
-      return { labels: cursor.labels, value };
-    });
+      while (cursor.from < cursor.to && lastStepOf(keys[cursor.from] ?? 0, steps) < step) cursor.from += 1;
+      let next = cursor.to < keys.length ? firstStepOf(keys[cursor.to] ?? 0, steps) : Infinity;
+      if (cursor.from === cursor.to) remove(cursor);
+      else {
+        if (cursor.place < 0) cursor.place = owners.push(cursor) - 1;
+        vector[cursor.place] = { labels: cursor.labels, value: cursor.slider(cursor.from, cursor.to, endNanos) };
+        next = Math.min(next, (isSteady ? lastStepOf(keys[cursor.from] ?? 0, steps) : step) + 1);
+      }
+      if (next < steps.count) schedule(cursor, next);
+    }
+    due.delete(step);
+    return vector;
   };
   if (leaf.operation !== 'absent_over_time') return evaluate;
   const absent = [{ labels: labelsOfSelector(leaf), value: 1 }];

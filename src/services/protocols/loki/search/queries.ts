@@ -69,12 +69,17 @@ async function answer(
   const flags = isCategorized ? '"encodingFlags":["categorize-labels"],' : '';
   const head = JSON.stringify({ status: 'success', warnings }).slice(0, -1);
   await searches.send(exchange, messages, async () => {
+    const rendered = (message: Uint8Array): Promise<Uint8Array> =>
+      searches.run<typeof lokiResultTask>(exchange, 'loki-result', { messages: [message], type, isCategorized });
+    // The usual answer has one message. It is rendered first, so that all of the answer leaves together.
+    const [first, ...others] = messages;
+    const items = first === undefined ? new Uint8Array(0) : await rendered(first);
     exchange.response.writeHead(200, { 'content-type': 'application/json' });
-    await write(exchange, `${head},"data":{"resultType":"${type}",${flags}"result":[`);
-    for (const [index, message] of messages.entries()) {
-      const job = { messages: [message], type, isCategorized };
-      const bytes = await searches.run<typeof lokiResultTask>(exchange, 'loki-result', job);
-      if (index > 0) await write(exchange, ',');
+    const opening = Buffer.from(`${head},"data":{"resultType":"${type}",${flags}"result":[`);
+    await write(exchange, Buffer.concat([opening, items]));
+    for (const message of others) {
+      const bytes = await rendered(message);
+      await write(exchange, ',');
       await write(exchange, bytes);
     }
     exchange.response.end(`],"stats":${JSON.stringify(statsOf(rest.stats, count))}}}\n`);
