@@ -112,6 +112,9 @@ export async function startNode(configuration: Configuration, options: StartOpti
   }
 }
 
+const indexHeapBytesMin = 512 * 2 ** 20;
+const indexTimeoutMsMin = 10 * 60_000;
+
 class NodeProcess implements RunningNode {
   readonly version = version;
   readonly name: string;
@@ -126,6 +129,7 @@ class NodeProcess implements RunningNode {
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
   readonly #queryWorkers: WorkerPool;
+  readonly #indexWorkers: WorkerPool;
   #server: NodeServer | undefined;
   #listeners: Listeners | undefined;
   #draining: Promise<void> | undefined;
@@ -160,6 +164,15 @@ class NodeProcess implements RunningNode {
       timeoutMs,
       // A new process takes longer to load and to warm up than most queries take, and a person waits for it.
       idleMs: 12 * 60 * 60_000,
+    });
+    this.#indexWorkers = new WorkerPool({
+      module: new URL('../../dist/node/index-worker.js', import.meta.url),
+      wording: { section: 'query', advice: 'lower query.blockBytes' },
+      logger: this.#environment.logger,
+      threads,
+      // A build is no query: limits that are set low to tame queries must not stop it.
+      heapBytes: Math.max(heapBytes, indexHeapBytesMin),
+      timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),
     });
   }
 
@@ -198,6 +211,7 @@ class NodeProcess implements RunningNode {
       () => this.#metrics.close(),
       () => this.#compressor.stop(),
       () => this.#queryWorkers.stop(),
+      () => this.#indexWorkers.stop(),
     );
     // First: a certificate that cannot be used is told before anything is made.
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
@@ -270,7 +284,7 @@ class NodeProcess implements RunningNode {
       memoryRssBytes: () => process.memoryUsage.rss(),
       onDirectory: () => this.#startHttp(),
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
-      startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }),
+      startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),

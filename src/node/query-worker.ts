@@ -6,10 +6,8 @@ import { lokiTasks } from '../services/protocols/loki/search/tasks.js';
 import { neighboursTask } from '../services/query/follow/neighbours-task.js';
 import { evaluateTask, joinSeriesTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
 import { scanTasks } from '../services/query/scan/tasks.js';
-import { writeSegmentTask } from '../services/query/index/tasks.js';
 
 serveTasks([
-  writeSegmentTask,
   mergeSamplesTask,
   evaluateTask,
   joinSeriesTask,

@@ -1,5 +1,5 @@
 /** Today's groups, exports, search, Kafka listener, agent and `append` go on from a release's state. pin/services.pin.ts wrote it. */
-import { appendFileSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { LogboomClient, ReadOptions } from '../../src/client/index.js';
@@ -39,14 +39,15 @@ describe.each(releases.filter(hasServices))('what the services of $version store
   test('on a node that was killed opens whole, and all of them go on', async () => {
     const node = await servicesNode();
     const recorded = extract('services-node');
-    const indexFiles = (): unknown[] => filesIn('data/search-index').map((file) => [file, statSync(file).mtimeMs]);
-    const releasedIndex = indexFiles();
+    const releasedIndex = filesIn('data/search-index');
+    expect(releasedIndex).not.toEqual([]);
     await expectSavedPipelinesToRun(node);
 
     expect((await node.start()).replayedEntries).toBeGreaterThan(0);
     await expectOpenedWhole(node, recorded);
-    expect(releasedIndex, 'the search index is used, not rebuilt').toEqual(expect.arrayContaining(indexFiles()));
-    // The released index lacks keys for this filter, which has it built again.
+    // The released index is replaced by segments.
+    const isReleased = (file: string): boolean => releasedIndex.includes(file);
+    await expect.poll(() => filesIn('data/search-index').filter(isReleased)).toEqual([]);
     const searchWidely = async (): Promise<number> => {
       const { hits, stats } = await node
         .client()

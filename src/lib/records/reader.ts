@@ -31,8 +31,13 @@ export class RecordReader {
   start = 0;
   end = 0;
 
+  /** The field of the value has its tag at `valueTagStart`. */
+  valueTagStart = 0;
   valueStart = 0;
   valueEnd = 0;
+  /** The whole field of the timestamp. */
+  timestampStart = 0;
+  timestampEnd = 0;
   /** This range reaches from the first attribute to the end of the last, and may have other fields between them. */
   attributesStart = 0;
   attributesEnd = 0;
@@ -103,7 +108,8 @@ export class RecordReader {
   /** Finds the fields of the current record, or of one that `next` has passed. */
   enter(start = this.start, end = this.end): void {
     const cursor = this.#cursor;
-    this.valueStart = this.valueEnd = start;
+    this.valueTagStart = this.valueStart = this.valueEnd = start;
+    this.timestampStart = this.timestampEnd = 0;
     this.numberStart = this.numberEnd = end;
     this.labelSet = this.attributesStart = this.attributesEnd = 0;
     this.#timestampAt = -1;
@@ -111,11 +117,13 @@ export class RecordReader {
       for (let at = start; at < end;) {
         const tag = cursor.tag(at, end);
         if (tag === valueTag) {
+          this.valueTagStart = at;
           at = this.valueEnd = cursor.range(end);
           this.valueStart = cursor.position;
         } else if (tag === timestampTag) {
           this.#timestampAt = cursor.position;
-          at = skipVarint(cursor.bytes, cursor.position, end);
+          this.timestampStart = at;
+          at = this.timestampEnd = skipVarint(cursor.bytes, cursor.position, end);
         } else if (tag === attributeTag) {
           if (this.attributesEnd === 0) this.attributesStart = at;
           at = this.attributesEnd = cursor.range(end);
@@ -149,6 +157,11 @@ export class RecordReader {
     const high = int64.getInt32(4, true);
     const upper = Math.floor(high / 1e6);
     return upper * wordValues + Math.floor(((high - upper * 1e6) * wordValues + int64.getUint32(0, true)) / 1e6);
+  }
+
+  /** The nanoseconds that `timestampMs` has just rounded away. They are few, so the lower words are enough. */
+  nanosAfter(timestampMs: number): number {
+    return this.#timestampAt < 0 ? 0 : (int64.getInt32(0, true) - Math.imul(timestampMs, 1e6)) | 0;
   }
 
   #loadTimestamp(): boolean {

@@ -1,6 +1,7 @@
 /** Puts search together. */
+import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { QueryMethods } from '../../server/api/common/query-methods.js';
-import type { BlockIndex } from './common/blocks.js';
+import type { SegmentIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
@@ -10,12 +11,13 @@ import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
   readonly methods: QueryMethods;
-  readonly index: BlockIndex;
+  readonly index: SegmentIndex;
   stop(): Promise<void>;
 }
 
-export function startSearch(parts: QueryParts): SearchService {
-  const index = new Indexer({ ...parts, router: parts.services.router });
+/** @param indexWorkers the pool of src/node/index-worker.ts */
+export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchService {
+  const index = new Indexer({ ...parts, workers: indexWorkers, router: parts.services.router });
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
   return {

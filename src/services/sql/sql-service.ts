@@ -5,7 +5,7 @@ import type { SqlMethods } from '../../server/api/common/sql-methods.js';
 import { LocalCall, pulled } from '../../server/api/local-call.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
-import type { BlockIndex } from '../query/common/blocks.js';
+import type { SegmentIndex } from '../query/common/segments.js';
 import { invalidField } from '../query/fan-out/requests.js';
 import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement } from './common/sql.js';
 import { loadBytes, LocalShards } from './feed/local-shards.js';
@@ -24,7 +24,7 @@ export class SqlService implements Sql {
   readonly #parts: TableParts;
   readonly #statements: Statements;
 
-  constructor(parts: TableParts, index: BlockIndex) {
+  constructor(parts: TableParts, index: SegmentIndex) {
     const local = new LocalShards(parts, index);
     this.#parts = parts;
     this.#statements = new Statements(parts, local);

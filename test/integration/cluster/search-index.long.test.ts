@@ -40,7 +40,7 @@ test('every replica has an index, also one that was killed and has installed a s
   for (const host of cluster.hosts) {
     expect(await caughtUp(host)).toBeGreaterThan(streams.length);
     expect(readdirSync(rootOf(host))).toHaveLength(streams.length);
-    // Less than a block of each stream, whose records have about a kilobyte.
+    // Less than a quarter of a block of each stream, whose records have about a kilobyte.
     expect((await host.metrics()).sum('logboom_index_unindexed_records')).toBeLessThan(80);
   }
   const client = cluster.node(away).client();

@@ -1,9 +1,8 @@
-/** Whatever state the block index is in, search answers as the naive evaluator does. */
+/** Whatever state the segments are in, search answers as the naive evaluator does. */
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import type { Segment } from '../../../src/services/query/common/blocks.js';
-import { readSegment } from '../../../src/services/query/index/segment-cache.js';
+import { parseSegmentName } from '../../../src/services/query/index/segment-name.js';
 import {
   Comparison,
   appendRandomRecords,
@@ -105,8 +104,11 @@ test('with damaged files, which are then built again', async () => {
       }
       return writeFile(file, copy);
     },
-    // An empty filter rules everything out. The head stays, so that the file can be opened.
-    zeroed: (file, bytes) => writeFile(file, Buffer.from(bytes).fill(0, Math.floor(bytes.length / 3))),
+    // An empty filter rules everything out. The end stays, so that the file can be opened.
+    zeroed: (file, bytes) => {
+      const directoryStart = bytes.length - 16 - bytes.readUInt32BE(bytes.length - 16);
+      return writeFile(file, Buffer.from(bytes).fill(0, Math.floor(directoryStart / 2), directoryStart));
+    },
     cut: (file, bytes) => truncate(file, random.below(bytes.length)),
     deleted: (file) => rm(file),
     swapped: (file, bytes) => writeFile(file, random.pick(contents.filter((other) => other !== bytes))),
@@ -135,13 +137,13 @@ test('with damaged files, which are then built again', async () => {
   expectIndexUsed(comparison);
 });
 
-test('after retention has cut into blocks', async () => {
+test('after retention has cut into segments', async () => {
   const { node: first, records } = await indexed(new SeededRandom(testSeed() + 3));
   await first.stop();
   let node = await start('off', first.directory);
   const files = await indexFiles(node);
   let kept = records;
-  let blocksCut = 0;
+  let segmentsCut = 0;
   for (const retentionBytes of [30_000, 25_000, 20_000]) {
     for (const [topic, shards] of Object.entries(topics)) {
       await topicCalls(node)('updateTopic', { name: topic, retentionBytes });
@@ -151,17 +153,17 @@ test('after retention has cut into blocks', async () => {
         const { epoch, firstSeq: seqText } = await stream();
         const firstSeq = Number(seqText);
         kept = kept.filter((each) => each.topic !== topic || each.shard !== shard || each.seq >= firstSeq);
-        const blocks = files
+        const segments = files
           .filter((file) => path.dirname(file).endsWith(`-${epoch}`))
-          .flatMap((file) => readSegment({ path: file } as Segment) ?? []);
-        if (blocks.some(({ fromSeq, toSeq }) => fromSeq < firstSeq && firstSeq < toSeq)) blocksCut++;
+          .flatMap((file) => parseSegmentName('', path.basename(file)) ?? []);
+        if (segments.some(({ fromSeq, toSeq }) => fromSeq < firstSeq && firstSeq < toSeq)) segmentsCut++;
       }
     }
     const stale = new Comparison(node, kept);
     await stale.run(count / 2, retentionBytes);
     expect(await stale.unindexedShare()).toBeLessThan(0.5);
   }
-  expect(blocksCut).toBeGreaterThan(0);
+  expect(segmentsCut).toBeGreaterThan(0);
   await node.stop();
 
   node = await start('on', first.directory);

@@ -1,7 +1,7 @@
 /** Reads the values of batches that a cursor found. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import { ForwardCursor, RecordsGone } from './batch-cursor.js';
+import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchRef } from './batch-cursor.js';
 import type { LoadedBatch } from './slice-cutter.js';
 import { beyondEnd, trimmed } from './page-token.js';
@@ -30,6 +30,12 @@ export async function loadBatches(
 /** The most batches read at a time. Decoding this many headers blocks the thread for a few milliseconds. */
 const batchesMax = 2048;
 
+interface BatchesWanted {
+  readonly fromSeq: number;
+  readonly toSeq: number;
+  readonly storedBytesMax: number;
+}
+
 /**
  * Reads whole stored batches, from the one that holds `fromSeq` to the one that holds `toSeq - 1`. Stops earlier at
  * about `storedBytesMax`, but returns at least one.
@@ -40,11 +46,7 @@ export async function readBatches(
   streams: StreamLookup,
   reader: StateReader,
   streamId: number,
-  {
-    fromSeq,
-    toSeq,
-    storedBytesMax,
-  }: { readonly fromSeq: number; readonly toSeq: number; readonly storedBytesMax: number },
+  { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
 ): Promise<StoredRecords[]> {
   const stream = requireStreamById(streams, streamId);
   if (fromSeq < stream.firstSeq) throw trimmed(fromSeq, stream);
@@ -54,6 +56,29 @@ export async function readBatches(
     const refs = await cursor.take(toSeq - fromSeq, storedBytesMax, batchesMax);
     // The cursor counts the whole first batch even if `fromSeq` is inside it, so it may stop early but never late.
     return (await loadBatches(reader, stream, refs)).map(({ records }) => records);
+  } catch (error) {
+    throw error instanceof RecordsGone ? goneError(streams, streamId, error.seq) : error;
+  }
+}
+
+/**
+ * Reads whole stored batches, newest first, from the one that holds `toSeq - 1` to the one that holds `fromSeq`. Stops earlier at
+ * about `storedBytesMax`, but returns at least one.
+ *
+ * @throws LogboomError as `readBatches`
+ */
+export async function readBatchesBackward(
+  streams: StreamLookup,
+  reader: StateReader,
+  streamId: number,
+  { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
+): Promise<LoadedBatch[]> {
+  const stream = requireStreamById(streams, streamId);
+  if (fromSeq < stream.firstSeq) throw trimmed(fromSeq, stream);
+  if (toSeq > stream.nextSeq) throw beyondEnd(toSeq, stream);
+  try {
+    const cursor = new BackwardCursor(reader, stream, toSeq, fromSeq);
+    return await loadBatches(reader, stream, await cursor.take(toSeq - fromSeq, storedBytesMax, batchesMax));
   } catch (error) {
     throw error instanceof RecordsGone ? goneError(streams, streamId, error.seq) : error;
   }

@@ -48,7 +48,7 @@ export class IndexMetrics {
       blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
-        'Unindexed records, which searches must scan. Up to about one block per stream is normal.',
+        'Unindexed records, which searches must scan. Up to a quarter of query.blockBytes per stream is normal.',
       ),
       waitingStreams: metrics.gauge(
         'logboom_index_waiting_streams',

@@ -1,4 +1,4 @@
-/** Builds the block index of every replica of this node behind the appends, one task at a time, and deletes what is not needed. */
+/** Builds the segments of every replica of this node behind the appends, and deletes those that are not needed. */
 import { basename, dirname } from 'node:path';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -15,14 +15,14 @@ import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
-import type { BlockIndex, Segment } from '../common/blocks.js';
+import type { SegmentIndex, Segment } from '../common/segments.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
 import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
 
 export interface IndexerParts {
   readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger' | 'metrics'>;
   readonly configuration: {
-    readonly query: Pick<Configuration['query'], 'blockBytes' | 'indexIntervalMs'>;
+    readonly query: Pick<Configuration['query'], 'blockBytes' | 'indexIntervalMs' | 'threads'>;
     readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
   };
   readonly workers: Workers;
@@ -38,6 +38,8 @@ interface Followed {
   readonly index: StreamIndex;
   /** As it was when nothing was left to be done. */
   settled: StreamView | undefined;
+  /** Since the last survey, it has not had the end of its records indexed. */
+  mayIndexEnd: boolean;
   failures: number;
   retryAtMs: number;
   /** What the metrics hold of it. */
@@ -52,18 +54,16 @@ interface FollowedReplica {
   walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
 }
 
-/** Streams are taken to compress so well, at most. One that has grown by less than a block at this rate is left alone. */
+/** A stream that has grown by less than a block even if it compresses so well is left alone. */
 const compressionMax = 32;
-/** After a round that wrote something. */
-const busyPauseMs = 50;
 /** In multiples of `query.indexIntervalMs`. */
-const intervals = { grace: 5, sweep: 60, retryMax: 600 };
+const intervals = { grace: 5, sweep: 60, retryMax: 600, trimmed: 3600 };
 /** Without a pause, a look at a hundred thousand would hold up consensus. */
 const streamsPerTurn = 4096;
 const logEveryMs = 60_000;
 const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
 
-export class Indexer implements BlockIndex {
+export class Indexer implements SegmentIndex {
   readonly #parts: IndexerParts;
   readonly #streamParts: StreamIndexParts;
   readonly #root: string;
@@ -78,8 +78,8 @@ export class Indexer implements BlockIndex {
   readonly #unsettled = new Set<Followed>();
   /** Taken from the front and put back at the end, so that streams take turns. */
   readonly #queue = new Set<Followed>();
-  /** They had a block in the last interval, and until then are not left waiting for the next survey. */
-  readonly #busy = new Map<Followed, number>();
+  /** One for each file that is being written. */
+  readonly #builds: Semaphore;
   #surveyAtMs = 0;
   #sweepAtMs = 0;
   readonly #underWay = new Semaphore(1);
@@ -98,6 +98,7 @@ export class Indexer implements BlockIndex {
       workers,
       blockBytes,
       graceMs: intervals.grace * indexIntervalMs,
+      trimmedMs: intervals.trimmed * indexIntervalMs,
       requireSpace: () => this.#requireSpace(),
       onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
       onDiscarded: ({ path }) => {
@@ -105,8 +106,8 @@ export class Indexer implements BlockIndex {
         this.#warn('search index file outdated, missing or corrupt; rebuilding it', { path });
       },
     };
-    const pauseMs = (): number => (this.#busy.size > 0 ? Math.min(busyPauseMs, indexIntervalMs) : indexIntervalMs);
-    this.#rounds = new Rounds(environment.clock, pauseMs, () => this.#inTurn(false));
+    this.#builds = new Semaphore(configuration.query.threads);
+    this.#rounds = new Rounds(environment.clock, indexIntervalMs, () => this.#inTurn(false));
   }
 
   run(): void {
@@ -153,19 +154,21 @@ export class Indexer implements BlockIndex {
 
   async #round(looksAtAll: boolean): Promise<void> {
     const { clock } = this.#parts.environment;
-    if (looksAtAll) this.#surveyAtMs = this.#sweepAtMs = 0;
-    const isWhole = this.#busy.size === 0 || this.#surveyAtMs <= clock.monotonicMs();
-    if (isWhole) await this.#survey();
-    else for (const followed of this.#busy.keys()) this.#enqueueIfDue(followed, clock.monotonicMs());
-    for (const followed of this.#queue) {
-      if (this.#isStopped) return;
-      const hasMore = await this.#step(followed);
-      // Before the survey, which may find that the stream has grown during its step.
-      this.#queue.delete(followed);
-      if (hasMore) this.#queue.add(followed);
-      if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
+    if (looksAtAll) this.#sweepAtMs = 0;
+    await this.#survey();
+    try {
+      // A file that was written puts its stream back into the queue.
+      for (; this.#queue.size > 0 && !this.#isStopped; await this.#builds.drained()) {
+        for (const followed of this.#queue) {
+          if (this.#isStopped) return;
+          this.#queue.delete(followed);
+          await this.#step(followed, await this.#builds.acquire(1));
+          if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
+        }
+      }
+    } finally {
+      await this.#builds.drained();
     }
-    if (!isWhole) return;
     this.#report();
     this.#metrics.rounds.add(1);
   }
@@ -173,7 +176,6 @@ export class Indexer implements BlockIndex {
   async #survey(): Promise<void> {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#surveyAtMs = nowMs + this.#intervalMs;
-    for (const [followed, untilMs] of this.#busy) if (untilMs <= nowMs) this.#busy.delete(followed);
     const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#followReplica(replica)));
     for (const own of this.#replicas.values()) {
       if (!present.has(own)) this.#unfollowReplica(own);
@@ -267,7 +269,17 @@ export class Indexer implements BlockIndex {
       this.#sweepAtMs = 0;
     }
     const index = new StreamIndex(this.#streamParts, replica, `${this.#root}/${replica.partitionId}-${id}-${epoch}`);
-    const followed = { replica, id, epoch, index, settled: undefined, failures: 0, retryAtMs: 0, share: noShare };
+    const followed = {
+      replica,
+      id,
+      epoch,
+      index,
+      settled: undefined,
+      mayIndexEnd: true,
+      failures: 0,
+      retryAtMs: 0,
+      share: noShare,
+    };
     streams.set(id, followed);
     this.#unsettled.add(followed);
     return followed;
@@ -275,7 +287,7 @@ export class Indexer implements BlockIndex {
 
   #unfollow(own: FollowedReplica, followed: Followed): void {
     own.streams.delete(followed.id);
-    for (const list of [this.#queue, this.#busy, this.#unsettled]) list.delete(followed);
+    for (const list of [this.#queue, this.#unsettled]) list.delete(followed);
     this.#setShare(followed, noShare);
   }
 
@@ -296,27 +308,49 @@ export class Indexer implements BlockIndex {
       if (stream.firstSeq !== settled?.firstSeq) return true;
       return stream.storedBytes - settled.storedBytes >= this.#growthBytes || index.needsCare(stream, nowMs);
     });
-    if (isDue === true) this.#queue.add(followed);
+    if (isDue !== true) return;
+    followed.mayIndexEnd = true;
+    this.#queue.add(followed);
   }
 
-  /** Whether the stream is to have another turn. */
-  async #step(followed: Followed): Promise<boolean> {
+  /** Begins the stream's next file, if it needs one. `release` is called when that is written. */
+  async #step(followed: Followed, release: () => void): Promise<void> {
     const { index } = followed;
-    if (!this.#isFollowed(followed)) return false;
+    const isWaiting = followed.retryAtMs > this.#parts.environment.clock.monotonicMs();
+    const stream =
+      this.#isFollowed(followed) && !isWaiting ? unlessUnavailable(() => indexedStream(followed)) : undefined;
+    if (stream === undefined) return release();
     followed.settled = undefined;
     this.#unsettled.add(followed);
-    const stream = unlessUnavailable(() => indexedStream(followed));
-    if (stream === undefined) return false;
-    try {
-      const hasMore = await index.step(stream);
+    const build = await this.#attempt(followed, stream, async () => {
+      const next = await index.nextBuild(stream, followed.mayIndexEnd);
+      if (next !== undefined || index.isBuilding || !this.#isFollowed(followed)) return next;
       followed.failures = 0;
-      if (!this.#isFollowed(followed)) return false;
-      if (hasMore) this.#busy.set(followed, this.#parts.environment.clock.monotonicMs() + this.#intervalMs);
-      else followed.settled = stream;
-      if (!hasMore && !index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
-      return hasMore;
+      if (index.hasEndLeft) return undefined;
+      followed.settled = stream;
+      if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
+      return undefined;
+    });
+    if (build === undefined) return release();
+    followed.mayIndexEnd &&= !build.isOfEnd;
+    // Another thread can go on with the same stream.
+    this.#queue.add(followed);
+    void this.#attempt(followed, stream, async () => {
+      await build.run();
+      if (this.#isFollowed(followed)) this.#queue.add(followed);
+    }).finally(release);
+  }
+
+  /** Undefined when the work has failed. */
+  async #attempt<Result>(
+    followed: Followed,
+    stream: StreamView,
+    work: () => Promise<Result>,
+  ): Promise<Result | undefined> {
+    try {
+      return await work();
     } catch (error) {
-      if (this.#isStopped || passes(error)) return false;
+      if (this.#isStopped || passes(error)) return undefined;
       const waitMs = backoffMs(
         { minMs: this.#intervalMs, maxMs: intervals.retryMax * this.#intervalMs },
         ++followed.failures,
@@ -324,9 +358,9 @@ export class Indexer implements BlockIndex {
       followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
       this.#metrics.failures.add(1);
       this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
-      return false;
+      return undefined;
     } finally {
-      if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(index.knownSegments, stream.firstSeq));
+      if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(followed.index.knownSegments, stream.firstSeq));
     }
   }
 

@@ -1,29 +1,30 @@
 /** What the main thread and a worker say to each other about a segment that is to be written. */
-import type { Segment } from '../common/blocks.js';
-import type { Batch } from '../common/records.js';
+import type { SeqRange } from '../common/records.js';
+import type { Segment } from '../common/segments.js';
 
 export const writeSegmentName = 'write-segment';
 
+/** The batches are those of `merged` and then those of `loads`. They follow each other, and one at least ends above `firstSeq`. */
 export interface SegmentOrder {
   readonly folder: string;
   readonly topic: string;
   /** See `segmentName`. */
   readonly origin: string;
-  /** Segments whose blocks come first, except for those that end at or below `firstSeq`. */
-  readonly earlier: readonly Segment[];
+  readonly blockBytes: number;
+  /** Batches that end at or below it are left out. */
   readonly firstSeq: number;
-  /** The batches of each new block; one block at least. */
-  readonly blocks: readonly (readonly Batch[])[];
+  readonly merged: readonly Segment[];
+  /** Each of `packStored`. */
+  readonly loads: readonly Uint8Array[];
+}
+
+export interface DamagedBatches extends SeqRange {
+  readonly damage: string;
 }
 
 export type SegmentOutcome =
-  | {
-      readonly type: 'written';
-      readonly segment: Segment;
-      readonly fileBytes: number;
-      /** Of a batch that could not be read. */
-      readonly damage: string | undefined;
-    }
-  /** One of `earlier`. */
+  | { readonly type: 'written'; readonly segment: Segment; readonly fileBytes: number }
+  /** One of `merged`. */
   | { readonly type: 'unreadable'; readonly segment: Segment }
+  | { readonly type: 'damaged'; readonly batches: readonly DamagedBatches[] }
   | { readonly type: 'unwritable'; readonly problem: string };

@@ -7,11 +7,13 @@ import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { batchHolding, type StreamView } from '../../../core/streams/index.js';
-import type { Segment } from '../common/blocks.js';
 import type { SeqRange } from '../common/records.js';
-import { BlockCutter } from './block-cutter.js';
+import { segmentBlocks, type Segment } from '../common/segments.js';
+import { overlap, recordsIn } from '../common/spans.js';
+import { gapsOf, toBeMerged } from './build-choice.js';
+import { loadPiece } from './piece.js';
 import { parseSegmentName, segmentName } from './segment-name.js';
-import { writeSegmentName, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
+import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
 
 export interface StreamIndexParts {
   readonly environment: Pick<Environment, 'disk' | 'clock'>;
@@ -19,6 +21,8 @@ export interface StreamIndexParts {
   readonly blockBytes: number;
   /** A file that was merged into another stays for so long, for the searches that were told of it. */
   readonly graceMs: number;
+  /** A file of which retention has deleted some records is written anew without them after so long. */
+  readonly trimmedMs: number;
   /** @throws when the disk has too little space */
   readonly requireSpace: () => Promise<void>;
   readonly onDamagedBatch: (stream: string, problem: string) => void;
@@ -33,12 +37,20 @@ export interface FiledSegment extends Segment {
 interface Checked {
   readonly reader: StateReader;
   readonly stream: StreamView;
-  readonly cutter: BlockCutter;
+  /** Batches that cannot be read. No segment has them, so a search meets the damage as it would without one. */
+  readonly damaged: SeqRange[];
   readonly ready: Promise<void>;
 }
 
-/** A segment with so many blocks is final. Smaller ones are merged, so that a stream has few files however slowly it grows. */
-const fullBlocks = 32;
+/** A file that is to be written. Its range is reserved until `run` has ended. */
+export interface Build {
+  /** It has the newest records of the stream. */
+  readonly isOfEnd: boolean;
+  run(): Promise<void>;
+}
+
+/** The end of a stream waits until it has this share of a block. Less costs a search little, and would make many tiny files. */
+const endShareMin = 1 / 8;
 
 export class StreamIndex {
   readonly folder: string;
@@ -52,6 +64,12 @@ export class StreamIndex {
   /** Until when, by path. */
   readonly #spared = new Map<string, number>();
   #tidyAtMs = Infinity;
+  /** When the first segment is to be written without what retention has deleted of it. */
+  #rewrite: { readonly path: string; readonly atMs: number } | undefined;
+  /** The ranges of the files that are being written. */
+  readonly #building = new Set<SeqRange>();
+  /** `nextBuild` was not to index the end of the stream, and has not looked whether there is enough. */
+  hasEndLeft = false;
 
   constructor(parts: StreamIndexParts, replica: StreamsReplica, folder: string) {
     this.#parts = parts;
@@ -64,9 +82,13 @@ export class StreamIndex {
     return this.#segments;
   }
 
-  /** Whether `step` has work, apart from new or trimmed records. */
+  get isBuilding(): boolean {
+    return this.#building.size > 0;
+  }
+
+  /** Whether `nextBuild` has work, apart from new or trimmed records. */
   needsCare(stream: StreamView, nowMs: number): boolean {
-    return this.#tidyAtMs <= nowMs || this.#checkedFor(stream) === undefined;
+    return Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity) <= nowMs || this.#checkedFor(stream) === undefined;
   }
 
   /** @param stream as it is now */
@@ -90,17 +112,65 @@ export class StreamIndex {
     this.#checked = undefined;
   }
 
-  /** Deletes what is not needed, and writes one file at most. False when nothing was left to be written. One step at a time. */
-  async step(stream: StreamView): Promise<boolean> {
+  /**
+   * Deletes what is not needed, and chooses a file to write: of the newest records that have none, or else of small files. One call
+   * at a time.
+   *
+   * @param mayIndexEnd it is false until the next round once the end was indexed, so that a busy stream gets no file for each append
+   */
+  async nextBuild(stream: StreamView, mayIndexEnd: boolean): Promise<Build | undefined> {
     const checked = await this.#check(stream);
-    if (checked !== this.#checked) return true;
-    if ((this.#segments[0]?.toSeq ?? Infinity) <= stream.firstSeq) {
-      this.#segments = this.#segments.filter((segment) => segment.toSeq > stream.firstSeq);
+    if (checked !== this.#checked) throw new Interrupted();
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    this.#dropTrimmed(stream, nowMs);
+    if (this.#tidyAtMs <= nowMs) await this.#tidy(checked);
+    const { blockBytes } = this.#parts;
+    const weightMax = segmentBlocks * blockBytes;
+    this.hasEndLeft = false;
+    for (let gaps = this.#gaps(checked, stream), gap = gaps.pop(); gap !== undefined; gap = gaps.pop()) {
+      const isOfEnd = gap.toSeq === stream.nextSeq;
+      this.hasEndLeft ||= isOfEnd && !mayIndexEnd;
+      if (isOfEnd && !mayIndexEnd) continue;
+      const piece = await loadPiece(this.#replica, stream, gap, weightMax);
+      if ('damage' in piece) {
+        this.#noteDamage(checked, stream, [piece]);
+        gaps = this.#gaps(checked, stream);
+      } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= endShareMin * blockBytes)
+        return this.#prepare(checked, stream, piece, { isOfEnd, loads: piece.loads, merged: [] });
+    }
+    const free = this.#segments.filter((segment) => !this.#isReserved(segment));
+    const isDue = free[0] !== undefined && free[0].path === this.#rewrite?.path && this.#rewrite.atMs <= nowMs;
+    const merged = isDue ? free.slice(0, 1) : toBeMerged(free, weightMax);
+    const range = { fromSeq: merged[0]?.fromSeq ?? 0, toSeq: merged.at(-1)?.toSeq ?? 0 };
+    return merged.length === 0
+      ? undefined
+      : this.#prepare(checked, stream, range, { isOfEnd: false, loads: [], merged });
+  }
+
+  #dropTrimmed({ firstSeq }: StreamView, nowMs: number): void {
+    if ((this.#segments[0]?.toSeq ?? Infinity) <= firstSeq) {
+      this.#segments = this.#segments.filter((segment) => segment.toSeq > firstSeq);
       this.#tidyAtMs = 0;
     }
-    if (this.#tidyAtMs <= this.#parts.environment.clock.monotonicMs()) await this.#tidy(checked);
-    const gap = firstGap(this.#segments, stream);
-    return gap !== undefined && this.#extend(checked, stream, gap);
+    const [first] = this.#segments;
+    if (first === undefined || first.fromSeq >= firstSeq || !first.hasText) this.#rewrite = undefined;
+    else if (this.#rewrite?.path !== first.path)
+      this.#rewrite = { path: first.path, atMs: nowMs + this.#parts.trimmedMs };
+  }
+
+  #gaps({ damaged }: Checked, { firstSeq, nextSeq }: StreamView): SeqRange[] {
+    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...this.#segments, ...this.#building, ...damaged]);
+  }
+
+  #isReserved(range: SeqRange): boolean {
+    return [...this.#building].some((building) => recordsIn(overlap(building, range)) > 0);
+  }
+
+  #noteDamage(checked: Checked, stream: StreamView, batches: readonly DamagedBatches[]): void {
+    for (const { fromSeq, toSeq, damage } of batches) {
+      checked.damaged.push({ fromSeq, toSeq });
+      this.#parts.onDamagedBatch(stream.name, damage);
+    }
   }
 
   #checkedFor({ timeResets }: StreamView): Checked | undefined {
@@ -124,7 +194,7 @@ export class StreamIndex {
     const checked: Checked = {
       reader,
       stream,
-      cutter: new BlockCutter(this.#replica, stream.id, this.#parts.blockBytes),
+      damaged: [],
       ready: this.#findSegments(reader, stream).then((segments) => {
         if (checked !== this.#checked) return;
         this.#segments = segments;
@@ -175,45 +245,60 @@ export class StreamIndex {
     for (const name of await this.#names()) {
       const path = `${this.folder}/${name}`;
       if (checked !== this.#checked) return;
-      if (!inUse.has(path) && !this.#spared.has(path)) await disk.removeTree(path);
+      if (inUse.has(path) || this.#spared.has(path) || this.#segments.some((segment) => segment.path === path))
+        continue;
+      const named = parseSegmentName(this.folder, name);
+      if (named !== undefined && this.#isReserved(named)) this.#tidyAtMs = Math.min(this.#tidyAtMs, nowMs);
+      else await disk.removeTree(path);
     }
     for (const path of discarded) this.#discarded.delete(path);
   }
 
-  async #extend(checked: Checked, stream: StreamView, gap: SeqRange): Promise<boolean> {
-    const { environment, workers, graceMs } = this.#parts;
-    const blocks = await checked.cutter.cut(gap, gap.toSeq === stream.nextSeq);
-    const last = blocks.at(-1)?.at(-1);
-    if (last === undefined) return false;
+  async #prepare(
+    checked: Checked,
+    stream: StreamView,
+    { fromSeq, toSeq }: SeqRange,
+    { isOfEnd, ...sources }: Pick<Build, 'isOfEnd'> & Pick<SegmentOrder, 'loads' | 'merged'>,
+  ): Promise<Build> {
     await this.#parts.requireSpace();
-    const origin = await originOf(checked.reader, stream, last.firstSeq + last.recordCount);
+    const origin = await originOf(checked.reader, stream, toSeq);
     const now = this.#replica.machine.streamById(stream.id);
     // The batches may be of another store, or have other times, than the origin says.
-    if (origin === undefined || now === undefined || this.#checkedFor(now) !== checked) {
-      throw new Interrupted();
-    }
-    const earlier = toBeMerged(this.#segments, gap.fromSeq, blocks.length);
+    if (origin === undefined || now === undefined || this.#checkedFor(now) !== checked) throw new Interrupted();
     const { folder } = this;
-    const order = { folder, topic: topicOfStream(stream.name), origin, firstSeq: stream.firstSeq, earlier, blocks };
-    const outcome = await workers.run<SegmentOrder, SegmentOutcome>({ name: writeSegmentName }, order);
-    if (outcome.type === 'unwritable') {
-      // A part of the file may be there, under a name that is in order.
-      this.#tidyAtMs = 0;
-      await this.#tidy(checked).catch(() => {});
-      throw new Error(outcome.problem);
-    }
+    const { blockBytes } = this.#parts;
+    const order = {
+      folder,
+      topic: topicOfStream(stream.name),
+      origin,
+      firstSeq: stream.firstSeq,
+      blockBytes,
+      ...sources,
+    };
+    const range = { fromSeq, toSeq };
+    this.#building.add(range);
+    return { isOfEnd, run: () => this.#write(checked, stream, order).finally(() => this.#building.delete(range)) };
+  }
+
+  async #write(checked: Checked, stream: StreamView, order: SegmentOrder): Promise<void> {
+    const { environment, workers, graceMs } = this.#parts;
+    const moved = order.loads.map(({ buffer }) => buffer as ArrayBuffer);
+    const outcome = await workers.run<SegmentOrder, SegmentOutcome>({ name: writeSegmentName }, order, moved);
+    if (outcome.type === 'unwritable') throw new Error(outcome.problem);
     if (outcome.type === 'unreadable') this.discard(outcome.segment);
+    else if (outcome.type === 'damaged') this.#noteDamage(checked, stream, outcome.batches);
     else if (checked !== this.#checked) this.forget();
     else {
-      if (outcome.damage !== undefined) this.#parts.onDamagedBatch(stream.name, outcome.damage);
-      const kept = this.#segments.filter((segment) => !earlier.includes(segment));
+      const replaced = new Set(order.merged.map(({ path }) => path));
       const written = { ...outcome.segment, fileBytes: outcome.fileBytes };
+      const kept = this.#segments.filter(({ path }) => !replaced.has(path));
       this.#segments = [...kept, written].sort((a, b) => a.fromSeq - b.fromSeq);
+      this.#discarded.delete(written.path);
+      if (replaced.has(this.#rewrite?.path ?? '')) this.#rewrite = undefined;
       const untilMs = environment.clock.monotonicMs() + graceMs;
-      for (const { path } of earlier) this.#spared.set(path, untilMs);
-      if (earlier.length > 0) this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
+      for (const path of replaced) this.#spared.set(path, untilMs);
+      if (replaced.size > 0) this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
     }
-    return true;
   }
 }
 
@@ -228,26 +313,4 @@ async function originOf(reader: StateReader, stream: StreamView, toSeq: number):
   const batch = await batchHolding(reader, stream, toSeq - 1);
   if (batch?.endSeq !== toSeq) return undefined;
   return [stream.id, stream.epoch, batch.lsn, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
-}
-
-function firstGap(segments: readonly Segment[], { firstSeq, nextSeq }: StreamView): SeqRange | undefined {
-  let fromSeq: number = firstSeq;
-  for (const segment of segments) {
-    if (segment.fromSeq > fromSeq) return { fromSeq, toSeq: segment.fromSeq };
-    fromSeq = Math.max(fromSeq, segment.toSeq);
-  }
-  return fromSeq < nextSeq ? { fromSeq, toSeq: nextSeq } : undefined;
-}
-
-/** Small segments right before `seq` that are less than twice of what follows them: a block is rewritten five times at most. */
-function toBeMerged(segments: readonly Segment[], seq: number, newBlocks: number): Segment[] {
-  const merged: Segment[] = [];
-  let blocks = newBlocks;
-  for (const segment of segments.filter(({ toSeq }) => toSeq <= seq).reverse()) {
-    const isAdjacent = segment.toSeq === (merged[0]?.fromSeq ?? seq);
-    if (!isAdjacent || segment.blockCount >= Math.min(fullBlocks, 2 * blocks)) break;
-    merged.unshift(segment);
-    blocks += segment.blockCount;
-  }
-  return merged;
 }

@@ -1,51 +1,104 @@
 /** What the indexer has done in worker threads. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { crc32 } from '@node-rs/crc32';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import type { Segment } from '../common/blocks.js';
-import type { Batch } from '../common/records.js';
-import { BatchReader } from '../records/batch-reader.js';
-import { describeBlock, timesOf, type BlockContent } from './block-content.js';
-import { encodeSegment, readContents } from './segment-file.js';
+import { corruptBatch } from '../../../lib/records/reader.js';
+import { recordSetOf } from '../../../lib/zstd/sync.js';
+import { segmentBlocks } from '../common/segments.js';
+import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
+import { decodeBatches } from '../segment/decode.js';
+import { encodeSegment } from '../segment/encode.js';
+import { SegmentUnreadable } from '../segment/part.js';
+import { withSegmentFile } from '../segment/segment-file.js';
+import { finalShare } from './build-choice.js';
 import { segmentName } from './segment-name.js';
-import { writeSegmentName, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
+import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
 
 export const writeSegmentTask: Task<SegmentOrder, SegmentOutcome> = {
   name: writeSegmentName,
-  run({ folder, topic, origin, firstSeq, earlier, blocks }) {
-    const contents: BlockContent[] = [];
-    for (const segment of earlier) {
-      const known = readContents(segment);
-      if (known === undefined) return { type: 'unreadable', segment };
-      contents.push(...known.filter((block) => block.toSeq > firstSeq));
-    }
-    const damage = addBlocks(contents, topic, blocks);
-    const span = {
-      fromSeq: contents[0]?.fromSeq ?? 0,
-      toSeq: contents.at(-1)?.toSeq ?? 0,
-      blockCount: contents.length,
-      ...timesOf(contents),
-    };
-    const name = segmentName(span, origin);
-    const segment: Segment = { ...span, path: `${folder}/${name}` };
-    const bytes = encodeSegment(name, contents);
+  run(order) {
+    let batches: WholeBatch[] = [];
     try {
-      mkdirSync(folder, { recursive: true });
-      // Neither synced nor renamed: a file that a crash has torn fails its checksums.
-      writeFileSync(segment.path, bytes);
-    } catch (error) {
-      return { type: 'unwritable', problem: String(error) };
+      for (const segment of order.merged) {
+        try {
+          batches = batches.concat(withSegmentFile(segment, decodeBatches));
+        } catch (error) {
+          if (error instanceof SegmentUnreadable) return { type: 'unreadable', segment };
+          throw error;
+        }
+      }
+      const { whole, damaged } = decompress(order.loads.flatMap(unpackStored));
+      batches = batches.concat(whole);
+      if (damaged.length > 0) return { type: 'damaged', batches: damaged };
+      return write(
+        batches.filter(({ facts }) => facts.firstSeq + facts.recordCount > order.firstSeq),
+        order,
+      );
+    } finally {
+      for (const bytes of [...order.loads, ...batches.map(({ content }) => content)]) freeBytes(bytes);
     }
-    return { type: 'written', segment, fileBytes: bytes.length, damage };
   },
 };
 
-function addBlocks(contents: BlockContent[], topic: string, blocks: readonly (readonly Batch[])[]): string | undefined {
-  const reader = new BatchReader(topic);
-  let firstDamage: string | undefined;
-  for (const batches of blocks) {
-    const { content, damage } = describeBlock(reader, batches);
-    contents.push(content);
-    firstDamage ??= damage;
+function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; damaged: DamagedBatches[] } {
+  const room = Buffer.allocUnsafeSlow(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0));
+  let used = 0;
+  const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
+  const whole: WholeBatch[] = [];
+  const damaged: DamagedBatches[] = [];
+  for (const { facts, payload } of stored) {
+    try {
+      const content = recordSetOf(facts, payload, roomFor);
+      if (crc32(content) !== facts.contentCrc) throw corruptBatch('it fails its checksum');
+      whole.push({ facts, content });
+    } catch (error) {
+      damaged.push(damageOf(error, facts, facts));
+    }
   }
-  return firstDamage;
+  return { whole, damaged };
+}
+
+function write(batches: readonly WholeBatch[], { folder, topic, origin, blockBytes }: SegmentOrder): SegmentOutcome {
+  let encoded: ReturnType<typeof encodeSegment>;
+  try {
+    encoded = encodeSegment(batches, {
+      topic,
+      blockBytes,
+      // Only a final segment can do without its text, since a merge reads it.
+      textlessWeightMin: finalShare * segmentBlocks * blockBytes,
+      nameOf: (facts) => segmentName(facts, origin),
+    });
+  } catch (error) {
+    const [first, last] = [batches[0], batches.at(-1)] as [WholeBatch, WholeBatch];
+    return { type: 'damaged', batches: [damageOf(error, first.facts, last.facts)] };
+  }
+  const { facts, name, bytes } = encoded;
+  const [segment, fileBytes] = [{ ...facts, path: `${folder}/${name}` }, bytes.length];
+  try {
+    mkdirSync(folder, { recursive: true });
+    // It is neither synced nor renamed: a file that a crash has torn fails its checksums.
+    writeFileSync(segment.path, bytes);
+  } catch (error) {
+    removeIfThere(segment.path);
+    return { type: 'unwritable', problem: String(error) };
+  } finally {
+    freeBytes(bytes);
+  }
+  return { type: 'written', segment, fileBytes };
+}
+
+function damageOf(error: unknown, first: BatchFacts, last: BatchFacts): DamagedBatches {
+  if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+  const [fromSeq, toSeq] = [first.firstSeq, last.firstSeq + last.recordCount];
+  return { fromSeq, toSeq, damage: `seq ${fromSeq} to ${toSeq - 1}: ${error.message}` };
+}
+
+function removeIfThere(path: string): void {
+  try {
+    rmSync(path);
+  } catch {
+    // It was not made, or it is found to be damaged when it is first read.
+  }
 }

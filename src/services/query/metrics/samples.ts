@@ -2,12 +2,9 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
-import type { Entry, RecordView, SourceCount, TimeRange } from '../common/records.js';
+import type { Entry, TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
-import { detectedLevelLabel } from '../pipeline/detected-level.js';
-import type { ImpliedNames } from '../pipeline/implied.js';
-import { impliedNamesOf } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { checkLength } from '../pipeline/plain-entry.js';
@@ -23,7 +20,10 @@ import type { Interval } from './windows.js';
 const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
 const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
 
-const conversions: Record<Unwrap['conversion'], { parse: (text: string) => number | undefined; noun: string }> = {
+export const unwrapConversions: Record<
+  Unwrap['conversion'],
+  { parse: (text: string) => number | undefined; noun: string }
+> = {
   number: { parse: parseNumber, noun: 'a number' },
   duration: { parse: parseDurationSeconds, noun: 'a duration' },
   bytes: { parse: parseBytes, noun: 'a size in bytes' },
@@ -38,18 +38,18 @@ interface RowCache {
 /** Fields in ever new orders would let the trie grow without adding series. */
 const cacheNodesMax = 50_000;
 
-/** `add` and `count` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
+/** `add` and `seriesOf` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
 export class SampleCollector {
   /** Records outside it do not matter. */
   readonly time: TimeRange;
   readonly #leaf: RangeAggregation;
-  readonly #grouping: Grouping;
+  readonly grouping: Grouping;
   readonly #steps: Steps;
   readonly #shard: number;
-  readonly #table: SampleTable;
-  readonly #countsBytes: boolean;
-  readonly #mayFail: boolean;
-  readonly #implied: ImpliedNames | undefined;
+  readonly table: SampleTable;
+  readonly countsBytes: boolean;
+  /** A record that has an error behind the last stage fails the query. */
+  readonly mayFail: boolean;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
   /** Of the last record. The next one is nearly always in it too. */
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
@@ -64,64 +64,49 @@ export class SampleCollector {
     const { range, grouping } = leafAt(query, leaf);
     this.time = timeOfLeaf(range, steps);
     this.#leaf = range;
-    this.#grouping = { mode: grouping.mode, names: [...new Set(grouping.names)] };
+    this.grouping = { mode: grouping.mode, names: [...new Set(grouping.names)] };
     this.#steps = steps;
     this.#shard = shard;
-    this.#table = new SampleTable(range, limits);
-    this.#countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
+    this.table = new SampleTable(range, limits);
+    this.countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
     // Loki runs no parser for a total that needs none of its fields, so a line that does not parse is counted there.
     const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
     const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
-    this.#mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
-    this.#implied = impliedNamesOf(text);
+    this.mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
 
   add(entry: Entry): void {
-    const { key } = this.#intervalAt(entry.record.timeNanos());
+    const { key } = this.intervalAt(entry.record.timeNanos());
     if (key === undefined) return;
     const { unwrap } = this.#leaf;
-    let value: number | undefined = this.#countsBytes ? entry.lineBytes() : 1;
+    let value: number | undefined = this.countsBytes ? entry.lineBytes() : 1;
     if (unwrap !== undefined) value = this.#unwrapped(entry, unwrap);
     if (value === undefined) return;
-    if (this.#mayFail && entry.label(errorLabel) !== '' && entry.label(errorDetailsLabel) !== partlyRead.details) {
+    if (this.mayFail && entry.label(errorLabel) !== '' && entry.label(errorDetailsLabel) !== partlyRead.details) {
       const advice = `Add | ${errorLabel}="" to skip such records, or | drop ${errorLabel} to count them.`;
       throw this.#failure(entry, entry.label(errorLabel), entry.label(errorDetailsLabel), advice);
     }
-    this.#table.add(this.#rowOf(entry), key, this.#table.accumulator.of(value, entry.record, this.#shard));
+    this.table.add(this.#rowOf(entry), key, this.table.accumulator.of(value, entry.record, this.#shard));
   }
 
-  /** Whether `count` does what adding each of the records would, given that the pipeline judges them `all`. */
-  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
-    const interval = this.#intervalAt(source.minNanos);
-    if (source.maxNanos >= interval.endNanos) return false;
-    if (interval.key === undefined) return true;
-    if (this.#leaf.unwrap !== undefined || this.#grouping.mode === 'without') return false;
-    const isNoAttribute = (name: string): boolean => name !== detectedLevelLabel && !mayHaveAttribute(name);
-    const isOfSource = (name: string): boolean =>
-      isNoAttribute(name) &&
-      isNoAttribute(name.replace(/_extracted$/, '')) &&
-      (this.#implied === undefined || this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined);
-    return this.#grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
-  }
-
-  /** Only after `canCount`. */
-  count(source: SourceCount): void {
-    const { key } = this.#intervalAt(source.minNanos);
-    if (key === undefined || source.records === 0) return;
-    const { labels } = source;
-    const row = this.#rowBy({
-      label: (name) => labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '',
+  /** The row of the series whose labels these are. In a grouping `by`, `names` are those of the grouping. */
+  seriesOf(names: readonly string[], values: readonly string[]): Row {
+    const isBy = this.grouping.mode === 'by';
+    let node = this.#cacheRoot();
+    values.forEach((value, at) => {
+      if (isBy) node = this.#child(node, value);
+      else if (value !== '') node = this.#child(this.#child(node, names[at] as string), value);
     });
-    this.#table.add(row, key, this.#countsBytes ? source.bytes : source.records);
+    return (node.row ??= this.table.rowOf(labelSetOf(names.map((name, at) => [name, values[at] as string]))));
   }
 
   /** No bytes when there are no samples. */
   finish(): Uint8Array {
-    return this.#table.toPartial();
+    return this.table.toPartial();
   }
 
-  #intervalAt(nanos: bigint): Interval {
+  intervalAt(nanos: bigint): Interval {
     if (nanos < this.#interval.startNanos || nanos >= this.#interval.endNanos) {
       this.#interval = intervalAt(this.#leaf, this.#steps, nanos);
     }
@@ -132,7 +117,7 @@ export class SampleCollector {
   #unwrapped(entry: Entry, { name, conversion }: Unwrap): number | undefined {
     const text = entry.label(name);
     if (text === '') return undefined;
-    const { parse, noun } = conversions[conversion];
+    const { parse, noun } = unwrapConversions[conversion];
     const value = parse(text);
     let failure: { readonly error: string; readonly details: string } | undefined;
     if (value === undefined) {
@@ -163,26 +148,26 @@ export class SampleCollector {
   }
 
   #rowOf(entry: Entry): Row {
-    const { mode, names } = this.#grouping;
-    if (mode === 'by') return this.#rowBy(entry, entry.record);
+    const { mode, names } = this.grouping;
+    if (mode === 'by') return this.#rowBy(entry);
     const { labels, attributes, parsed } = entry.fields();
     let node = this.#cacheRoot();
     for (const fields of [labels, attributes, parsed]) {
       for (const [name, value] of fields) if (!names.includes(name)) node = this.#child(this.#child(node, name), value);
     }
-    return (node.row ??= this.#table.rowOf(
+    return (node.row ??= this.table.rowOf(
       labelSetOf([...labels, ...attributes, ...parsed].filter(([name]) => !names.includes(name))),
     ));
   }
 
-  #rowBy(fields: Pick<Entry, 'label'>, record?: RecordView): Row {
-    const { names } = this.#grouping;
+  #rowBy(entry: Entry): Row {
+    const { names } = this.grouping;
     let node = this.#cacheRoot();
-    for (const name of names) node = this.#child(node, fields.label(name));
+    for (const name of names) node = this.#child(node, entry.label(name));
     if (node.row !== undefined) return node.row;
-    const pairs = new Map(names.map((name) => [name, fields.label(name)]));
-    if (record !== undefined) checkLength(record, pairs.values());
-    return (node.row = this.#table.rowOf(labelSetOf(pairs)));
+    const pairs = new Map(names.map((name) => [name, entry.label(name)]));
+    checkLength(entry.record, pairs.values());
+    return (node.row = this.table.rowOf(labelSetOf(pairs)));
   }
 
   #cacheRoot(): RowCache {

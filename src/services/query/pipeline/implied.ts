@@ -101,6 +101,12 @@ export class ImpliedNames {
     return this.#sourcesOf(name).some(mayHaveAttribute) ? undefined : '';
   }
 
+  /** All names that `addTo` can give a record whose attributes are among these. */
+  namesBeside(attributeNames: readonly string[]): string[] {
+    const scoped = attributeNames.filter((name) => name.startsWith(scopePrefix));
+    return [serviceLabel, ...storedAs.keys(), ...scoped.map((name) => name.slice(scopePrefix.length))];
+  }
+
   addTo({ labels, attributes }: Fields, record: RecordView): void {
     const add = (to: Map<string, string>, name: string): void => {
       const value = labels.has(name) || attributes.has(name) ? '' : this.of(record, name);

@@ -6,12 +6,12 @@ import { isLokiMode } from '../common/loki-mode.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { Line } from './needle.js';
-import type { Parser } from './parser.js';
-import { isKeyOf, nameOfKey, textStart } from './parser.js';
+import type { BytesParser, Parser } from './parser.js';
+import { isKeyOf, nameOfKey, show, textStart } from './parser.js';
 import type { Failure, Place } from './stage.js';
 
 const nestingMax = 200;
-const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
+export const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
 const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
 /** A metric query uses such a line. */
@@ -41,11 +41,17 @@ function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Len
 }
 
 /** All strings, numbers and booleans outside arrays, under their keys joined by `_`. */
-export function jsonParser({ text }: Place): Parser {
+export function jsonParser({ text }: Pick<Place, 'text'>): BytesParser {
   const leniency = { allowsRest: isLokiMode(text) };
   const fields = new JsonFields(nestingMax);
   const readFields = (): void => fields.read();
   let count = 0;
+  const isSkipped = (index: number): boolean => {
+    const bytes = fields.valueBytes(index);
+    const start = fields.valueStart(index);
+    const isString = bytes !== fields.scanner.input || bytes[start - 1] === 0x22;
+    return !isString && (bytes[start] === 0x5b || bytes[start] === 0x7b || fields.isNull(index));
+  };
   return {
     canFail: true,
     read(line) {
@@ -59,12 +65,11 @@ export function jsonParser({ text }: Place): Parser {
     count: () => count,
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
-    value(index) {
-      const bytes = fields.valueBytes(index);
+    value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
+    showKey: (index, into) => show(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
+    showValue(index, into) {
       const start = fields.valueStart(index);
-      const isString = bytes !== fields.scanner.input || bytes[start - 1] === 0x22;
-      const isSkipped = !isString && (bytes[start] === 0x5b || bytes[start] === 0x7b || fields.isNull(index));
-      return isSkipped ? '' : fields.valueText(index);
+      show(into, fields.valueBytes(index), start, isSkipped(index) ? start : fields.valueEnd(index));
     },
   };
 }

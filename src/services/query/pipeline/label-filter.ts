@@ -15,7 +15,7 @@ const conversions = {
   bytes: { parse: parseBytes, what: 'a size such as 20KB' },
 };
 
-const comparisons: Readonly<Record<Comparison, (left: number, right: number) => boolean>> = {
+export const comparisons: Readonly<Record<Comparison, (left: number, right: number) => boolean>> = {
   '==': (left, right) => left === right,
   '!=': (left, right) => left !== right,
   '>': (left, right) => left > right,

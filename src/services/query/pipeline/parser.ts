@@ -21,6 +21,23 @@ export interface Parser {
   newLine?(): Line | undefined;
 }
 
+/** A line that is written into, so that no object is made for each field. */
+export type LineRoom = { -readonly [Field in keyof Line]: Line[Field] };
+
+/** A parser that also shows its fields as bytes, from which a segment's columns are made. They last until its next call. */
+export interface BytesParser extends Parser {
+  /** `nameOfKey` makes the field's name of it. */
+  showKey(index: number, into: LineRoom): void;
+  /** `value` is its text. */
+  showValue(index: number, into: LineRoom): void;
+}
+
+export function show(into: LineRoom, bytes: Buffer, start: number, end: number): void {
+  into.bytes = bytes;
+  into.start = start;
+  into.end = end;
+}
+
 /** Behind the byte order mark that the first line of a file may have. */
 export function textStart({ bytes, start, end }: Line): number {
   const isMarked = end - start >= 3 && bytes[start] === 0xef && bytes[start + 1] === 0xbb && bytes[start + 2] === 0xbf;

@@ -1,6 +1,7 @@
 /** Runs a pipeline on the records of stored batches. */
 import type { Batch, EncodedHit, Entry, SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
+import { isIn } from '../common/spans.js';
 import type { RecordPlace } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { Candidates } from './candidates.js';
@@ -10,7 +11,6 @@ import type { Goal, Subject } from './goal.js';
 import { HitPage, keyOrder } from './hit-page.js';
 import { packHits, unpackBatches } from './packing.js';
 import type { PackedBatches, PackedHits } from './packing.js';
-import { isIn } from './spans.js';
 
 export interface ScanInput extends Subject {
   readonly batches: PackedBatches;

@@ -1,8 +1,8 @@
 /** The records of a batch that are worth running a pipeline on. */
 import type { Batch, Requirements, SeqRange } from '../common/records.js';
+import { probedRoom } from '../filter/byte-probe.js';
+import { LiteralFinder } from '../filter/literal-finder.js';
 import { BatchReader } from '../records/batch-reader.js';
-import { probedRoom } from './byte-probe.js';
-import { LiteralFinder } from './literal-finder.js';
 
 /** Of the groups of literals that a query requires, the longest so many are looked for. */
 const findersMax = 4;

@@ -1,5 +1,7 @@
 /** The queries that this thread compiled last: one search sends it the same text with each task. */
 import { getHeapStatistics } from 'node:v8';
+import { ColumnPipeline } from '../columns/column-pipeline.js';
+import { ColumnUnwrap } from '../columns/unwrap.js';
 import { invalidQuery } from '../common/errors.js';
 import type { QueryPipeline } from '../common/records.js';
 import type { LogQuery, MetricQuery, Query } from '../common/syntax.js';
@@ -53,5 +55,21 @@ export const leafPipelinesOf: (text: string) => readonly QueryPipeline[] = cache
     // Only to check them: each collector of samples compiles its own.
     for (const filter of unwrap?.filters ?? []) compileLabelFilter(text, filter, compilation);
     return compilePipeline(text, log, compilation);
+  });
+});
+
+export interface ColumnQuery {
+  readonly columns: ColumnPipeline;
+  readonly unwrap?: ColumnUnwrap | undefined;
+}
+
+/** One for a log query, and one for each range aggregation of a metric query. */
+export const columnQueriesOf: (text: string) => readonly ColumnQuery[] = cached((text) => {
+  const query = queryOf(text);
+  const compilation = compilationOf(text);
+  if (query.type === 'log') return [{ columns: new ColumnPipeline(compilation, query) }];
+  return leavesOf(query).map(({ log, unwrap }) => {
+    const columns = new ColumnPipeline(compilation, log);
+    return { columns, unwrap: unwrap && new ColumnUnwrap(unwrap, columns) };
   });
 });

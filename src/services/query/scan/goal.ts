@@ -1,8 +1,13 @@
 /** What a search wants of the records of a shard, ready for use in a worker. */
-import type { Entry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
+import type { BlockRows } from '../columns/block-rows.js';
+import type { ColumnPipeline } from '../columns/column-pipeline.js';
+import { ColumnSamples } from '../columns/column-samples.js';
+import type { Entry, QueryPipeline, TimeRange } from '../common/records.js';
 import type { ShardSearch } from '../common/shard-search.js';
+import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
-import { leafPipelinesOf, metricQueryOf, pipelineOf } from './compiled.js';
+import type { Run } from '../segment/group-reader.js';
+import { columnQueriesOf, leafPipelinesOf, metricQueryOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { SourceCollector } from './source-counts.js';
 
 /** Part of the input of each task of a search. */
@@ -10,36 +15,42 @@ export interface Subject {
   readonly search: ShardSearch;
   readonly topic: string;
   readonly shard: number;
-  readonly limits: { readonly series: number; readonly resultBytes: number };
+  readonly limits: SampleLimits;
 }
 
 export interface Collector {
-  readonly time: TimeRange;
   add(entry: Entry): void;
-  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean;
-  count(source: SourceCount): void;
+  /** Adds the rows that have passed, or makes them unsure. */
+  addRun(rows: BlockRows, run: Run): void;
   finish(): Uint8Array;
 }
 
 export interface Goal {
   readonly pipeline: QueryPipeline;
+  /** The same query for the columns of segments. */
+  readonly columns: () => ColumnPipeline;
   readonly time: TimeRange;
   /** None for hits. */
   readonly collector?: Collector;
 }
 
 export function goalOf({ search, limits, shard }: Subject): Goal {
-  switch (search.type) {
-    case 'hits':
-      return { pipeline: pipelineOf(search.query), time: search.time };
-    case 'sources': {
-      const pipeline = pipelineOf(search.selector.trim() === '' ? '{}' : search.selector);
-      return { pipeline, time: search.time, collector: new SourceCollector(search) };
-    }
-    case 'samples': {
-      const { query, leaf, steps } = search;
-      const collector = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);
-      return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, time: collector.time, collector };
-    }
+  if (search.type !== 'samples') {
+    const text = search.type === 'hits' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
+    const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
+    const goal = { pipeline: pipelineOf(text), columns, time: search.time };
+    return search.type === 'hits' ? goal : { ...goal, collector: new SourceCollector(search) };
   }
+  const { query, leaf, steps } = search;
+  const samples = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);
+  const columnQuery = (): ColumnQuery => columnQueriesOf(query)[leaf] as ColumnQuery;
+  const columns = (): ColumnPipeline => columnQuery().columns;
+  let ofColumns: ColumnSamples | undefined;
+  const collector: Collector = {
+    add: (entry) => samples.add(entry),
+    addRun: (rows, run) =>
+      (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),
+    finish: () => samples.finish(),
+  };
+  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector };
 }

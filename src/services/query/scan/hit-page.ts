@@ -1,6 +1,7 @@
 /** The first hits of a search, of those seen so far. Workers keep one for a task, and the main thread one for the search. */
 import type { Direction } from '../../../core/streams/index.js';
 import type { EncodedHit } from '../common/records.js';
+import type { Span } from '../common/segments.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { packHits, unpackHits } from './packing.js';
 
@@ -71,4 +72,16 @@ export class HitPage {
     }
     return hits;
   }
+}
+
+const lowest = (span: Span): HitKey => ({ timeNanos: span.minNanos, seq: span.fromSeq });
+const highest = (span: Span): HitKey => ({ timeNanos: span.maxNanos, seq: span.toSeq - 1 });
+
+/** No record of the span comes before this. */
+export const firstKey = (span: Span, { direction }: HitsSearch): HitKey =>
+  direction === 'forward' ? lowest(span) : highest(span);
+
+/** All of it was on earlier pages. */
+export function isBehind(span: Span, { direction, after }: HitsSearch): boolean {
+  return after !== undefined && keyOrder(direction)(direction === 'forward' ? highest(span) : lowest(span), after) <= 0;
 }

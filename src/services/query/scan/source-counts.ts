@@ -1,11 +1,12 @@
 /** Counts records by their labels, for ListSources. */
 import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
 import { isLokiMode } from '../common/loki-mode.js';
-import type { Entry, Labels, SourceCount, TimeRange } from '../common/records.js';
+import type { Entry, Labels } from '../common/records.js';
 import { serviceLabel, withService } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
-import { isIn } from './spans.js';
+import type { Run } from '../segment/group-reader.js';
 
 /** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
 const textMax = 8 * 1024 * 1024;
@@ -63,7 +64,6 @@ class SourceList {
 }
 
 export class SourceCollector {
-  readonly time: TimeRange;
   readonly #search: SourcesSearch;
   readonly #list: SourceList;
   readonly #tallies = new WeakMap<Labels, Tally>();
@@ -71,7 +71,6 @@ export class SourceCollector {
   #last: { readonly labels: Labels; readonly shown: Labels } | undefined;
 
   constructor(search: SourcesSearch) {
-    this.time = search.time;
     this.#search = search;
     this.#list = new SourceList(search.limit);
     this.#showsService = isLokiMode(search.selector) && (search.by.length === 0 || search.by.includes(serviceLabel));
@@ -84,14 +83,12 @@ export class SourceCollector {
     tally.bytes += record.end - record.start;
   }
 
-  canCount({ labels, minNanos, maxNanos }: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
-    if (this.#needsAttribute(labels) && mayHaveAttribute(serviceLabel)) return false;
-    const [isFirstIn, isLastIn] = [isIn(minNanos, this.time), isIn(maxNanos, this.time)];
-    return this.#search.namesOnly ? isFirstIn || isLastIn : isFirstIn && isLastIn;
-  }
-
-  count({ labels, records, bytes }: SourceCount): void {
-    const tally = this.#tallyOf(labels);
+  addRun(rows: BlockRows, run: Run): void {
+    if (this.#needsAttribute(run.labels) && rows.group.mayHaveAttribute(serviceLabel))
+      return rows.change(run, passed, unsure);
+    const { records, bytes } = rows.totalsOf(run);
+    if (records === 0) return;
+    const tally = this.#tallyOf(run.labels);
     tally.records += records;
     tally.bytes += bytes;
   }

@@ -1,14 +1,13 @@
 /** What the query pool does for a search. */
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { topicLabel } from '../common/records.js';
+import { topicLabel, type SeqRange } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
-import { readSegment } from '../index/segment-cache.js';
 import { filterBatches, scanBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
-import { selectBlocks } from './block-selection.js';
-import type { Selection, SelectionInput } from './block-selection.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
+import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
+import { selectSeqs, type SeqsInput } from './seq-selection.js';
 import { mergeSources } from './source-counts.js';
 
 interface QueryPlan {
@@ -34,10 +33,14 @@ export const planTask: Task<{ readonly query: string; readonly topics: readonly 
   },
 };
 
-export const selectBlocksTask: Task<SelectionInput, Selection> = {
-  name: 'select-blocks',
-  run: (input) => selectBlocks(input, readSegment),
+export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
+  name: 'search-segments',
+  run: searchSegments,
+  moved: (output) => (output.type === 'searched' ? [output.hits.bytes.buffer] : []),
 };
+
+/** For SQL. */
+export const selectSeqsTask: Task<SeqsInput, SeqRange[] | undefined> = { name: 'select-seqs', run: selectSeqs };
 
 export const scanTask: Task<ScanInput, ScanOutput> = {
   name: 'scan-batches',
@@ -59,4 +62,4 @@ export const mergeSourcesTask: Task<{ readonly partials: readonly Uint8Array[]; 
     run: ({ partials, limit }) => mergeSources(partials, limit),
   };
 
-export const scanTasks = [planTask, selectBlocksTask, scanTask, filterTask, mergeSourcesTask];
+export const scanTasks = [planTask, searchSegmentsTask, selectSeqsTask, scanTask, filterTask, mergeSourcesTask];

@@ -1,30 +1,36 @@
 /** What a search has still to look at, with the most promising part first. */
-import type { Segment, Span } from '../common/blocks.js';
 import { allTime } from '../common/records.js';
 import type { SeqRange } from '../common/records.js';
+import type { Segment, Span } from '../common/segments.js';
 import type { ShardSearch } from '../common/shard-search.js';
-import { keyOrder } from '../scan/hit-page.js';
-import { firstKey, overlap, recordsIn } from '../scan/spans.js';
+import { overlap, recordsIn } from '../common/spans.js';
+import { firstKey, keyOrder } from '../scan/hit-page.js';
+import type { SegmentWork } from '../scan/segment-search.js';
 
-export interface SegmentPart extends Span {
+interface Counted extends Span {
+  /** Blocks and records that the search's work does not account for yet. */
+  readonly blockCount: number;
+  readonly records: number;
+}
+
+export interface SegmentPart extends Counted, SegmentWork {
   readonly type: 'segment';
-  readonly segment: Segment;
-  readonly blockCount: number;
 }
 
-export interface RecordsPart extends Span {
-  readonly type: 'indexed' | 'unindexed';
-  /** Blocks that are not accounted for yet. */
-  readonly blockCount: number;
-  /** Infinite when it is not known. */
-  readonly contentBytes: number;
+export interface BatchesPart extends Counted {
+  readonly type: 'batches';
 }
 
-export type Part = SegmentPart | RecordsPart;
+export type Part = SegmentPart | BatchesPart;
 
-export function unindexed({ fromSeq, toSeq }: SeqRange): RecordsPart {
-  const times = { minNanos: allTime.startNanos, maxNanos: allTime.endNanos - 1n };
-  return { type: 'unindexed', fromSeq, toSeq, ...times, blockCount: 0, contentBytes: Infinity };
+const anyTime = { minNanos: allTime.startNanos, maxNanos: allTime.endNanos - 1n };
+
+/** @param known what a segment says of the range */
+export function batchesPart(
+  { fromSeq, toSeq }: SeqRange,
+  { minNanos, maxNanos, blockCount }: Omit<Counted, keyof SeqRange | 'records'> = { ...anyTime, blockCount: 0 },
+): BatchesPart {
+  return { type: 'batches', fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
 }
 
 /** Covers the range exactly. */
@@ -34,12 +40,12 @@ export function partsOf(range: SeqRange, segments: readonly Segment[]): Part[] {
   for (const segment of segments) {
     const { fromSeq, toSeq } = overlap(segment, range);
     if (fromSeq === toSeq) continue;
-    if (seq < fromSeq) parts.push(unindexed({ fromSeq: seq, toSeq: fromSeq }));
+    if (seq < fromSeq) parts.push(batchesPart({ fromSeq: seq, toSeq: fromSeq }));
     const { minNanos, maxNanos, blockCount } = segment;
-    parts.push({ type: 'segment', segment, fromSeq, toSeq, minNanos, maxNanos, blockCount });
+    parts.push({ type: 'segment', segment, fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq });
     seq = toSeq;
   }
-  if (seq < range.toSeq) parts.push(unindexed({ fromSeq: seq, toSeq: range.toSeq }));
+  if (seq < range.toSeq) parts.push(batchesPart({ fromSeq: seq, toSeq: range.toSeq }));
   return parts;
 }
 
@@ -52,11 +58,15 @@ export class Frontier {
     if (search.type === 'hits') {
       const order = keyOrder(search.direction);
       this.#order = (a, b) => order(firstKey(a, search), firstKey(b, search));
-    } else this.#order = (a, b) => a.fromSeq - b.fromSeq;
+    } else this.#order = (a, b) => b.toSeq - a.toSeq;
   }
 
   get next(): Part | undefined {
     return this.#parts.at(-1);
+  }
+
+  get size(): number {
+    return this.#parts.length;
   }
 
   add(added: readonly Part[]): void {
@@ -79,34 +89,16 @@ export class Frontier {
     return removed;
   }
 
-  /** The next parts as long as they are segments, until they have so many blocks. */
-  takeSegments(blocksMax: number): SegmentPart[] {
-    const taken: SegmentPart[] = [];
-    for (let blocks = 0, part = this.next; part?.type === 'segment' && blocks < blocksMax; part = this.next) {
-      this.#parts.pop();
-      taken.push(part);
-      blocks += part.blockCount;
-    }
-    return taken;
+  take(): Part | undefined {
+    return this.#parts.pop();
   }
 
-  /** The next part, joined with those after it that are its neighbours in the shard and are wanted, up to so many bytes. */
-  takeRecords(contentBytesMax: number, isWanted: (part: Part) => boolean): RecordsPart {
-    let taken = this.#parts.pop() as RecordsPart;
-    for (let part = this.next; part?.type === 'indexed'; part = this.next) {
-      const contentBytes = taken.contentBytes + part.contentBytes;
-      const isNeighbour = part.fromSeq === taken.toSeq || part.toSeq === taken.fromSeq;
-      if (!isNeighbour || contentBytes > contentBytesMax || !isWanted(part)) break;
+  /** The next parts as long as they are of segments, so many at most. */
+  takeSegments(countMax: number): SegmentPart[] {
+    const taken: SegmentPart[] = [];
+    for (let part = this.next; part?.type === 'segment' && taken.length < countMax; part = this.next) {
       this.#parts.pop();
-      taken = {
-        type: 'indexed',
-        fromSeq: Math.min(taken.fromSeq, part.fromSeq),
-        toSeq: Math.max(taken.toSeq, part.toSeq),
-        minNanos: taken.minNanos < part.minNanos ? taken.minNanos : part.minNanos,
-        maxNanos: taken.maxNanos > part.maxNanos ? taken.maxNanos : part.maxNanos,
-        blockCount: taken.blockCount + part.blockCount,
-        contentBytes,
-      };
+      taken.push(part);
     }
     return taken;
   }

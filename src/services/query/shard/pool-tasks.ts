@@ -4,7 +4,8 @@ import type * as metrics from '../metrics/tasks.js';
 import type * as scan from '../scan/tasks.js';
 
 export const planTask: TaskName<typeof scan.planTask> = { name: 'plan-query' };
-export const selectBlocksTask: TaskName<typeof scan.selectBlocksTask> = { name: 'select-blocks' };
+export const searchSegmentsTask: TaskName<typeof scan.searchSegmentsTask> = { name: 'search-segments' };
+export const selectSeqsTask: TaskName<typeof scan.selectSeqsTask> = { name: 'select-seqs' };
 export const scanTask: TaskName<typeof scan.scanTask> = { name: 'scan-batches' };
 export const filterTask: TaskName<typeof scan.filterTask> = { name: 'filter-batches' };
 export const mergeSourcesTask: TaskName<typeof scan.mergeSourcesTask> = { name: 'merge-sources' };

@@ -7,27 +7,27 @@ import type {
   SelectShardRangesRequest,
   SelectShardRangesResponse,
 } from '../../../lib/proto/generated/logboom/v1/sql.js';
-import type { BlockIndex } from '../../query/common/blocks.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
+import type { SegmentIndex } from '../../query/common/segments.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
-import { overlap, recordsIn, touches } from '../../query/scan/spans.js';
-import { partsOf, type SegmentPart } from '../../query/shard/frontier.js';
-import { selectBlocksTask } from '../../query/shard/pool-tasks.js';
+import { overlap, recordsIn, touches } from '../../query/common/spans.js';
+import { partsOf } from '../../query/shard/frontier.js';
+import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { encodeBatches } from '../common/batches.js';
 
 /** Stored bytes of one load. */
 export const loadBytes = 2 ** 20;
-/** Of one task, behind which searches wait. */
-const selectedBlocksMax = 2048;
+/** Of one call, so that the first rows come soon. */
+const selectedSegmentsMax = 4;
 
 export class LocalShards {
   readonly #parts: QueryParts;
-  readonly #index: BlockIndex;
+  readonly #index: SegmentIndex;
 
-  constructor(parts: QueryParts, index: BlockIndex) {
+  constructor(parts: QueryParts, index: SegmentIndex) {
     this.#parts = parts;
     this.#index = index;
   }
@@ -37,32 +37,18 @@ export class LocalShards {
     const time = timeOf(request);
     const shard = await openShard(this.#parts, pinned, signal);
     const ranges: SeqRange[] = [];
-    const asked: SegmentPart[] = [];
     let nextSeq = request.fromSeq;
-    let blocks = 0;
+    let selected = 0;
     for (const part of partsOf(request, await orAborted(this.#index.segmentsOf(shard.stream()), signal))) {
-      if (blocks >= selectedBlocksMax) break;
-      nextSeq = part.toSeq;
-      if (part.type !== 'segment') ranges.push(part);
+      if (selected === selectedSegmentsMax) break;
+      const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
+      if (part.type !== 'segment') ranges.push(range);
       else if (touches(part, time)) {
-        asked.push(part);
-        blocks += part.blockCount;
-      }
-    }
-    if (asked.length > 0) {
-      const search = { type: 'hits', query: request.query, time, direction: 'forward', limit: 1, bytesMax: 1 } as const;
-      const { series, resultBytes } = this.#parts.configuration.query;
-      const subject = { search, topic: pinned.topic, shard: pinned.index, limits: { series, resultBytes } };
-      const input = {
-        ...subject,
-        segments: asked.map(({ segment }) => segment),
-        range: { fromSeq: request.fromSeq, toSeq: nextSeq },
-      };
-      const selection = await this.#parts.workers.run(selectBlocksTask, input, [], signal);
-      for (const block of selection.blocks) ranges.push(block);
-      for (const part of selection.unreadable.flatMap((at) => asked[at] ?? [])) {
-        this.#index.discard(part.segment);
-        ranges.push(part);
+        selected += 1;
+        const input = { query: request.query, topic: pinned.topic, segment: part.segment, range, time };
+        const found = await this.#parts.workers.run(selectSeqsTask, input, [], signal);
+        if (found === undefined) this.#index.discard(part.segment);
+        ranges.push(...(found ?? [range]));
       }
     }
     return { ranges: joined(ranges), nextSeq };

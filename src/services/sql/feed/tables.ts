@@ -11,7 +11,7 @@ import { holdsShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
 import { boundsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
-import { overlap, recordsIn } from '../../query/scan/spans.js';
+import { overlap, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
 import type { Filter, Page } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';

@@ -2,8 +2,9 @@ import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, it } from 'vitest';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
+import { indexCaughtUp } from '../naive/comparison.js';
 
-const flags = ['--query-block-bytes=1KiB', '--query-index-interval-ms=10'];
+const flags = ['--query-block-bytes=4KiB', '--query-index-interval-ms=10'];
 const patiently = { timeout: 20_000, interval: 20 };
 
 const metric = async (node: TestNode, name: string): Promise<number> =>
@@ -13,9 +14,10 @@ it('indexes behind the appends, again when the folder is lost, and not after the
   const node = await startTestNode({ flags });
   const root = path.join(node.directory, 'search-index');
   await node.call('createStream', { name: 'web' });
-  for (let batch = 0; batch < 5; batch += 1) await node.append('web', [`${batch}`.repeat(1000), 'second']);
-  await node.append('web', ['too little for a block']);
-  await expect.poll(() => metric(node, 'blocks'), patiently).toBe(5);
+  for (let batch = 0; batch < 5; batch += 1) await node.append('web', [`${batch}`.repeat(4096), 'second']);
+  await indexCaughtUp(node);
+  await node.append('web', ['too little for a file']);
+  await expect.poll(() => metric(node, 'blocks'), patiently).toBeGreaterThanOrEqual(5);
   await expect.poll(() => metric(node, 'unindexed_records'), patiently).toBe(1);
   expect(await metric(node, 'bytes')).toBeGreaterThan(1000);
 

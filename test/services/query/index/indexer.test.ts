@@ -9,13 +9,14 @@ import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
-import type { Segment } from '../../../../src/services/query/common/blocks.js';
+import type { Segment } from '../../../../src/services/query/common/segments.js';
 import { localShard } from '../../../../src/services/query/common/local-shard.js';
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
-import { readSegment } from '../../../../src/services/query/index/segment-cache.js';
 import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
-import { BatchReader } from '../../../../src/services/query/records/batch-reader.js';
+import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
+import { SegmentUnreadable } from '../../../../src/services/query/segment/part.js';
+import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
 import { MemoryTransaction } from '../../../core/streams/support/memory-store.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
@@ -23,9 +24,22 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
-import { containing, randomHex } from './support.js';
+import { contentOf, randomHex } from '../segment/support.js';
 
 const hourMs = 3_600_000;
+
+/** Undefined when the file is gone or damaged. */
+function batchesOf(segment: Segment): ReturnType<typeof decodeBatches> | undefined {
+  try {
+    return withSegmentFile(segment, decodeBatches);
+  } catch (error) {
+    if (error instanceof SegmentUnreadable) return undefined;
+    throw error;
+  }
+}
+
+const batchCounts = (segments: readonly Segment[]): number[] =>
+  segments.map(({ fromSeq, toSeq }) => (toSeq - fromSeq) / 2);
 
 /** A node with one replica in memory, and its index in real files. */
 class Bench {
@@ -33,6 +47,8 @@ class Bench {
   indexer: Indexer;
   hasReplica = true;
   freeBytes = 1e9;
+  threads = 1;
+  blockBytes = 1024;
   /** Runs while a task is under way. */
   duringTask: (() => unknown) | undefined;
   readonly clock = new ManualClock();
@@ -81,7 +97,10 @@ class Bench {
         logger: { ...noLogger, warn: (message) => this.warnings.push(message) },
         metrics: { ...noMetrics, gauge: (name) => ({ set: (value) => this.gauges.set(name, value) }) },
       },
-      configuration: { query: { blockBytes: 1024, indexIntervalMs: 1000 }, disk: { lowWaterMarkBytes: 1000 } },
+      configuration: {
+        query: { blockBytes: this.blockBytes, indexIntervalMs: 1000, threads: this.threads },
+        disk: { lowWaterMarkBytes: 1000 },
+      },
       workers,
       router: { replicas: () => (this.hasReplica ? [this.#replica] : []), replicaOfStream: () => this.#replica },
       dataDirectory: this.#directory,
@@ -89,7 +108,7 @@ class Bench {
     return this.indexer;
   }
 
-  /** Two records a batch; with the usual length each batch is a block. */
+  /** Two records a batch; with the usual length, 30 batches are a whole segment. */
   async append(name: string, batches: number, digits = 400): Promise<void> {
     if (this.partition.machine.streamByName(name) === undefined) this.partition.create(name);
     for (let batch = 0; batch < batches; batch += 1) {
@@ -132,26 +151,22 @@ class Bench {
     return names.filter((name) => name.includes('/')).map((name) => `${this.root}/${name}`);
   }
 
-  /** Holds all that the index says against the records, as a search would use it. Answers how many retained records it has. */
+  /** Holds the segments against the stored batches. Answers how many retained records they have. */
   async indexed(name: string): Promise<number> {
     const { id, firstSeq, nextSeq } = this.partition.view(name);
-    const reader = new BatchReader(name);
     let [count, endSeq] = [0, 0];
     for (const segment of await this.segments(name)) {
       expect(segment.fromSeq).toBeGreaterThanOrEqual(endSeq);
       expect((endSeq = segment.toSeq)).toBeLessThanOrEqual(nextSeq);
-      const blocks = readSegment(segment);
-      if (blocks === undefined) this.indexer.discard(segment);
-      for (const block of blocks?.filter(({ toSeq }) => toSeq > firstSeq) ?? []) {
-        const range = { fromSeq: Math.max(firstSeq, block.fromSeq), toSeq: block.toSeq };
-        for (const batch of await localShard(this.#replica, id).load(range, 1e9)) {
-          for (reader.open(batch); reader.next(); count += 1) {
-            const time = reader.timeNanos();
-            const isInTime = [segment, block].every(({ minNanos, maxNanos }) => minNanos <= time && time <= maxNanos);
-            const isHeld = block.mayMeet(containing(reader.bytes.subarray(reader.start, reader.start + 40)));
-            if (!isInTime || !isHeld) expect.fail(`the index rules out seq ${reader.seq}`);
-          }
-        }
+      const batches = batchesOf(segment);
+      if (batches === undefined) this.indexer.discard(segment);
+      for (const { facts, content } of batches?.filter((each) => each.facts.firstSeq >= firstSeq) ?? []) {
+        const range = { fromSeq: facts.firstSeq, toSeq: facts.firstSeq + 1 };
+        const [stored] = await localShard(this.#replica, id).load(range, 1);
+        const time = BigInt(stored!.appendTimeMs) * 1_000_000n;
+        const isSame = facts.appendTimeMs === stored!.appendTimeMs && content.equals(contentOf(stored!));
+        if (!isSame || time < segment.minNanos || time > segment.maxNanos) expect.fail(`seq ${facts.firstSeq} differs`);
+        count += facts.recordCount;
       }
     }
     return count;
@@ -170,7 +185,7 @@ describe('the indexer', () => {
   it('indexes what was stored before, and takes its files again after a restart', async () => {
     const bench = await indexedBench(70);
     const segments = await bench.segments('web');
-    expect(segments.map((segment) => segment.blockCount)).toEqual([32, 32, 6]);
+    expect(batchCounts(segments)).toEqual([23, 23, 24]);
     bench.tasks.length = 0;
     bench.restart();
     expect(await bench.segments('web')).toEqual(segments);
@@ -178,39 +193,73 @@ describe('the indexer', () => {
     expect([bench.tasks, bench.warnings]).toEqual([[], []]);
     expect(Object.fromEntries(bench.gauges)).toEqual({
       logboom_index_bytes: bench.files().reduce((total, path) => total + statSync(path).size, 0),
-      logboom_index_blocks: 70,
+      logboom_index_blocks: segments.reduce((total, { blockCount }) => total + blockCount, 0),
       logboom_index_unindexed_records: 0,
       logboom_index_waiting_streams: 0,
     });
   });
 
-  it('keeps a slow stream in few files, with less than a block left over', async () => {
+  it('builds the newest records first, on several threads', async () => {
     const bench = new Bench(await temporaryDirectory());
-    for (let batch = 1; batch <= 121; batch += 1) {
+    bench.threads = 2;
+    bench.restart();
+    await bench.append('web', 140);
+    const waiting: (() => void)[] = [];
+    bench.duringTask = () => new Promise<void>((resolve) => waiting.push(resolve));
+    const caughtUp = bench.indexer.catchUp();
+    await expect.poll(() => waiting.length).toBe(2);
+    waiting[0]!();
+    await expect.poll(() => waiting.length).toBe(3);
+    expect(await bench.segments('web')).toMatchObject([{ toSeq: 280 }]);
+    bench.duringTask = undefined;
+    for (const resolve of waiting) resolve();
+    await caughtUp;
+    expect([bench.tasks.length, await bench.indexed('web')]).toEqual([5, 280]);
+  });
+
+  it('keeps a slow stream in few files, and builds each record a few times at most', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 2048;
+    bench.restart();
+    const built = new Set<Segment>();
+    for (let batch = 1; batch <= 200; batch += 1) {
       await bench.append('web', 1, 60);
       await bench.indexer.catchUp();
-      expect((await bench.segments('web')).at(-1)?.toSeq ?? 0).toBe(6 * Math.floor(batch / 3));
+      const segments = await bench.segments('web');
+      expect([segments.at(-1)?.toSeq, segments.length < 15]).toEqual([2 * batch, true]);
+      for (const segment of segments) built.add(segment);
     }
     await bench.settle();
-    expect((await bench.segments('web')).map((segment) => segment.blockCount)).toEqual([32, 8]);
-    expect(bench.files()).toHaveLength(2);
-    expect(await bench.indexed('web')).toBe(240);
-    expect(bench.gauges.get('logboom_index_unindexed_records')).toBe(2);
+    expect(batchCounts([...built]).reduce((a, b) => a + b)).toBeLessThan(4 * 200);
+    expect(bench.files()).toHaveLength((await bench.segments('web')).length);
+    expect(await bench.indexed('web')).toBe(400);
+  });
+
+  it('gives the end of a busy stream one file a round', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 1);
+    bench.duringTask = () => bench.append('web', 1);
+    for (let round = 1; round <= 3; round += 1) {
+      await bench.indexer.catchUp();
+      expect([bench.tasks.length, await bench.indexed('web')]).toEqual([round, 2 * round]);
+    }
   });
 
   it('leaves a merged file to the searches that were told of it', async () => {
-    const bench = await indexedBench(1);
+    const bench = await indexedBench(14);
     const [told] = await bench.segments('web');
-    await bench.append('web', 1);
+    await bench.append('web', 13);
     await bench.indexer.catchUp();
-    expect(await bench.segments('web')).toMatchObject([{ blockCount: 2 }]);
-    expect(told && readSegment(told)).toHaveLength(1);
+    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
+    expect(batchesOf(told!)).toHaveLength(14);
     bench.restart();
-    expect(await bench.segments('web')).toMatchObject([{ blockCount: 2 }]);
+    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
   });
 
   it('misses no growth during a step that found nothing to do', async () => {
     const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 4096;
+    bench.restart();
     await bench.append('web', 1, 100);
     const more = await bench.partition.appendCommand('web', ['x'.repeat(2000)]);
     bench.partition.store.beforeRead = () => {
@@ -224,7 +273,7 @@ describe('the indexer', () => {
 
   it('lets streams take turns', async () => {
     const bench = new Bench(await temporaryDirectory());
-    await bench.append('large', 97);
+    await bench.append('large', 110);
     await bench.append('small', 33);
     await bench.indexer.catchUp();
     expect(bench.tasks).toEqual(['large', 'small', 'large', 'small', 'large', 'large']);
@@ -232,6 +281,8 @@ describe('the indexer', () => {
 
   it('runs no task and makes no folder for little, and reads nothing while streams are idle', async () => {
     const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 4096;
+    bench.restart();
     for (let stream = 0; stream < 200; stream += 1) await bench.append(`tiny-${stream}`, 1, 5);
     await bench.settle();
     expect(bench.partition.store.scans).toBe(0);
@@ -250,7 +301,9 @@ describe('the indexer', () => {
     bench.trim('web', 66);
     await bench.partition.clear();
     await bench.settle();
+    await bench.settle();
     expect([bench.files().length, await bench.indexed('web')]).toEqual([2, 74]);
+    expect((await bench.segments('web'))[0]?.fromSeq, 'no file keeps the deleted records').toBe(66);
     bench.trim('web', 140);
     bench.restart();
     await bench.settle();
@@ -285,7 +338,7 @@ describe('the indexer', () => {
     const segments = await bench.segments('web');
     truncateSync(segments[1]?.path ?? '', 100);
     bench.tasks.length = 0;
-    expect(await bench.indexed('web')).toBe(76);
+    expect(await bench.indexed('web')).toBe(94);
     await bench.settle();
     expect([await bench.segments('web'), bench.tasks]).toEqual([segments, ['web']]);
     expect(await bench.indexed('web')).toBe(140);
@@ -333,7 +386,7 @@ describe('an index is not taken for that of other records:', () => {
     bench.loseAllBut(1 + 36);
     await bench.append('web', 5);
     if (how === 'a restart') bench.restart();
-    expect(await bench.indexed('web')).toBe(64);
+    expect(await bench.indexed('web')).toBe(40);
     await bench.settle();
     expect(await bench.indexed('web')).toBe(82);
   });
@@ -352,7 +405,7 @@ describe('an index is not taken for that of other records:', () => {
     await bench.indexer.catchUp();
     await bench.indexed('web');
     await bench.settle();
-    expect([bench.files().length, await bench.indexed('web')]).toEqual([2, 72]);
+    expect([bench.files().length, await bench.indexed('web')]).toEqual([3, 72]);
   });
 
   it('whatever happens, and whenever', async () => {
@@ -395,7 +448,7 @@ describe('an index is not taken for that of other records:', () => {
         // Damage is found by searches, one file at a time.
         for (let round = 0; round < 3; round += 1) await bench.indexed('web').then(() => bench.settle());
         const { firstSeq, nextSeq } = bench.partition.view('web');
-        expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBeLessThanOrEqual(4);
+        expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBe(0);
         expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
         expect(bench.warnings.filter((warning) => !warning.includes('missing or corrupt'))).toEqual([]);
       },
@@ -433,18 +486,16 @@ describe('trouble costs only speed:', () => {
     expect(await bench.indexed('web')).toBe(4);
   });
 
-  it('the blocks around a batch that the store has lost are indexed, and its own rules nothing out', async () => {
+  it.each(['lost', 'changed'])('the batches around one that the store has %s are indexed', async (how) => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('web', 5);
-    bench.partition.store.records.delete(1 + 2);
+    const { records } = bench.partition.store;
+    if (how === 'lost') records.delete(1 + 2);
+    else records.get(1 + 2)![100]! ^= 1;
     await bench.settle();
-    const blocks = (await bench.segments('web')).flatMap((segment) => readSegment(segment) ?? []);
-    const anything = containing('not in any of these records');
-    expect(blocks.map((block) => [block.fromSeq, block.mayMeet(anything)])).toEqual([
-      [0, false],
-      [2, true],
-      [6, false],
-      [8, false],
+    expect(await bench.segments('web')).toMatchObject([
+      { fromSeq: 0, toSeq: 2 },
+      { fromSeq: 4, toSeq: 10 },
     ]);
     expect(bench.warnings).toEqual(['search indexer skipped a corrupt batch']);
   });

@@ -146,9 +146,9 @@ export class Comparison {
     }
   }
 
-  /** The share of the records that no usable block covers, as a query tells that must read them all. */
+  /** The share of the records that no usable segment has, as a query tells that must read them all. */
   async unindexedShare(): Promise<number> {
-    const { stats } = await this.#ask({ query: '{} | logfmt | nobody="has this"' });
+    const { stats } = await this.#ask({ query: '{} | pattern "<nobody>" | nobody="has this"' });
     expect(Number(stats.recordsScanned)).toBe(this.#records.length);
     return Number(stats.recordsUnindexed) / this.#records.length;
   }

@@ -30,6 +30,13 @@ function jsonLine(random: SeededRandom, object: object): Buffer {
   return Buffer.from(random.below(6) === 0 ? `${text.slice(0, text.indexOf('"msg":"'))}"msg":"cut` : text);
 }
 
+/** Keys that are seldom seen twice, and the usual ones with other types. */
+function raggedFields(random: SeededRandom): object {
+  const value = (): unknown => random.pick([1.5, -2, '404', true, null, [500], { code: 500 }, 'x'.repeat(300)]);
+  const rare = times(random.below(12), () => [`key${random.below(5000)}`, value()] as const);
+  return { ...Object.fromEntries(rare), [random.pick(['status', 'took', 'size', 'peer'])]: value() };
+}
+
 function lineOf(random: SeededRandom): Buffer {
   const id = random.bytes(random.pick([4, 16, 16])).toString('hex');
   const message = times(random.between(1, 5), () => random.pick(words)).join(' ');
@@ -52,6 +59,7 @@ function lineOf(random: SeededRandom): Buffer {
         ...fields,
         req: { id, 'user.name': random.pick(words), ok: status === 200 },
         tags: ['a', status],
+        ...(random.below(3) === 0 && raggedFields(random)),
         none: null,
       });
     case 3:

@@ -1,16 +1,30 @@
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
+import { allTime } from '../../../../src/services/query/common/records.js';
 import { filterBatches } from '../../../../src/services/query/scan/batch-scan.js';
+import { unpackHits } from '../../../../src/services/query/scan/packing.js';
+import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
-import { batchOf, writeSegment, type Line } from '../index/support.js';
+import { batchOf, mayMeet, writeLines, type Line } from '../segment/support.js';
+import { limits } from '../metrics/support.js';
 import { pipelineOf, refusalOf, run } from '../pipeline/records.js';
 
 const { raw } = String;
 
+let folder = '';
+beforeEach(async () => void (folder = await temporaryDirectory()));
+
+/** In a batch, and with the same answer in a segment. */
 function scan(filter: string, lines: readonly Line[], fromSeq = 0): number[] {
+  const query = `{} ${filter}`;
   const input = { topic: 'web', shard: 0, range: { fromSeq, toSeq: lines.length }, bytesMax: Infinity };
-  return filterBatches({ ...input, query: `{} ${filter}`, batches: [batchOf(0, lines)] }).hits.map(({ seq }) => seq);
+  const seqs = filterBatches({ ...input, query, batches: [batchOf(0, lines)] }).hits.map(({ seq }) => seq);
+  const search = { type: 'hits', query, time: allTime, direction: 'forward', limit: 99, bytesMax: 1e9 } as const;
+  const works = [{ segment: writeLines(folder, lines).segment }];
+  const output = searchSegments({ ...input, search, limits, works, budgetMs: Infinity });
+  expect(output.type === 'searched' && unpackHits(output.hits).map(({ seq }) => seq)).toEqual(seqs);
+  return seqs;
 }
 
 it.each<[string, boolean, Partial<Line>]>([
@@ -71,11 +85,10 @@ it('neither the index nor the scan hides a text, however and wherever it is writ
         : `|= anywhere \`${text}\``;
       const lines = [{ value: '' }, line, { value: '' }, line];
       expect(scan(filter, lines)).toEqual([1, 3]);
-      const [block] = (await writeSegment(await temporaryDirectory(), [lines])).blocks;
-      expect(block!.mayMeet(pipelineOf(filter).requirements)).toBe(true);
-      expect(
-        block!.mayMeet(pipelineOf('|= anywhere "a rare text that no record of this block has"').requirements),
-      ).toBe(false);
+      const asked = [filter, '|= anywhere "a rare text that no record of this block has"'].map(
+        (each) => pipelineOf(each).requirements,
+      );
+      expect(mayMeet(writeLines(folder, lines).segment, asked)).toEqual([asked[0]]);
     },
   );
   await fc.assert(property, { numRuns: rounds(150, 3000) });

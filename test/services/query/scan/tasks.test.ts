@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import { HitPage } from '../../../../src/services/query/scan/hit-page.js';
-import { LiteralFinder } from '../../../../src/services/query/scan/literal-finder.js';
+import { LiteralFinder } from '../../../../src/services/query/filter/literal-finder.js';
 import { packHits, unpackHits } from '../../../../src/services/query/scan/packing.js';
 import { filterTask, planTask } from '../../../../src/services/query/scan/tasks.js';
 import { rounds } from '../../../support/rounds.js';

@@ -1,18 +1,20 @@
-/** A shard and its index in memory, with batches, blocks and segments of any size. */
+/** A shard in memory with its segments in real files, and batches, blocks and segments of any size. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
-import type { Block, BlockIndex, Segment, Span } from '../../../../src/services/query/common/blocks.js';
-import type { Batch, SeqRange, SourceCount } from '../../../../src/services/query/common/records.js';
+import type { Batch, SeqRange } from '../../../../src/services/query/common/records.js';
+import type { Segment, SegmentIndex } from '../../../../src/services/query/common/segments.js';
 import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
 import { mergeSamplesTask } from '../../../../src/services/query/metrics/tasks.js';
-import { selectBlocks } from '../../../../src/services/query/scan/block-selection.js';
-import type { SelectionInput } from '../../../../src/services/query/scan/block-selection.js';
-import { scanTasks, selectBlocksTask } from '../../../../src/services/query/scan/tasks.js';
+import type { SegmentsInput } from '../../../../src/services/query/scan/segment-search.js';
+import { scanTasks, searchSegmentsTask } from '../../../../src/services/query/scan/tasks.js';
+import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { Searcher } from '../../../../src/services/query/shard/searcher.js';
 import type { StreamView } from '../../../../src/core/streams/index.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { batchOf } from '../records/batches.js';
+import { writeBatches } from '../segment/support.js';
 
 export interface Line {
   readonly line: string;
@@ -21,12 +23,14 @@ export interface Line {
   readonly attributes?: Readonly<Record<string, string>>;
 }
 
-export type SegmentState = 'whole' | 'absent' | 'damaged' | 'without sources';
+export type SegmentState = 'whole' | 'absent' | 'deleted' | 'damaged in its last block';
 
 export interface Layout {
   readonly batchRecords: number;
-  readonly blockBatches: number;
-  readonly segmentBlocks: number;
+  readonly segmentBatches: number;
+  readonly blockBytes: number;
+  /** Each task searches one block. */
+  readonly isSlow?: boolean;
   /** Repeated over the segments. */
   readonly states?: readonly SegmentState[];
   /** Of one load. */
@@ -35,17 +39,19 @@ export interface Layout {
 
 export const limits = { series: 1000, resultBytes: 2 ** 20 };
 
-export class FakeShard implements LocalShard, BlockIndex {
+export class FakeShard implements LocalShard, SegmentIndex {
   firstSeq = 0;
   loads = 0;
-  segmentsRead = 0;
   beforeLoad: () => Promise<void> | void = () => undefined;
   readonly discarded: Segment[] = [];
   readonly segments: Segment[] = [];
-  /** By path. */
-  readonly blocks = new Map<string, Block[]>();
+  /** The paths of those that were damaged or deleted. */
+  readonly spoilt = new Set<string>();
   readonly workers: Workers = inlineWorkers([
-    { name: selectBlocksTask.name, run: (input: SelectionInput) => selectBlocks(input, (each) => this.#read(each)) },
+    {
+      ...searchSegmentsTask,
+      run: (input: SegmentsInput) => searchSegmentsTask.run({ ...input, budgetMs: this.#layout.isSlow ? 0 : Infinity }),
+    },
     ...scanTasks,
     mergeSamplesTask,
   ]);
@@ -53,21 +59,22 @@ export class FakeShard implements LocalShard, BlockIndex {
   readonly #layout: Layout;
   readonly #batches: Batch[];
 
-  constructor(lines: readonly Line[], layout: Layout) {
+  constructor(folder: string, lines: readonly Line[], layout: Layout) {
     this.#lines = lines;
     this.#layout = layout;
-    const { batchRecords, blockBatches, segmentBlocks, states = ['whole'] } = layout;
+    const { batchRecords, segmentBatches, blockBytes, states = ['whole'] } = layout;
     this.#batches = cut({ fromSeq: 0, toSeq: lines.length }, batchRecords).map((range) =>
       batchOf(range.fromSeq, this.#linesOf(range)),
     );
-    const blockRecords = batchRecords * blockBatches;
-    cut({ fromSeq: 0, toSeq: lines.length }, blockRecords * segmentBlocks).forEach((range, index) => {
+    cut({ fromSeq: 0, toSeq: this.#batches.length }, segmentBatches).forEach(({ fromSeq, toSeq }, index) => {
       const state = states[index % states.length];
       if (state === 'absent') return;
-      const blocks = cut(range, blockRecords).map((each) => this.#blockOf(each, state === 'whole'));
-      const path = `segment-${index}`;
-      this.segments.push({ ...range, ...timesOf(this.#linesOf(range)), path, blockCount: blocks.length });
-      if (state !== 'damaged') this.blocks.set(path, blocks);
+      const { segment } = writeBatches(folder, this.#batches.slice(fromSeq, toSeq), { topic: 'app', blockBytes });
+      this.segments.push(segment);
+      if (state === 'whole') return;
+      this.spoilt.add(segment.path);
+      if (state === 'deleted') rmSync(segment.path);
+      else damageLastBlock(segment);
     });
   }
 
@@ -97,45 +104,18 @@ export class FakeShard implements LocalShard, BlockIndex {
     this.discarded.push(segment);
   }
 
-  #read({ path }: Segment): Block[] | undefined {
-    this.segmentsRead += 1;
-    return this.blocks.get(path);
-  }
-
   #linesOf({ fromSeq, toSeq }: SeqRange): Line[] {
     return this.#lines.slice(fromSeq, toSeq);
-  }
-
-  #blockOf(range: SeqRange, hasSources: boolean): Block {
-    const lines = this.#linesOf(range);
-    const sources = [...new Set(lines.map(({ labels }) => labels.app))].map((app): SourceCount => {
-      const own = lines.filter(({ labels }) => labels.app === app);
-      const labels = new Map(Object.entries({ topic: 'app', app }));
-      return { labels, records: own.length, bytes: bytesOf(own), ...timesOf(own) };
-    });
-    const text = Buffer.from(lines.map(({ line }) => line).join('\n'));
-    return {
-      ...range,
-      ...timesOf(lines),
-      storedBytes: text.length,
-      // So that a task takes a few blocks, as with real ones.
-      contentBytes: 2 ** 20,
-      sources: () => (hasSources ? sources : undefined),
-      hasWideKeys: true,
-      mayHaveAttribute: (name) => lines.some(({ attributes }) => attributes?.[name] !== undefined),
-      mayMeet: ({ literals }) =>
-        literals.every((group) =>
-          group.some(({ bytes, ignoresCase }) => ignoresCase || text.includes(Buffer.from(bytes))),
-        ),
-    };
   }
 }
 
 export const bytesOf = (lines: readonly Line[]): number => Buffer.byteLength(lines.map(({ line }) => line).join(''));
 
-function timesOf(lines: readonly Line[]): Pick<Span, 'minNanos' | 'maxNanos'> {
-  const times = lines.map(({ timeNanos }) => timeNanos);
-  return { minNanos: times.reduce((a, b) => (a < b ? a : b)), maxNanos: times.reduce((a, b) => (a > b ? a : b)) };
+function damageLastBlock(segment: Segment): void {
+  const { offset } = withSegmentFile(segment, ({ directory }) => directory.groups.at(-1)!.blocks.at(-1)!.text);
+  const bytes = readFileSync(segment.path);
+  bytes[offset]! ^= 1;
+  writeFileSync(segment.path, bytes);
 }
 
 function cut({ fromSeq, toSeq }: SeqRange, records: number): SeqRange[] {

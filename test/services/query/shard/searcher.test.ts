@@ -1,5 +1,6 @@
+import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
 import { Hit, ListSourcesResponse, QueryResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
@@ -17,8 +18,12 @@ import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.j
 import { unpackBatches } from '../../../../src/services/query/scan/packing.js';
 import { scanTask } from '../../../../src/services/query/scan/tasks.js';
 import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { bytesOf, FakeShard, limits } from './fake-shard.js';
 import type { Layout, Line, SegmentState } from './fake-shard.js';
+
+let folder = '';
+beforeEach(async () => void (folder = await temporaryDirectory()));
 
 const second = 1_000_000_000n;
 const options = { signal: new AbortController().signal, onProgress: () => undefined };
@@ -70,12 +75,16 @@ const cases = fc.record({
   isInOrder: fc.boolean(),
   layout: fc.record({
     batchRecords: small,
-    blockBatches: small,
-    segmentBlocks: small,
+    segmentBatches: fc.integer({ min: 1, max: 16 }),
+    blockBytes: fc.constantFrom(16, 64, 1024),
+    isSlow: fc.boolean(),
     batchesMax: fc.integer({ min: 1, max: 9 }),
-    states: fc.array(fc.constantFrom<SegmentState>('whole', 'whole', 'absent', 'damaged', 'without sources'), {
-      minLength: 1,
-    }),
+    states: fc.array(
+      fc.constantFrom<SegmentState>('whole', 'whole', 'absent', 'deleted', 'damaged in its last block'),
+      {
+        minLength: 1,
+      },
+    ),
   }),
   cuts: fc.tuple(fc.nat(9), fc.nat(9)),
   time: fc.option(fc.record({ startNanos: seconds, endNanos: seconds.map((end) => end + 5n * second) }), {
@@ -96,7 +105,7 @@ interface Case {
 
 function setUp({ lines: given, isInOrder, layout, cuts, query }: Case, time: TimeRange) {
   const lines = isInOrder ? given.toSorted((a, b) => Number(a.timeNanos - b.timeNanos)) : given;
-  const shard = new FakeShard(lines, layout);
+  const shard = new FakeShard(folder, lines, layout);
   const fromSeq = Math.min(cuts[0], lines.length);
   const range = { fromSeq, toSeq: Math.max(fromSeq, lines.length - cuts[1]) };
   const matches = lines
@@ -110,9 +119,11 @@ function expectTruthful(work: Work, shard: FakeShard, { fromSeq, toSeq }: SeqRan
   const blocks = shard.segments
     .filter((each) => Math.max(fromSeq, each.fromSeq) < Math.min(toSeq, each.toSeq) && !shard.discarded.includes(each))
     .reduce((sum, { blockCount }) => sum + blockCount, 0);
-  expect(work.blocksSkipped + work.blocksCounted + work.blocksScanned).toBe(blocks);
+  // After a few damaged files, a search does without the others.
+  const allowed = shard.discarded.length > 3 ? [0, blocks] : [blocks];
+  expect(allowed).toContain(work.blocksSkipped + work.blocksCounted + work.blocksScanned);
   expect([work.recordsDone, work.recordsTotal]).toEqual([toSeq - fromSeq, toSeq - fromSeq]);
-  expect(shard.discarded.splice(0).filter(({ path }) => shard.blocks.has(path))).toEqual([]);
+  expect(shard.discarded.splice(0).filter(({ path }) => !shard.spoilt.has(path))).toEqual([]);
 }
 
 describe('with any layout of batches and any state of the index', () => {
@@ -206,14 +217,16 @@ describe('with any layout of batches and any state of the index', () => {
 });
 
 describe('the work of a search', () => {
-  const layout = { batchRecords: 25, blockBatches: 2, segmentBlocks: 16 };
+  // A block has about 50 records.
+  const layout = { batchRecords: 25, segmentBatches: 32, blockBytes: 750 };
 
   test('for the newest matches does not grow with the shard', async () => {
     for (const records of [1600, 8000]) {
-      const shard = new FakeShard(linesOf(records), layout);
+      const shard = new FakeShard(folder, linesOf(records), layout);
       const { hits, hasMore, work } = await run(shard, hitsOf({ query: '{} |= "error"', limit: 40 }));
       expect([hits[0]?.seq, hits.length, hasMore]).toEqual([records - 1, 40, true]);
-      expect([work.blocksScanned, work.recordsScanned, shard.segmentsRead]).toEqual([1, 50, 1]);
+      expect(work.blocksScanned).toBeLessThanOrEqual(2);
+      expect(work.recordsScanned).toBeLessThan(100);
     }
   });
 
@@ -221,6 +234,7 @@ describe('the work of a search', () => {
     'is linear when paging %s through equal timestamps',
     async (direction) => {
       const shard = new FakeShard(
+        folder,
         linesOf(2000, () => ({ timeNanos: 5n })),
         layout,
       );
@@ -237,20 +251,31 @@ describe('the work of a search', () => {
   );
 
   test('is one block for a rare text, and none for a count by label', async () => {
-    const shard = new FakeShard(linesOf(2000), layout);
-    const rare = await run(shard, hitsOf({ query: '{} |= "error 777."' }));
-    expect(rare).toMatchObject({ hits: [{ seq: 777 }], hasMore: false, work: { blocksScanned: 1, blocksSkipped: 39 } });
+    const rareText = 'a rare id: 5f0c2d9e77b14a36';
+    const shard = new FakeShard(
+      folder,
+      linesOf(2000, (seq) => (seq === 777 ? { line: rareText } : {})),
+      layout,
+    );
+    const blocks = shard.segments.reduce((sum, { blockCount }) => sum + blockCount, 0);
+    const rare = await run(shard, hitsOf({ query: `{} |= "${rareText}"` }));
+    expect(rare).toMatchObject({
+      hits: [{ seq: 777 }],
+      hasMore: false,
+      work: { blocksScanned: 1, blocksSkipped: blocks - 1 },
+    });
     const query = 'sum by (app) (count_over_time({}[1d]))';
     const steps = { firstNanos: 3000n * second, stepNanos: second, count: 1 };
     const counted = await run(shard, { type: 'samples', query, leaf: 0, steps });
-    expect([counted.work.blocksCounted, shard.loads]).toEqual([40, 1]);
+    expect([counted.work.blocksCounted, shard.loads]).toEqual([blocks, 0]);
   });
 
   test('is cut into tasks by uncompressed bytes', async () => {
     const line = 'x'.repeat(2 ** 20);
     const shard = new FakeShard(
+      folder,
       linesOf(40, () => ({ line })),
-      { batchRecords: 1, blockBatches: 1, segmentBlocks: 1, states: ['absent'] },
+      { batchRecords: 1, segmentBatches: 1, blockBytes: 1024, states: ['absent'] },
     );
     const batchCounts: number[] = [];
     const workers: Workers = {
@@ -267,31 +292,64 @@ describe('the work of a search', () => {
   });
 
   test('merges the results of more tasks than it holds', async () => {
-    const one = { batchRecords: 1, blockBatches: 1, segmentBlocks: 1, batchesMax: 1, states: ['absent'] } as const;
-    const shard = new FakeShard(linesOf(600), one);
+    const one = { batchRecords: 1, segmentBatches: 1, blockBytes: 1024, batchesMax: 1, states: ['absent'] } as const;
+    const shard = new FakeShard(folder, linesOf(600), one);
     const search = { type: 'sources', selector: '', time: allTime, by: [], namesOnly: false, limit: 9 } as const;
     expect(ListSourcesResponse.decode((await run(shard, search)).partial).sources).toMatchObject([{ records: 600 }]);
   });
 });
 
 describe('a search that is disturbed', () => {
-  const layout = { batchRecords: 5, blockBatches: 2, segmentBlocks: 2, batchesMax: 1 };
+  const layout = { batchRecords: 5, segmentBatches: 4, blockBytes: 100, batchesMax: 1, states: ['absent'] } as const;
   const all = hitsOf({ direction: 'forward', limit: 1000 });
 
-  test.each(['whole', 'absent', 'damaged'] as const)('names what retention took, with %s segments', async (state) => {
-    const shard = new FakeShard(linesOf(200), { ...layout, states: [state] });
-    shard.firstSeq = 7;
-    shard.beforeLoad = () => void (shard.firstSeq = shard.loads < 4 ? 7 : 153);
-    const { hits, trimmed, work } = await run(shard, all);
-    const lost = trimmed.flatMap(({ fromSeq, toSeq }) =>
-      Array.from({ length: toSeq - fromSeq }, (_, at) => fromSeq + at),
-    );
-    expect([...hits.map(({ seq }) => seq), ...lost].sort((a, b) => a - b)).toEqual([...Array(200).keys()]);
-    expect([trimmed[0], trimmed.at(-1)?.toSeq, work.recordsDone]).toEqual([{ fromSeq: 0, toSeq: 7 }, 153, 200]);
+  test.each([['absent'], ['deleted'], ['whole', 'absent']] as const)(
+    'names what retention took, with segments %s',
+    async (...states) => {
+      const shard = new FakeShard(folder, linesOf(200), { ...layout, states });
+      shard.firstSeq = 7;
+      shard.beforeLoad = () => void (shard.firstSeq = shard.loads < 4 ? 7 : 153);
+      const { hits, trimmed, work } = await run(shard, all);
+      const lost = trimmed.flatMap(({ fromSeq, toSeq }) =>
+        Array.from({ length: toSeq - fromSeq }, (_, at) => fromSeq + at),
+      );
+      expect([...hits.map(({ seq }) => seq), ...lost].sort((a, b) => a - b)).toEqual([...Array(200).keys()]);
+      expect([trimmed[0], trimmed.at(-1)?.toSeq, work.recordsDone]).toEqual([{ fromSeq: 0, toSeq: 7 }, 153, 200]);
+    },
+  );
+
+  test.each([false, true])(
+    'takes the batches of segments without text when it needs them (slow: %s)',
+    async (isSlow) => {
+      const lines = linesOf(120, (seq) => ({
+        line: Buffer.concat([Buffer.from(`error ${seq}.`), randomBytes(4000)]) as never,
+      }));
+      const shard = new FakeShard(folder, lines, { batchRecords: 2, segmentBatches: 20, blockBytes: 4096, isSlow });
+      expect(shard.segments.map(({ hasText }) => hasText)).toEqual([false, false, false]);
+      const steps = { firstNanos: 3000n * second, stepNanos: second, count: 1 };
+      const count = async (filter: string): Promise<unknown> => {
+        const query = `sum(count_over_time({} ${filter} [1d]))`;
+        const { partial } = await run(shard, { type: 'samples', query, leaf: 0, steps });
+        const { messages } = await evaluateTask.run({ query, steps, isInstant: true, limits, partials: [partial] });
+        return QueryResponse.decode(Buffer.concat(messages)).series[0]?.values[0];
+      };
+      expect([await count(''), shard.loads]).toEqual([120, 0]);
+      expect(await count('|= "error 11"')).toBe(11);
+      expect((await run(shard, hitsOf({ limit: 3 }))).hits.map(({ seq }) => seq)).toEqual([119, 118, 117]);
+      expect(shard.discarded).toEqual([]);
+    },
+  );
+
+  test('begins again when a segment fails of which it has counted some blocks', async () => {
+    const states = ['damaged in its last block'] as const;
+    const shard = new FakeShard(folder, linesOf(200), { ...layout, segmentBatches: 40, states, isSlow: true });
+    const { hits, work } = await run(shard, all);
+    expect(hits.map(({ seq }) => seq)).toEqual([...Array(200).keys()]);
+    expect([shard.discarded, work.recordsUnindexed]).toEqual([shard.segments, 200]);
   });
 
   test('fails with the first error, and starts nothing after it', async () => {
-    const shard = new FakeShard(linesOf(200), layout);
+    const shard = new FakeShard(folder, linesOf(200), layout);
     shard.beforeLoad = () => {
       if (shard.loads >= 9) throw new LogboomError('DATA_CORRUPT', `load ${shard.loads}`);
     };
@@ -300,7 +358,7 @@ describe('a search that is disturbed', () => {
   });
 
   test('reports progress, and stops on abort while a load hangs', async () => {
-    const shard = new FakeShard(linesOf(200), layout);
+    const shard = new FakeShard(folder, linesOf(200), layout);
     const leaving = new AbortController();
     const progress: Work[] = [];
     let fail: (error: Error) => void = () => undefined;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { KeySet, viewOf } from '../../../../src/services/query/index/keys.js';
-import { addNewGrams, beginBatch } from '../../../../src/services/query/index/repeats.js';
+import { KeySet, viewOf } from '../../../../src/services/query/filter/keys.js';
+import { addNewGrams, beginBlock } from '../../../../src/services/query/filter/repeats.js';
 import { rounds } from '../../../support/rounds.js';
 
 it('finds the same keys when it passes over repeats, also those that run across the ends of values', () => {
@@ -12,7 +12,7 @@ it('finds the same keys when it passes over repeats, also those that run across 
     const bytes = Buffer.concat(picks.map((pick) => parts[pick % parts.length] ?? new Uint8Array(0)));
     const view = viewOf(bytes);
     const [plain, quick] = [new KeySet(16), new KeySet(16)];
-    beginBatch(bytes.length);
+    beginBlock(bytes.length);
     let start = 0;
     for (const [length, gap] of values) {
       const end = Math.min(start + length, bytes.length);

@@ -16,10 +16,6 @@ export function needlesOf(requirements: Requirements, hasFoldingLetters: boolean
   return both[hasFoldingLetters ? 1 : 0];
 }
 
-export function needsWideKeys({ literals }: Requirements): boolean {
-  return literals.some((group) => group.some(({ reach }) => reach !== undefined));
-}
-
 function makeNeedles({ literals, fields }: Requirements, hasFoldingLetters: boolean): Needles {
   return [
     ...literals.map((group) => group.map((literal) => keysOf((keys) => addLiteral(keys, literal, hasFoldingLetters)))),

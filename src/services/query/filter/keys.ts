@@ -1,6 +1,6 @@
 /**
  * The keys of a block's filter: 31-bit hashes of sampled 8-grams of values, and of labels and attributes. They are part of the
- * file format (docs/formats/search-index.md).
+ * file format (docs/formats/segments.md).
  *
  * A gram is sampled when its hash is low, or the lowest of the nine grams of some 16 bytes. Both depend on those bytes alone, so
  * the keys of a part of a value are among the keys of the value.

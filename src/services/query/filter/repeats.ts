@@ -1,5 +1,5 @@
 /**
- * Passes over the parts of values that an earlier value of the batch had too: their keys are there already. In logs that is about
+ * Passes over the parts of values that an earlier value of the block had too: their keys are there already. In logs that is about
  * half of the text, and finding it costs less than sampling it. The keys are the same as without.
  */
 import type { KeySet } from './keys.js';
@@ -13,25 +13,25 @@ const repeatBytesMin = 28;
 const stepBytes = 8;
 const slotBits = 15;
 
-/** By a hash of 16 bytes: where they were seen last, and where that value ends. Both count from `batchStart`. */
+/** By a hash of 16 bytes: where they were seen last, and where that value ends. Both count from `blockStart`. */
 const seen = new Int32Array(2 << slotBits);
-/** Every batch has positions of its own, so that the table need not be cleared for it. */
-let batchStart = 1;
-let batchEnd = 1;
+/** Every block has positions of its own, so that the table need not be cleared for it. */
+let blockStart = 1;
+let blockEnd = 1;
 
 /** Forgets the values so far. */
-export function beginBatch(batchBytes: number): void {
-  if (batchEnd + batchBytes > 2 ** 30) {
+export function beginBlock(blockBytes: number): void {
+  if (blockEnd + blockBytes > 2 ** 30) {
     seen.fill(0);
-    batchEnd = 1;
+    blockEnd = 1;
   }
-  batchStart = batchEnd;
-  batchEnd += batchBytes;
+  blockStart = blockEnd;
+  blockEnd += blockBytes;
 }
 
-/** As `keys.addGrams`, for the values of one batch, all into the same set. */
+/** As `keys.addGrams`, for the values of one block, all into the same set. */
 export function addNewGrams(keys: KeySet, view: DataView, start: number, end: number): void {
-  const base = batchStart;
+  const base = blockStart;
   let from = start;
   for (let at = start; at + repeatBytesMin <= end;) {
     let hash = Math.imul(view.getInt32(at, true), 0x9e3779b1 | 0);

@@ -1,0 +1,245 @@
+/**
+ * Takes a RecordSet apart, and puts it together again byte for byte.
+ *
+ * A record is its value, its timestamp, its label set and its _shape_: all its other bytes, with the places where those three
+ * fields stood. Most records of a source have the same shape. A shape is one byte with the kinds of its holes in their order, two
+ * bits each from the lowest; a varint for each hole, which counts the other bytes before it; and those other bytes.
+ */
+import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
+import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../base/varint.js';
+import { RecordReader, type ErrorOf } from './reader.js';
+import { labelSetNumberTag, labelSetTag, recordTag } from './tags.js';
+import { beginValue, writeTimestamp } from './writer.js';
+
+const hole = { value: 1, timestamp: 2, number: 3 } as const;
+const holesMax = 3;
+
+/** What a RecordSet has around its records. */
+export interface Frame {
+  readonly labelSets: readonly FramedLabelSet[];
+  /** Pairs of a label set's number, and how many records in a row have it. */
+  readonly numbers: readonly number[];
+}
+
+export interface FramedLabelSet {
+  readonly recordsBefore: number;
+  /** Only of a set that no record has. */
+  readonly labels?: Uint8Array | undefined;
+}
+
+export class RecordSetSplitter {
+  /** It stands at the record that `next` has found. */
+  readonly reader: RecordReader;
+  readonly shape = new ByteBuffer(256);
+  #bytes: Uint8Array = new Uint8Array(0);
+  #isExact = true;
+  #end = 0;
+  #recordsBefore: number[] = [];
+  #numbers: number[] = [];
+  /** Of each hole: its kind, its start and its end. */
+  readonly #holes = new Int32Array(3 * holesMax);
+  #holeCount = 0;
+
+  constructor(errorOf?: ErrorOf) {
+    this.reader = new RecordReader(errorOf);
+  }
+
+  open(bytes: Uint8Array, hasLabelSets: boolean, recordCount: number): void {
+    this.reader.open(bytes, hasLabelSets, recordCount);
+    this.#bytes = bytes;
+    this.#isExact = true;
+    this.#end = 0;
+    this.#recordsBefore = [];
+    this.#numbers = [];
+  }
+
+  next(): boolean {
+    const { reader } = this;
+    if (!reader.next()) {
+      this.#passLabelSets(reader.index + 1, this.#bytes.length);
+      return false;
+    }
+    this.#passLabelSets(reader.index, reader.tagStart);
+    this.#end = reader.end;
+    this.#isExact &&= reader.end - reader.tagStart === fieldBytes(reader.end - reader.start);
+    reader.enter();
+    const numbers = this.#numbers;
+    if (numbers.length > 0 && numbers[numbers.length - 2] === reader.labelSet)
+      (numbers[numbers.length - 1] as number)++;
+    else numbers.push(reader.labelSet, 1);
+    this.#findHoles();
+    this.#writeShape();
+    return true;
+  }
+
+  /** After the last record. Undefined if the parts would not give the same bytes: padded varints, or fields between records. */
+  frame(): Frame | undefined {
+    if (!this.#isExact) return undefined;
+    const { reader } = this;
+    const isUsed = new Array<boolean>(this.#recordsBefore.length + 1).fill(false);
+    for (let at = 0; at < this.#numbers.length; at += 2) isUsed[this.#numbers[at] as number] = true;
+    const labelSets = this.#recordsBefore.map((recordsBefore, at) => ({
+      recordsBefore,
+      labels: isUsed[at + 1] ? undefined : this.#bytes.subarray(reader.labelsStart(at + 1), reader.labelsEnd(at + 1)),
+    }));
+    return { labelSets, numbers: this.#numbers };
+  }
+
+  #passLabelSets(recordsBefore: number, until: number): void {
+    const { reader } = this;
+    let end = this.#end;
+    while (this.#recordsBefore.length < reader.labelSetCount) {
+      const number = this.#recordsBefore.push(recordsBefore);
+      end += fieldBytes(reader.labelsEnd(number) - reader.labelsStart(number));
+    }
+    this.#isExact &&= end === until;
+  }
+
+  #findHoles(): void {
+    const { valueTagStart, valueStart, valueEnd, timestampStart, timestampEnd, numberStart, numberEnd } = this.reader;
+    this.#holeCount = 0;
+    if (valueEnd > valueTagStart) {
+      this.#addHole(hole.value, valueTagStart, valueEnd);
+      this.#isExact &&= valueEnd - valueTagStart === fieldBytes(valueEnd - valueStart);
+    }
+    if (timestampEnd > timestampStart) {
+      this.#addHole(hole.timestamp, timestampStart, timestampEnd);
+      this.#isExact &&= isShortestTimestamp(this.#bytes, timestampStart, timestampEnd);
+    }
+    if (numberEnd > numberStart) {
+      this.#addHole(hole.number, numberStart, numberEnd);
+      this.#isExact &&= numberEnd - numberStart === 1 + varintBytes(this.reader.labelSet);
+    }
+  }
+
+  /** Keeps the holes in the order of their places. */
+  #addHole(kind: number, start: number, end: number): void {
+    const holes = this.#holes;
+    let at = 3 * this.#holeCount++;
+    for (; at > 0 && (holes[at - 2] as number) > start; at -= 3) {
+      holes[at] = holes[at - 3] as number;
+      holes[at + 1] = holes[at - 2] as number;
+      holes[at + 2] = holes[at - 1] as number;
+    }
+    holes[at] = kind;
+    holes[at + 1] = start;
+    holes[at + 2] = end;
+  }
+
+  #writeShape(): void {
+    const { shape, reader } = this;
+    const holes = this.#holes;
+    const count = this.#holeCount;
+    shape.length = 0;
+    shape.reserve(1 + holesMax * varintBytesMax);
+    let kinds = 0;
+    let cut = reader.start;
+    shape.length = 1;
+    for (let index = 0; index < count; index += 1) {
+      kinds |= (holes[3 * index] as number) << (2 * index);
+      shape.length = writeVarint(shape.bytes, shape.length, (holes[3 * index + 1] as number) - cut);
+      cut += (holes[3 * index + 2] as number) - (holes[3 * index + 1] as number);
+    }
+    shape.bytes[0] = kinds;
+    if (cut === reader.end) return;
+    shape.reserve(reader.end - cut);
+    let from = reader.start;
+    for (let index = 0; index < count; index += 1) {
+      shape.copy(this.#bytes, from, holes[3 * index + 1] as number);
+      from = holes[3 * index + 2] as number;
+    }
+    shape.copy(this.#bytes, from, reader.end);
+  }
+}
+
+function isShortestTimestamp(bytes: Uint8Array, start: number, end: number): boolean {
+  const last = bytes[end - 1];
+  if ((bytes[start] as number) >= 0x80) return false;
+  return end - start === 11 ? last === 1 : end - start === 2 || last !== 0;
+}
+
+/** Where the other bytes of the shape at `start` begin. `visitAttributes` reads the record's attributes from there to its end. */
+export function shapeFieldsStart(bytes: Uint8Array, start: number): number {
+  let at = start + 1;
+  for (let kinds = bytes[start] ?? 0; kinds !== 0; kinds >>= 2) while ((bytes[at++] ?? 0) >= 0x80);
+  return at;
+}
+
+/** The parts of one record. They last until the next record is asked for. */
+export interface RecordParts {
+  /** The value is `bytes[start, end)`. */
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+  /** The shape is `shapes[shapeStart, shapeEnd)`. */
+  readonly shapes: Uint8Array;
+  readonly shapeStart: number;
+  readonly shapeEnd: number;
+  /** As they are encoded in a label set. */
+  labelBytes(): Uint8Array;
+  timeNanos(): bigint;
+}
+
+const record = new ByteBuffer(4096);
+
+/**
+ * Appends the RecordSet to `out`.
+ *
+ * @param partsOf gives the record at an index of the batch
+ * @param errorOf makes the error for parts that do not fit together
+ */
+export function joinRecordSet(
+  out: ByteBuffer,
+  { labelSets, numbers }: Frame,
+  partsOf: (index: number) => RecordParts,
+  errorOf: ErrorOf,
+): void {
+  const firstRecords = new Map<number, number>();
+  for (let at = 0, index = 0; at < numbers.length; index += numbers[at + 1] as number, at += 2)
+    if (!firstRecords.has(numbers[at] as number)) firstRecords.set(numbers[at] as number, index);
+  let written = 0;
+  const writeLabelSets = (recordsBefore: number): void => {
+    for (let set = labelSets[written]; set?.recordsBefore === recordsBefore; set = labelSets[written]) {
+      const first = firstRecords.get(++written);
+      const labels = first === undefined ? set.labels : partsOf(first).labelBytes();
+      if (labels === undefined) throw errorOf(`label set ${written} has no labels`);
+      out.reserve(fieldBytes(labels.length));
+      out.head(labelSetTag, labels.length);
+      out.copy(labels, 0, labels.length);
+    }
+  };
+  let index = 0;
+  for (let at = 0; at < numbers.length; at += 2) {
+    for (const end = index + (numbers[at + 1] as number); index < end; index += 1) {
+      if (written < labelSets.length) writeLabelSets(index);
+      fillShape(partsOf(index), numbers[at] as number, errorOf);
+      out.reserve(fieldHeadBytesMax + record.length);
+      out.head(recordTag, record.length);
+      out.append(record);
+    }
+  }
+  writeLabelSets(index);
+}
+
+function fillShape(parts: RecordParts, labelSet: number, errorOf: ErrorOf): void {
+  const { shapes, shapeStart, shapeEnd } = parts;
+  const fieldsStart = shapeFieldsStart(shapes, shapeStart);
+  let from = fieldsStart;
+  record.length = 0;
+  for (let kinds = shapes[shapeStart] ?? 0, at = shapeStart + 1; ; kinds >>= 2) {
+    const before = kinds === 0 ? shapeEnd - fieldsStart : readVarint(shapes, at, errorOf);
+    const to = fieldsStart + before;
+    if (to < from || to > shapeEnd) throw errorOf('a shape has a hole outside of it');
+    record.reserve(to - from + fieldHeadBytesMax);
+    if (to > from) record.copy(shapes, from, to);
+    if (kinds === 0) return;
+    from = to;
+    at += varintBytes(before);
+    if ((kinds & 3) === hole.timestamp) writeTimestamp(record, parts.timeNanos());
+    else if ((kinds & 3) === hole.number) record.head(labelSetNumberTag, labelSet);
+    else {
+      beginValue(record, parts.end - parts.start);
+      record.copy(parts.bytes, parts.start, parts.end);
+    }
+  }
+}

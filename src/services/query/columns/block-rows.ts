@@ -1,0 +1,130 @@
+/** The rows of one block, and how far a search has got with each. A thread searches one block at a time. */
+import type { RecordView, SeqRange } from '../common/records.js';
+import { probedRoom } from '../filter/byte-probe.js';
+import { groupRowsMax, type Block } from '../segment/directory.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import { RowView } from '../segment/row-view.js';
+import type { SegmentFile } from '../segment/segment-file.js';
+import type { Period } from './period.js';
+
+export const rejected = 0;
+/** By all that the columns were asked so far. */
+export const passed = 1;
+/** The columns cannot decide, so the stages of the query are run on the record. */
+export const unsure = 2;
+
+/** The search needs the values of a segment that has none. */
+export class TextMissing extends Error {}
+
+const sharedStates = new Int32Array(groupRowsMax);
+
+export class BlockRows {
+  readonly group: GroupReader;
+  readonly block: Block;
+  /** Those that may have a row which is not rejected. */
+  runs: readonly Run[];
+  /** By row of the group; only those of `runs` are set. */
+  readonly states = sharedStates;
+  readonly #file: SegmentFile;
+  readonly #firstRow: number;
+  readonly #view = new RowView();
+  #text: Buffer | undefined;
+
+  constructor(file: SegmentFile, group: GroupReader, block: Block) {
+    this.#file = file;
+    this.group = group;
+    this.block = block;
+    this.runs = group.runsOf(block);
+    this.#firstRow = this.runs[0]?.from ?? 0;
+  }
+
+  get isTextRead(): boolean {
+    return this.#text !== undefined;
+  }
+
+  /**
+   * The values of all rows. They lie where literals are looked for, so a look into other bytes must come first.
+   *
+   * @throws TextMissing
+   */
+  get text(): Buffer {
+    if (!this.#file.directory.hasText) throw new TextMissing();
+    return (this.#text ??= this.#file.readInto(this.block.text, probedRoom));
+  }
+
+  /** Where `text` begins in the group's `bounds`. */
+  get textStart(): number {
+    return this.group.bounds[this.#firstRow] as number;
+  }
+
+  /** Lets the rows of the run pass that are in the range and the period. */
+  begin(run: Run, range: SeqRange, period: Period): void {
+    const { states, group, block } = this;
+    states.fill(passed, run.from, run.to);
+    if (block.fromSeq < range.fromSeq || block.toSeq > range.toSeq) {
+      const { seqs } = group;
+      for (let row = run.from; row < run.to; row += 1) {
+        const seq = seqs[row] as number;
+        if (seq < range.fromSeq || seq >= range.toSeq) states[row] = rejected;
+      }
+    }
+    if (period.holds(run.minMs, run.maxMs)) return;
+    const { times } = group;
+    const [startMs, endMs] = [period.start.ms, period.end.ms];
+    for (let row = run.from; row < run.to; row += 1) {
+      const ms = times[row] as number;
+      if (ms > startMs && ms < endMs) continue;
+      if (ms < startMs || ms > endMs || period.place(ms, group.nanosAt(row)) !== 0) states[row] = rejected;
+    }
+  }
+
+  /** How many of all its rows are in the range. */
+  countIn({ fromSeq, toSeq }: SeqRange): number {
+    const { block } = this;
+    if (block.fromSeq >= fromSeq && block.toSeq <= toSeq) return block.rowCount;
+    const seqs = this.group.seqs.subarray(this.#firstRow, this.#firstRow + block.rowCount);
+    return seqs.reduce((count, seq) => count + Number(seq >= fromSeq && seq < toSeq), 0);
+  }
+
+  /** Gives the rows of the run that have one state another. */
+  change({ from, to }: Run, before: number, after: number): void {
+    const { states } = this;
+    for (let row = from; row < to; row += 1) if (states[row] === before) states[row] = after;
+  }
+
+  hasRowsIn({ from, to }: Run): boolean {
+    const { states } = this;
+    for (let row = from; row < to; row += 1) if (states[row] !== rejected) return true;
+    return false;
+  }
+
+  /** How many rows of the run have passed, and the bytes of their values. */
+  totalsOf(run: Run): { readonly records: number; readonly bytes: number } {
+    const { states } = this;
+    let records = 0;
+    for (let row = run.from; row < run.to; row += 1) if (states[row] === passed) records += 1;
+    if (records === 0 || records === run.to - run.from) return { records, bytes: records === 0 ? 0 : run.bytes };
+    const { bounds } = this.group;
+    let bytes = 0;
+    for (let row = run.from; row < run.to; row += 1)
+      if (states[row] === passed) bytes += (bounds[row + 1] as number) - (bounds[row] as number);
+    return { records, bytes };
+  }
+
+  /** It lasts until the next call of this or of `lineAt`. */
+  recordAt(run: Run, row: number): RecordView {
+    this.group.show(this.#view, run, row);
+    return this.lineAt(row);
+  }
+
+  /** Of the record, only the value is set. That spares the other columns. */
+  lineAt(row: number): RecordView {
+    const view = this.#view;
+    const { bounds } = this.group;
+    const { textStart } = this;
+    view.bytes = this.text;
+    view.start = (bounds[row] as number) - textStart;
+    view.end = (bounds[row + 1] as number) - textStart;
+    return view;
+  }
+}

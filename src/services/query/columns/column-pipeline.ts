@@ -1,0 +1,112 @@
+/**
+ * A log query on the columns of a block. It takes stages from the left as long as columns can stand for them, and leaves the rows
+ * that it cannot decide to the query's own pipeline. So it changes no answer, and any query works.
+ */
+import type { SeqRange } from '../common/records.js';
+import type { LogQuery, Stage } from '../common/syntax.js';
+import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
+import { errorLabel, isErrorLabel, type Compilation, type Place } from '../pipeline/stage.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import { passed, unsure, type BlockRows } from './block-rows.js';
+import { compileCondition, compileVerdict, fails, leaveUnknown, type Step } from './conditions.js';
+import { LineTest } from './line-test.js';
+import { namesAfterDrop, namesAfterParser, storedNames, type Names } from './names.js';
+import type { Period } from './period.js';
+
+const lineChangers: readonly Stage['type'][] = ['line-format', 'decolorize', 'unpack'];
+
+export class ColumnPipeline {
+  /** Behind the last stage. */
+  names: Names;
+  readonly #compilation: Compilation;
+  readonly #implied: ImpliedNames | undefined;
+  /** Each says whether a run's labels alone fail a matcher of the selector. */
+  readonly #rulesOut: readonly ((run: Run) => boolean)[];
+  readonly #steps: Step[] = [];
+  readonly #lineTests: readonly LineTest[];
+  #hasParser = false;
+  #hasDrop = false;
+
+  constructor(compilation: Compilation, { selector, stages }: LogQuery) {
+    this.#compilation = compilation;
+    this.#implied = impliedNamesOf(compilation.text, selector);
+    const stored = (this.names = storedNames(this.#implied));
+    this.#rulesOut = selector.map(({ position, ...matcher }) => {
+      const filter = { type: 'text', ...matcher } as const;
+      const verdictOf = compileVerdict(filter, this.#placeOf({ position }));
+      this.#steps.push(compileCondition(filter, this.#placeOf({ position }), stored));
+      return ({ labels }) => {
+        const value = isErrorLabel(filter.name) ? '' : labels.get(filter.name);
+        return value !== undefined && fails(verdictOf(value));
+      };
+    });
+    if (!stages.every((stage) => this.#add(stage))) this.#steps.push((rows, run) => rows.change(run, passed, unsure));
+    // A record must pass all filters, so those of the line can wait until the columns have left few rows.
+    const changed = stages.findIndex(({ type }) => lineChangers.includes(type));
+    this.#lineTests = stages
+      .slice(0, changed < 0 ? undefined : changed)
+      .flatMap((stage) => (stage.type === 'line-filter' ? [new LineTest(stage, this.#placeOf(stage))] : []))
+      .filter((test) => !test.passesAll);
+  }
+
+  /** For the filters behind `unwrap`. */
+  conditionOf(stage: Stage & { readonly type: 'label-filter' }): Step {
+    return compileCondition(stage.filter, this.#placeOf(stage), this.names);
+  }
+
+  /** Every name that a row of the run may have behind the last stage; undefined when they cannot be listed. */
+  allNames(group: GroupReader, run: Run): string[] | undefined {
+    const attributes = this.#hasParser ? undefined : group.attributeNames();
+    return attributes && [...run.labels.keys(), ...attributes, ...(this.#implied?.namesBeside(attributes) ?? [])];
+  }
+
+  /** All but the line filters. It reads no text. */
+  select(rows: BlockRows, range: SeqRange, period: Period): void {
+    rows.runs = rows.runs.filter((run) => {
+      if (!period.touches(run.minMs, run.maxMs) || this.#rulesOut.some((rulesOut) => rulesOut(run))) return false;
+      rows.begin(run, range, period);
+      for (const step of this.#steps) step(rows, run);
+      return rows.hasRowsIn(run);
+    });
+  }
+
+  filterLines(rows: BlockRows): void {
+    if (rows.runs.length === 0) return;
+    for (const test of this.#lineTests) test.prepare(rows);
+    for (const test of this.#lineTests) {
+      test.apply(rows);
+      rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
+    }
+  }
+
+  /** False if columns cannot stand for the stage. */
+  #add(stage: Stage): boolean {
+    let names: Names | undefined;
+    switch (stage.type) {
+      case 'line-filter':
+        return true;
+      case 'label-filter':
+        this.#steps.push(this.conditionOf(stage));
+        return true;
+      case 'drop':
+      case 'keep':
+        names = namesAfterDrop(stage, this.names);
+        this.#hasDrop = true;
+        break;
+      case 'json':
+      case 'logfmt':
+        names = namesAfterParser(stage, { before: this.names, implied: this.#implied, isBehindDrop: this.#hasDrop });
+        this.#hasParser = true;
+        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column(stage.type, errorLabel)));
+        break;
+      default:
+        return false;
+    }
+    this.names = names ?? this.names;
+    return names !== undefined;
+  }
+
+  #placeOf({ position }: Pick<Place, 'position'>): Place {
+    return { ...this.#compilation, position };
+  }
+}

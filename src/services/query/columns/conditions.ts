@@ -1,0 +1,91 @@
+/** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
+import type { LabelFilter } from '../common/syntax.js';
+import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
+import type { Place } from '../pipeline/stage.js';
+import type { Run } from '../segment/group-reader.js';
+import { unknownCode, type Values } from '../segment/values.js';
+import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
+import type { Names } from './names.js';
+
+/** Changes the states of a run's rows. */
+export type Step = (rows: BlockRows, run: Run) => void;
+
+type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
+
+/** A value that cannot be converted gives its record an error, which only the stages themselves can carry on. */
+const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
+type Verdict = (typeof verdicts)[keyof typeof verdicts];
+
+export function compileCondition(filter: LabelFilter, place: Place, names: Names): Step {
+  let spareState = unsure;
+  /** Of the rows in state `open`, those for which the filter does not hold get the state `failed`. */
+  const compile = (part: LabelFilter, open: number, failed: number): Step => {
+    if (!('left' in part)) return compileComparison(part, place, names, open, failed);
+    const leftFailed = part.type === 'and' ? failed : ++spareState;
+    const left = compile(part.left, open, leftFailed);
+    const right = compile(part.right, part.type === 'and' ? open : leftFailed, failed);
+    return (rows, run) => {
+      left(rows, run);
+      right(rows, run);
+      if (part.type === 'or') rows.change(run, leftFailed, open);
+    };
+  };
+  return compile(filter, passed, rejected);
+}
+
+/** Makes the rows unsure for which the column is unknown. */
+export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Names>): void {
+  if (column === undefined) return rows.change(run, passed, unsure);
+  if (typeof column === 'string') return;
+  const { states } = rows;
+  const { codes } = column;
+  for (let row = run.from; row < run.to; row += 1)
+    if (codes[row] === unknownCode && states[row] === passed) states[row] = unsure;
+}
+
+/** The verdict on a text. Runs that follow each other mostly ask about the same one. */
+export function compileVerdict(filter: Comparison, place: Place): (text: string) => Verdict {
+  const holds = compileLabelFilter(place.text, { type: 'label-filter', filter, position: place.position }, place);
+  let last: string | undefined;
+  let verdict: Verdict = verdicts.open;
+  const label = (name: string): string => (name === filter.name ? (last ?? '') : '');
+  const fail = (): void => void (verdict = verdicts.unsure);
+  return (text) => {
+    if (text === last) return verdict;
+    last = text;
+    verdict = verdicts.open;
+    const result = holds(label, fail) ? verdicts.holds : verdicts.fails;
+    return (verdict ||= result);
+  };
+}
+
+export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
+
+function compileComparison(filter: Comparison, place: Place, names: Names, open: number, failed: number): Step {
+  const verdictOf = compileVerdict(filter, place);
+  const known = new WeakMap<Values, Uint8Array>();
+  const decide = (values: Values, code: number): Verdict => {
+    if (code === unknownCode) return verdicts.unsure;
+    const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
+    if (filter.type !== 'number' || Number.isNaN(number)) return verdictOf(values.text(code));
+    return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
+  };
+  return (rows, run) => {
+    const column = names(rows.group, run, filter.name);
+    if (typeof column !== 'object') {
+      const verdict = column === undefined ? verdicts.unsure : verdictOf(column);
+      if (verdict !== verdicts.holds) rows.change(run, open, fails(verdict) ? failed : unsure);
+      return;
+    }
+    const byCode = known.get(column) ?? new Uint8Array(column.size);
+    known.set(column, byCode);
+    const { states } = rows;
+    const { codes } = column;
+    for (let row = run.from; row < run.to; row += 1) {
+      if (states[row] !== open) continue;
+      const code = codes[row] as number;
+      const verdict = (byCode[code] ||= decide(column, code));
+      if (verdict !== verdicts.holds) states[row] = verdict === verdicts.fails ? failed : unsure;
+    }
+  };
+}

@@ -1,0 +1,92 @@
+/** A line filter on a block. Its literals are looked for in all of the text at once, and only the rows that have one are tested. */
+import type { Stage } from '../common/syntax.js';
+import { LiteralFinder } from '../filter/literal-finder.js';
+import { compileLineFilter } from '../pipeline/line-filter.js';
+import { StoredView } from '../pipeline/plain-entry.js';
+import type { CompiledStage, Place } from '../pipeline/stage.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import { rejected, type BlockRows } from './block-rows.js';
+
+/** Where the labels and the attributes of a block may have a literal. */
+interface FieldMarks {
+  readonly runs: ReadonlySet<Run>;
+  /** By the code of a shape. */
+  readonly shapes: Uint8Array;
+}
+
+export class LineTest {
+  readonly #isNegated: boolean;
+  readonly #looksAtFields: boolean;
+  readonly #view = new StoredView();
+  /** Without its negation. */
+  readonly #stage: CompiledStage;
+  readonly #finder: LiteralFinder | undefined;
+  readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
+  #marks: FieldMarks | undefined;
+
+  constructor(filter: Stage & { readonly type: 'line-filter' }, place: Place) {
+    this.#isNegated = filter.isNegated;
+    this.#looksAtFields = filter.scope === 'anywhere';
+    this.#stage = compileLineFilter({ ...filter, isNegated: false }, place, this.#view);
+    const finders = this.#stage.literals?.map((group) => new LiteralFinder(group));
+    this.#finder = finders?.sort((a, b) => b.length - a.length)[0];
+  }
+
+  /** As `|= ""` does, which Grafana adds to its queries. */
+  get passesAll(): boolean {
+    return !this.#isNegated && this.#stage.judge(() => undefined) === 'all';
+  }
+
+  /** Before any test reads the block's text. */
+  prepare({ group, runs }: BlockRows): void {
+    const finder = this.#finder;
+    this.#marks = undefined;
+    if (finder === undefined || !this.#looksAtFields) return;
+    const shapes = this.#shapeMarks.get(group) ?? markShapes(finder, group);
+    this.#shapeMarks.set(group, shapes);
+    const isFound = rangeFinder(finder, group.labelBytes);
+    this.#marks = { runs: new Set(runs.filter((run) => isFound(run.labelsStart, run.labelsEnd))), shapes };
+  }
+
+  apply(rows: BlockRows): void {
+    const { states, group, text, textStart } = rows;
+    const { bounds } = group;
+    const marks = this.#marks;
+    const shapeCodes = marks && group.shapes.codes;
+    const isFound = this.#finder === undefined ? (): boolean => true : rangeFinder(this.#finder, text);
+    for (const run of rows.runs) {
+      const isInLabels = marks?.runs.has(run) === true;
+      for (let row = run.from; row < run.to; row += 1) {
+        if (states[row] === rejected) continue;
+        const mayMatch =
+          isFound((bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart) ||
+          isInLabels ||
+          (shapeCodes !== undefined && marks?.shapes[shapeCodes[row] as number] === 1);
+        if ((mayMatch && this.#matches(rows, run, row)) === this.#isNegated) states[row] = rejected;
+      }
+    }
+  }
+
+  #matches(rows: BlockRows, run: Run, row: number): boolean {
+    this.#view.show(this.#looksAtFields ? rows.recordAt(run, row) : rows.lineAt(row));
+    return this.#stage.enter();
+  }
+}
+
+/** Says for ranges of the bytes, in their order, whether a literal may begin in one. */
+function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
+  if (!finder.open(bytes)) return () => true;
+  let place = -1;
+  return (start, end) => {
+    if (place < start) {
+      place = finder.find(start);
+      if (place < 0) place = bytes.length;
+    }
+    return place < end;
+  };
+}
+
+function markShapes(finder: LiteralFinder, { shapes: { bytes, bounds, size } }: GroupReader): Uint8Array {
+  const isFound = rangeFinder(finder, bytes);
+  return new Uint8Array(size).map((_, code) => Number(isFound(bounds[code] as number, bounds[code + 1] as number)));
+}

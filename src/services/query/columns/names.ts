@@ -1,0 +1,108 @@
+/** Which column a name stands for behind a stage. It follows the views of pipeline/, and is unknown where it could differ. */
+import { labelName } from '../common/records.js';
+import { serviceLabel } from '../common/service-name.js';
+import type { Stage } from '../common/syntax.js';
+import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import type { ImpliedNames } from '../pipeline/implied.js';
+import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import { firstCode, noCode, unknownCode, type Column, type Values } from '../segment/values.js';
+
+/** The column holds for the rows of the run that have passed the stages so far. */
+export type Names = (group: GroupReader, run: Run, name: string) => Column;
+
+export function storedNames(implied: ImpliedNames | undefined): Names {
+  return (group, { labels }, name) => {
+    if (isErrorLabel(name)) return '';
+    const stored = labels.get(name) ?? group.column('attributes', name);
+    if (implied === undefined || name === detectedLevelLabel || isWhole(stored)) return stored;
+    return firstOf(
+      stored,
+      implied.ofSource(labels, name, (attribute) => group.mayHaveAttribute(attribute)),
+    );
+  };
+}
+
+/** Undefined for a stage that compares values. */
+export function namesAfterDrop(
+  { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
+  before: Names,
+): Names | undefined {
+  if (labels.some((label) => typeof label !== 'string')) return undefined;
+  const listed = new Set(labels);
+  if (type === 'drop' && listed.has(errorLabel)) listed.add(errorDetailsLabel);
+  return (group, run, name) => {
+    const isRemoved = type === 'drop' ? listed.has(name) : !listed.has(name) && !isErrorLabel(name);
+    return isRemoved ? '' : before(group, run, name);
+  };
+}
+
+interface ParserPlace {
+  readonly before: Names;
+  readonly implied: ImpliedNames | undefined;
+  /** A stage before it may have removed an attribute, whose name the parser cannot take all the same. */
+  readonly isBehindDrop: boolean;
+}
+
+/** For the rows whose `__error__` of that parser is known. Undefined for a stage that reads lines in another way than a segment has. */
+export function namesAfterParser(
+  stage: Stage & { readonly type: 'json' | 'logfmt' },
+  { before, implied, isBehindDrop }: ParserPlace,
+): Names | undefined {
+  const { type, extractions } = stage;
+  if (type === 'json' ? extractions.length > 0 : stage.isStrict) return undefined;
+  const keys = new Map(extractions.map(({ name, expression }) => [name, labelName(expression)]));
+  if (keys.size < extractions.length || [...keys.values()].some(isErrorLabel)) return undefined;
+  return (group, run, name) => {
+    const earlier = before(group, run, name);
+    if (isErrorLabel(name)) {
+      if (type === 'logfmt' || isWhole(earlier)) return earlier;
+      return name === errorLabel ? firstOf(earlier, group.column(type, name)) : undefined;
+    }
+    if (name.endsWith(extractedSuffix)) return isWhole(earlier) ? earlier : undefined;
+    const key = keys.size === 0 ? name : keys.get(name);
+    if (key === undefined || name === detectedLevelLabel || run.labels.has(name)) return earlier;
+    const parsed = group.column(type, key);
+    if (parsed === '') return earlier;
+    const mayBeImplied =
+      implied !== undefined &&
+      (name === serviceLabel || implied.ofSource(run.labels, name, (each) => group.mayHaveAttribute(each)) !== '');
+    return mayBeImplied || (isBehindDrop && group.mayHaveAttribute(name)) ? undefined : firstOf(earlier, parsed);
+  };
+}
+
+/** No later value can take its place in any row. */
+const isWhole = (column: Column): boolean => column === undefined || (typeof column === 'string' && column !== '');
+
+/** They last as long as the group does. */
+const joined = new WeakMap<Values, Map<Column, Values>>();
+
+/** In each row the first value that is not empty. */
+function firstOf(first: Column, second: Column): Column {
+  if (typeof first !== 'object') return first === '' ? second : first;
+  if (second === '') return first;
+  const known = joined.get(first) ?? new Map<Column, Values>();
+  const values = known.get(second) ?? join(first, second);
+  joined.set(first, known.set(second, values));
+  return values;
+}
+
+function join(first: Values, second: Column): Values {
+  const { size } = first;
+  if (typeof second !== 'object') {
+    const other = second === undefined ? unknownCode : size;
+    return {
+      codes: first.codes.map((code) => (code === noCode ? other : code)),
+      size: size + 1,
+      text: (code) => (code < size ? first.text(code) : (second ?? '')),
+      plainNumber: (code) => (code < size ? first.plainNumber(code) : NaN),
+    };
+  }
+  const moved = (code: number): number => (code < firstCode ? code : size + code);
+  return {
+    codes: first.codes.map((code, row) => (code === noCode ? moved(second.codes[row] as number) : code)),
+    size: size + second.size,
+    text: (code) => (code < size ? first.text(code) : second.text(code - size)),
+    plainNumber: (code) => (code < size ? first.plainNumber(code) : second.plainNumber(code - size)),
+  };
+}

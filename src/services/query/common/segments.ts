@@ -1,0 +1,38 @@
+/** What the main thread knows of segments. */
+import type { StreamView } from '../../../core/streams/index.js';
+import type { SeqRange } from './records.js';
+
+/** Records, with the least and the greatest of their event times. */
+export interface Span extends SeqRange {
+  readonly minNanos: bigint;
+  readonly maxNanos: bigint;
+}
+
+/** The records of whole batches in one file. Plain data: workers read the file. */
+export interface Segment extends Span {
+  readonly path: string;
+  readonly blockCount: number;
+  /** The sum of `weightOf` its batches. */
+  readonly weight: number;
+  /** A segment of compressed or encrypted values has only their columns, because a second copy would be as large as the first. */
+  readonly hasText: boolean;
+}
+
+/** A segment has the weight of so many blocks of `query.blockBytes`. */
+export const segmentBlocks = 32;
+
+/** Loading a batch, and each record's place in the columns, cost about as much as so many bytes of text do. */
+const weights = { batch: 256, record: 16 };
+
+export const weightOf = (batch: { readonly uncompressedBytes: number; readonly recordCount: number }): number =>
+  batch.uncompressedBytes + weights.batch + weights.record * batch.recordCount;
+
+export interface SegmentIndex {
+  /**
+   * Ascending and without overlap. They need not cover the stream, and may begin below its `firstSeq` or end above its `nextSeq`.
+   * The file of one may be gone or damaged by the time that it is read: its batches are scanned then.
+   */
+  segmentsOf(stream: StreamView): Promise<readonly Segment[]>;
+  /** The segment could not be read, and is to be built again. */
+  discard(segment: Segment): void;
+}

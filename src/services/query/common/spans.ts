@@ -1,0 +1,18 @@
+/** What the bounds of a segment or a block say about a search. */
+import type { Span } from './segments.js';
+import type { SeqRange, TimeRange } from './records.js';
+
+type Times = Pick<Span, 'minNanos' | 'maxNanos'>;
+
+export const isIn = (nanos: bigint, time: TimeRange): boolean => nanos >= time.startNanos && nanos < time.endNanos;
+
+export const touches = (span: Times, time: TimeRange): boolean =>
+  span.maxNanos >= time.startNanos && span.minNanos < time.endNanos;
+
+/** Empty, and never reversed, when they have nothing in common. */
+export function overlap(a: SeqRange, b: SeqRange): SeqRange {
+  const fromSeq = Math.max(a.fromSeq, b.fromSeq);
+  return { fromSeq, toSeq: Math.max(fromSeq, Math.min(a.toSeq, b.toSeq)) };
+}
+
+export const recordsIn = (range: SeqRange): number => range.toSeq - range.fromSeq;

@@ -1,0 +1,87 @@
+/** Gathers the keys of a block's filter from its values, labels and attributes. */
+import { escapeFinder, type Decoded } from '../../../lib/parsers/common/escapes.js';
+import type { Labels } from '../common/records.js';
+import { someDecoded, textOfField, type Text } from '../common/searched-text.js';
+import { buildFilter, noFilter, type Filter } from './bloom.js';
+import { KeySet, viewOf } from './keys.js';
+import { looksRandom } from './looks-random.js';
+import { addNewGrams, beginBlock, windowReachBytes } from './repeats.js';
+
+const foldingLetters = [Buffer.from('\u212a'), Buffer.from('\u017f')];
+const lastValuesMax = 256;
+
+export class BlockKeys {
+  /** The block may have U+212A or U+017F, which match `k` and `s` when case is ignored, and have other grams. */
+  hasFoldingLetters: boolean;
+  readonly #keys: KeySet;
+  readonly #text: Buffer;
+  readonly #textView: DataView;
+  /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
+  readonly #isRandom: boolean;
+  readonly #mayHaveEscapes: (start: number, end: number) => boolean;
+  /** The value that each field had last, whose keys are there already. */
+  readonly #lastValues = new Map<string, string>();
+  #viewed: Buffer = Buffer.alloc(0);
+  #view = viewOf(this.#viewed);
+
+  /** @param text the values of the block. A thread gathers the keys of one block at a time. */
+  constructor(text: Buffer) {
+    this.#keys = new KeySet(text.length < 2 ** 16 ? 2 ** 10 : 2 ** 16);
+    this.#text = text;
+    this.#textView = viewOf(text);
+    this.#isRandom = looksRandom(text);
+    this.#mayHaveEscapes = escapeFinder(text);
+    this.hasFoldingLetters = foldingLetters.some((letter) => text.includes(letter));
+    beginBlock(text.length);
+  }
+
+  /** The values come in their order in the text. */
+  addValue(start: number, end: number): void {
+    if (this.#isRandom) return;
+    addNewGrams(this.#keys, this.#textView, start, end);
+    if (this.#mayHaveEscapes(start, end)) someDecoded({ bytes: this.#text, start, end }, this.#addDecoded);
+  }
+
+  addFields(fields: Labels): void {
+    for (const [name, value] of fields) {
+      if (this.#lastValues.get(name) === value) continue;
+      if (this.#lastValues.size > lastValuesMax) this.#lastValues.clear();
+      this.#lastValues.set(name, value);
+      this.#keys.addField(name, value);
+      const text = textOfField(value, name);
+      this.#addGrams(text);
+      if (text.end > name.length + 1 + value.length) this.#noteFoldingLetters(text);
+      if (value.includes('\\')) someDecoded(text, this.#addDecoded);
+    }
+  }
+
+  /** @param storedBytes what the block takes in the file */
+  filter(storedBytes: number): Filter {
+    const keys = this.#isRandom ? undefined : this.#keys.keys();
+    return keys === undefined ? noFilter : buildFilter(keys, storedBytes);
+  }
+
+  /** Only windows that touch a change have new keys. It answers false, to be given the next form too. */
+  readonly #addDecoded = (form: Decoded): boolean => {
+    const start = Math.max(form.start, form.changedStart - windowReachBytes);
+    const end = Math.min(form.end, form.changedEnd + windowReachBytes);
+    const changed = { bytes: form.bytes, start, end };
+    this.#addGrams(changed);
+    this.#noteFoldingLetters(changed);
+    return false;
+  };
+
+  #noteFoldingLetters({ bytes, start, end }: Text): void {
+    for (let at = start + 1; at < end; at += 1) {
+      // These are the last two bytes of each of the `foldingLetters`.
+      if ((bytes[at] === 0xaa && bytes[at - 1] === 0x84) || (bytes[at] === 0xbf && bytes[at - 1] === 0xc5))
+        this.hasFoldingLetters = true;
+    }
+  }
+
+  #addGrams({ bytes, start, end }: Text): void {
+    if (bytes !== this.#viewed) this.#view = viewOf(bytes);
+    this.#viewed = bytes;
+    this.#keys.addGrams(this.#view, start, end);
+  }
+}

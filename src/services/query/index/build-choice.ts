@@ -1,0 +1,41 @@
+/** Which records get a segment next, and which segments become one. */
+import type { SeqRange } from '../common/records.js';
+import type { Segment } from '../common/segments.js';
+
+/** Of the weight of a whole segment. A segment that has reached it is never merged. */
+export const finalShare = 1 / 2;
+/** A search opens each small segment, and a merge builds all of their records again. */
+const smallSegmentsMax = 12;
+
+/** The parts of the range that nothing covers, ascending. */
+export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[] {
+  const gaps: SeqRange[] = [];
+  let { fromSeq } = range;
+  for (const part of covered.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
+    const toSeq = Math.min(part.fromSeq, range.toSeq);
+    if (toSeq > fromSeq) gaps.push({ fromSeq, toSeq });
+    fromSeq = Math.max(fromSeq, part.toSeq);
+  }
+  return fromSeq < range.toSeq ? [...gaps, { fromSeq, toSeq: range.toSeq }] : gaps;
+}
+
+/** Small segments that follow each other; none when no merge is worth its work. */
+export function toBeMerged(segments: readonly Segment[], weightMax: number): Segment[] {
+  const runs: Segment[][] = [];
+  for (const segment of segments.filter(({ weight }) => weight < finalShare * weightMax)) {
+    const run = runs.at(-1);
+    if (run?.at(-1)?.toSeq === segment.fromSeq) run.push(segment);
+    else runs.push([segment]);
+  }
+  return runs.map((run) => chooseOf(run, weightMax)).findLast((chosen) => chosen.length > 0) ?? [];
+}
+
+function chooseOf(run: readonly Segment[], weightMax: number): Segment[] {
+  let weight = 0;
+  const whole = run.findIndex((segment) => (weight += segment.weight) >= (7 / 8) * weightMax);
+  if (whole >= 0) return run.slice(0, whole + 1);
+  if (run.length <= smallSegmentsMax) return [];
+  // A segment is built again only with twice its weight of newer ones, so each record is built a few times at most.
+  const first = run.findIndex((segment) => 2 * segment.weight <= (weight -= segment.weight));
+  return run.slice(first < 0 ? -2 : first);
+}

@@ -1,0 +1,59 @@
+/** Loads the batches for one segment, on the main thread. It decodes none. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { batchHolding, readBatchesBackward, type LoadedBatch, type StreamView } from '../../../core/streams/index.js';
+import type { SeqRange } from '../common/records.js';
+import { weightOf } from '../common/segments.js';
+import { packStored, storedBatchOf, type StoredBatch } from '../segment/batch-facts.js';
+import type { DamagedBatches } from './segment-order.js';
+
+export interface Piece extends SeqRange {
+  readonly weight: number;
+  /** Ascending, each of `packStored`. */
+  readonly loads: readonly Uint8Array[];
+}
+
+/** A load of many small batches holds up the main thread for some milliseconds. */
+const loadBytes = 2 ** 19;
+
+/** The newest batches of the gap: all of it, or one of the equal pieces that it is likely to make. It ends above damage. */
+export async function loadPiece(
+  replica: StreamsReplica,
+  stream: StreamView,
+  gap: SeqRange,
+  weightMax: number,
+): Promise<Piece | DamagedBatches> {
+  const loads: Uint8Array[] = [];
+  let [fromSeq, weight] = [gap.toSeq, 0];
+  const isComplete = (): boolean => {
+    const whole = (weight * (gap.toSeq - gap.fromSeq)) / (gap.toSeq - fromSeq);
+    return fromSeq <= gap.fromSeq || (weight > 0 && weight >= whole / Math.ceil(whole / weightMax));
+  };
+  for (let storedBytesMax = loadBytes; !isComplete();) {
+    let loaded: LoadedBatch[];
+    try {
+      const wanted = { fromSeq: gap.fromSeq, toSeq: fromSeq, storedBytesMax };
+      loaded = await readBatchesBackward(replica.machine, replica.reader, stream.id, wanted);
+    } catch (error) {
+      if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+      if (storedBytesMax > 1) {
+        // It goes on with one batch at a time, to find the damaged one.
+        storedBytesMax = 1;
+        continue;
+      }
+      if (weight > 0) break;
+      const entry = await batchHolding(replica.reader, stream, fromSeq - 1);
+      if (entry === undefined) throw error;
+      return { fromSeq: entry.firstSeq, toSeq: fromSeq, damage: error.message };
+    }
+    const taken: StoredBatch[] = [];
+    for (const batch of loaded) {
+      if (isComplete()) break;
+      taken.push(storedBatchOf(batch));
+      fromSeq = batch.records.firstSeq;
+      weight += weightOf(batch.records);
+    }
+    loads.push(packStored(taken.reverse()));
+  }
+  return { fromSeq, toSeq: gap.toSeq, weight, loads: loads.reverse() };
+}

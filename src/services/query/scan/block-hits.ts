@@ -1,0 +1,80 @@
+/** Takes the hits of a block for a page. Rows are put in order by their columns, so only those that can stay become records. */
+import { rejected, type BlockRows } from '../columns/block-rows.js';
+import { instantOf } from '../columns/period.js';
+import type { EncodedHit, QueryPipeline } from '../common/records.js';
+import type { HitKey, HitsSearch } from '../common/shard-search.js';
+import { encodeHit } from '../records/hit.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import type { HitPage } from './hit-page.js';
+
+/** Rejects the rows that were on earlier pages, and those that come after this one. */
+export function narrowToPage(rows: BlockRows, page: HitPage, { after, direction }: HitsSearch): void {
+  const { bound } = page;
+  if (after === undefined && bound === undefined) return;
+  const { group, states } = rows;
+  const sign = direction === 'forward' ? 1 : -1;
+  const [fromAfter, fromBound] = [after && comparedTo(group, after), bound && comparedTo(group, bound)];
+  rows.runs = rows.runs.filter((run) => {
+    for (let row = run.from; row < run.to; row += 1) {
+      if (states[row] === rejected) continue;
+      if (fromAfter !== undefined && sign * fromAfter(row) <= 0) states[row] = rejected;
+      else if (fromBound !== undefined && sign * fromBound(row) > 0) {
+        states[row] = rejected;
+        page.leaveOut(group.seqs[row] as number);
+      }
+    }
+    return rows.hasRowsIn(run);
+  });
+}
+
+/** The function is negative for a row whose key is lower. */
+function comparedTo(group: GroupReader, { timeNanos, seq }: HitKey): (row: number) => number {
+  const { ms, nanos } = instantOf(timeNanos);
+  return (row) => (group.times[row] as number) - ms || group.nanosAt(row) - nanos || (group.seqs[row] as number) - seq;
+}
+
+export function addHits(
+  rows: BlockRows,
+  page: HitPage,
+  { direction, limit, bytesMax }: HitsSearch,
+  { pipeline, shard }: { readonly pipeline: QueryPipeline; readonly shard: number },
+): void {
+  if (rows.runs.length === 0) return;
+  const { group, states, runs } = rows;
+  const { times, seqs } = group;
+  const order: number[] = [];
+  for (const { from, to } of runs)
+    for (let row = from; row < to; row += 1) if (states[row] !== rejected) order.push(row);
+  order.sort(
+    (a, b) =>
+      (times[a] as number) - (times[b] as number) ||
+      group.nanosAt(a) - group.nanosAt(b) ||
+      (seqs[a] as number) - (seqs[b] as number),
+  );
+  if (direction === 'backward') order.reverse();
+  const hits: EncodedHit[] = [];
+  let bytes = 0;
+  for (const row of order) {
+    if (hits.length === limit || bytes >= bytesMax) {
+      page.leaveOut(seqs[row] as number);
+      continue;
+    }
+    const entry = pipeline.run(rows.recordAt(runOf(runs, row), row));
+    if (entry === undefined) continue;
+    const hit = encodeHit(entry, shard);
+    hits.push(hit);
+    bytes += hit.bytes.length;
+  }
+  page.add(hits);
+  page.settle();
+}
+
+function runOf(runs: readonly Run[], row: number): Run {
+  let low = 0;
+  for (let high = runs.length - 1; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((runs[middle] as Run).to <= row) low = middle + 1;
+    else high = middle;
+  }
+  return runs[low] as Run;
+}

@@ -1,0 +1,66 @@
+/** The blocks of an open segment, and which of them a search needs. */
+import { BlockRows } from '../columns/block-rows.js';
+import type { Period } from '../columns/period.js';
+import type { QueryPipeline, SeqRange } from '../common/records.js';
+import { BlockFilters } from '../segment/block-filters.js';
+import type { Block, Group } from '../segment/directory.js';
+import { GroupReader } from '../segment/group-reader.js';
+import { unreadable } from '../segment/part.js';
+import type { SegmentFile } from '../segment/segment-file.js';
+
+/** Columns take more memory than a group's text does, and a search seldom comes back to a group after so many others. */
+const openGroupsMax = 8;
+
+export class SegmentBlocks {
+  /** A block's number is its place here. */
+  readonly all: readonly Block[];
+  readonly #file: SegmentFile;
+  readonly #topic: string;
+  readonly #groups: readonly Group[];
+  readonly #readers = new Map<Group, GroupReader>();
+
+  constructor(file: SegmentFile, topic: string) {
+    const { groups } = file.directory;
+    this.all = groups.flatMap(({ blocks }) => blocks);
+    this.#groups = groups.flatMap((group) => group.blocks.map(() => group));
+    this.#file = file;
+    this.#topic = topic;
+  }
+
+  at(number: number): Block {
+    const block = this.all[number];
+    if (block === undefined) throw unreadable('it has changed since the search began');
+    return block;
+  }
+
+  /** The numbers of those that neither their bounds nor their filters rule out. */
+  select(pipeline: QueryPipeline, range: SeqRange, period: Period): number[] {
+    const filters = new BlockFilters(this.#file);
+    const numbers: number[] = [];
+    this.all.forEach((block, number) => {
+      if (block.toSeq <= range.fromSeq || block.fromSeq >= range.toSeq || !period.touches(block.minMs, block.maxMs))
+        return;
+      const mayMatch = pipeline.mayMatch({
+        mayMeet: (requirements) => filters.mayMeet(block, requirements),
+        mayHaveAttribute: (name) => this.#readerOf(number).mayHaveAttribute(name),
+      });
+      if (mayMatch) numbers.push(number);
+    });
+    return numbers;
+  }
+
+  rowsOf(number: number): BlockRows {
+    const block = this.at(number);
+    return new BlockRows(this.#file, this.#readerOf(number), block);
+  }
+
+  #readerOf(number: number): GroupReader {
+    const group = this.#groups[number] as Group;
+    let reader = this.#readers.get(group);
+    if (reader === undefined) {
+      if (this.#readers.size === openGroupsMax) this.#readers.delete(this.#readers.keys().next().value as Group);
+      this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.#topic)));
+    }
+    return reader;
+  }
+}

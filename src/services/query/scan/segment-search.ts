@@ -1,0 +1,196 @@
+/** Searches segments block by block, for as long as a task may take. */
+import { TextMissing, unsure, type BlockRows } from '../columns/block-rows.js';
+import type { ColumnPipeline } from '../columns/column-pipeline.js';
+import { Period } from '../columns/period.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
+import type { Segment, Span } from '../common/segments.js';
+import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
+import { touches } from '../common/spans.js';
+import { spanOf } from '../segment/directory.js';
+import { SegmentUnreadable } from '../segment/part.js';
+import { withSegmentFile } from '../segment/segment-file.js';
+import { addHits, narrowToPage } from './block-hits.js';
+import { goalOf, type Collector, type Goal, type Subject } from './goal.js';
+import { firstKey, HitPage, isBehind, keyOrder } from './hit-page.js';
+import { packHits, type PackedHits } from './packing.js';
+import { SegmentBlocks } from './segment-blocks.js';
+
+export interface SegmentWork {
+  readonly segment: Segment;
+  /** The numbers of the blocks that an earlier task has left, in the order to search them in. Otherwise all. */
+  readonly blocks?: readonly number[] | undefined;
+}
+
+export interface SegmentsInput extends Subject {
+  readonly works: readonly SegmentWork[];
+  readonly range: SeqRange;
+  /** As `HitPage.bound`. */
+  readonly bound?: HitKey | undefined;
+  /** After this time, the task ends with the block that it is at. */
+  readonly budgetMs: number;
+}
+
+/** Blocks that are left of a segment. */
+export interface LeftBlocks extends Span {
+  readonly blocks: readonly number[];
+  readonly rowCount: number;
+}
+
+export type SegmentsOutput =
+  | {
+      readonly type: 'searched';
+      /** How many of the works it has begun. */
+      readonly begun: number;
+      /** Of the last of them. */
+      readonly left: readonly LeftBlocks[];
+      readonly hits: PackedHits;
+      /** As in HitPage. */
+      readonly restFromSeq: number;
+      readonly partial: Uint8Array;
+      readonly work: Work;
+      /** No record outside of it matters. */
+      readonly time: TimeRange;
+    }
+  /** Nothing of the task counts. */
+  | { readonly type: 'unreadable' | 'textless'; readonly at: number };
+
+export function searchSegments(input: SegmentsInput): SegmentsOutput {
+  const search = new SegmentSearch(input);
+  let begun = 0;
+  let left: LeftBlocks[] = [];
+  for (const work of input.works) {
+    if (begun > 0 && search.isLate) break;
+    try {
+      left = search.search(work);
+    } catch (error) {
+      if (error instanceof TextMissing) return { type: 'textless', at: begun };
+      if (error instanceof SegmentUnreadable) return { type: 'unreadable', at: begun };
+      throw error;
+    }
+    begun += 1;
+  }
+  return { type: 'searched', begun, left, ...search.finish() };
+}
+
+class SegmentSearch {
+  readonly #input: SegmentsInput;
+  readonly #goal: Goal;
+  readonly #columns: ColumnPipeline;
+  readonly #period: Period;
+  readonly #hits: { readonly search: HitsSearch; readonly page: HitPage } | undefined;
+  readonly #work: Record<keyof Work, number> = { ...noWork };
+  readonly #untilMs: number;
+
+  constructor(input: SegmentsInput) {
+    const { search } = input;
+    this.#input = input;
+    this.#goal = goalOf(input);
+    this.#columns = this.#goal.columns();
+    this.#period = new Period(this.#goal.time);
+    this.#hits = search.type === 'hits' ? { search, page: new HitPage(search, input.bound) } : undefined;
+    this.#untilMs = performance.now() + input.budgetMs;
+  }
+
+  get isLate(): boolean {
+    return performance.now() >= this.#untilMs;
+  }
+
+  /** Leaves blocks only when it is late. */
+  search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
+    if (given === undefined && !(touches(segment, this.#goal.time) && this.#isWanted(segment))) {
+      this.#work.blocksSkipped += segment.blockCount;
+      return [];
+    }
+    return withSegmentFile(segment, (file) => {
+      const blocks = new SegmentBlocks(file, this.#input.topic);
+      const numbers = given ?? this.#choose(blocks);
+      for (const [at, number] of numbers.entries()) {
+        if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
+        else if (at > 0 && this.isLate) return this.#leave(blocks, numbers.slice(at));
+        else this.#searchBlock(blocks.rowsOf(number));
+      }
+      return [];
+    });
+  }
+
+  finish(): Pick<SegmentsOutput & { type: 'searched' }, 'hits' | 'restFromSeq' | 'partial' | 'work' | 'time'> {
+    const page = this.#hits?.page;
+    return {
+      hits: packHits(page?.settle() ?? []),
+      restFromSeq: page?.restFromSeq ?? Infinity,
+      partial: this.#goal.collector?.finish() ?? new Uint8Array(0),
+      work: this.#work,
+      time: this.#goal.time,
+    };
+  }
+
+  /** For a page, the most promising come first. */
+  #choose(blocks: SegmentBlocks): number[] {
+    const numbers = blocks.select(this.#goal.pipeline, this.#input.range, this.#period);
+    this.#work.blocksSkipped += blocks.all.length - numbers.length;
+    const search = this.#hits?.search;
+    if (search === undefined) return numbers;
+    const order = keyOrder(search.direction);
+    return numbers
+      .map((number) => ({ number, key: firstKey(spanOf(blocks.at(number)), search) }))
+      .sort((a, b) => order(a.key, b.key))
+      .map(({ number }) => number);
+  }
+
+  /** What comes after the page is noted as left out. */
+  #isWanted(span: Span): boolean {
+    if (this.#hits === undefined) return true;
+    const { search, page } = this.#hits;
+    if (isBehind(span, search)) return false;
+    if (page.bound === undefined || keyOrder(search.direction)(firstKey(span, search), page.bound) < 0) return true;
+    page.leaveOut(Math.max(span.fromSeq, this.#input.range.fromSeq));
+    return false;
+  }
+
+  /** In two halves, so that two threads can go on. */
+  #leave(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
+    const middle = Math.ceil(numbers.length / 2);
+    return [numbers.slice(0, middle), numbers.slice(middle)]
+      .filter((half) => half.length > 0)
+      .map((half) => ({
+        ...half.map((number) => spanOf(blocks.at(number))).reduce(bothSpans),
+        blocks: half,
+        rowCount: half.reduce((sum, number) => sum + blocks.at(number).rowCount, 0),
+      }));
+  }
+
+  #searchBlock(rows: BlockRows): void {
+    const { pipeline, collector } = this.#goal;
+    const hits = this.#hits;
+    this.#columns.select(rows, this.#input.range, this.#period);
+    if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
+    this.#columns.filterLines(rows);
+    if (hits !== undefined) addHits(rows, hits.page, hits.search, { pipeline, shard: this.#input.shard });
+    else if (collector !== undefined) this.#collect(rows, collector);
+
+    const work = this.#work;
+    work[rows.isTextRead ? 'blocksScanned' : rows.runs.length > 0 ? 'blocksCounted' : 'blocksSkipped'] += 1;
+    if (!rows.isTextRead) return;
+    work.recordsScanned += rows.countIn(this.#input.range);
+    work.bytesScanned += rows.block.text.size;
+  }
+
+  #collect(rows: BlockRows, collector: Collector): void {
+    const { pipeline } = this.#goal;
+    const { states } = rows;
+    for (const run of rows.runs) {
+      collector.addRun(rows, run);
+      for (let row = run.from; row < run.to; row += 1) {
+        const entry = states[row] === unsure ? pipeline.run(rows.recordAt(run, row)) : undefined;
+        if (entry !== undefined) collector.add(entry);
+      }
+    }
+  }
+}
+
+const bothSpans = (a: Span, b: Span): Span => ({
+  fromSeq: Math.min(a.fromSeq, b.fromSeq),
+  toSeq: Math.max(a.toSeq, b.toSeq),
+  minNanos: a.minNanos < b.minNanos ? a.minNanos : b.minNanos,
+  maxNanos: a.maxNanos > b.maxNanos ? a.maxNanos : b.maxNanos,
+});

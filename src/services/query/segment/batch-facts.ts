@@ -1,0 +1,83 @@
+/** What a segment keeps of a batch beside its records, and how batches get to the thread that writes a segment. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { isCodec, type Codec } from '../../../lib/base/ports/compressor.js';
+import type { LoadedBatch } from '../../../core/streams/index.js';
+import { PartReader, PartWriter, unreadable } from './part.js';
+
+export interface BatchFacts {
+  readonly lsn: number;
+  readonly firstSeq: number;
+  readonly recordCount: number;
+  readonly appendTimeMs: number;
+  readonly codec: Codec;
+  readonly uncompressedBytes: number;
+  /** Of the RecordSet. */
+  readonly contentCrc: number;
+  readonly producer: LoadedBatch['records']['producer'];
+}
+
+export interface WholeBatch {
+  readonly facts: BatchFacts;
+  /** The RecordSet, not compressed. */
+  readonly content: Buffer;
+}
+
+/** @param before the batch that was written before it, from which it differs little */
+export function writeFacts(out: PartWriter, facts: BatchFacts, before: BatchFacts | undefined): void {
+  const { producer } = facts;
+  out.signed(facts.lsn - (before?.lsn ?? 0));
+  out.signed(facts.firstSeq - seqAfter(before));
+  out.number(facts.recordCount);
+  out.signed(facts.appendTimeMs - (before?.appendTimeMs ?? 0));
+  out.number(facts.codec);
+  out.number(facts.uncompressedBytes);
+  out.number(facts.contentCrc);
+  out.number(Number(producer !== undefined));
+  if (producer === undefined) return;
+  out.sized(Buffer.from(producer.id));
+  out.number(producer.epoch);
+  out.number(producer.firstRecordNumber);
+}
+
+/** @throws SegmentUnreadable */
+export function readFacts(input: PartReader, before: BatchFacts | undefined): BatchFacts {
+  const lsn = (before?.lsn ?? 0) + input.signed();
+  const firstSeq = seqAfter(before) + input.signed();
+  const recordCount = input.number();
+  const appendTimeMs = (before?.appendTimeMs ?? 0) + input.signed();
+  const codec = input.number();
+  if (!isCodec(codec)) throw unreadable(`a batch has the codec ${codec}`);
+  const [uncompressedBytes, contentCrc] = [input.number(), input.number()];
+  const producer =
+    input.atMost(1) === 0 ? undefined : { id: input.text(), epoch: input.number(), firstRecordNumber: input.number() };
+  return { lsn, firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, contentCrc, producer };
+}
+
+const seqAfter = (batch: BatchFacts | undefined): number => (batch ? batch.firstSeq + batch.recordCount : 0);
+
+export interface StoredBatch {
+  readonly facts: BatchFacts;
+  readonly payload: Uint8Array;
+}
+
+export const storedBatchOf = ({ lsn, records }: LoadedBatch): StoredBatch => ({
+  facts: { ...records, lsn },
+  payload: records.payload,
+});
+
+/** In a buffer of their own, which can be moved to another thread. */
+export function packStored(batches: readonly StoredBatch[]): Uint8Array {
+  const out = new PartWriter(batches.reduce((sum, { payload }) => sum + payload.length + 64, 0));
+  batches.forEach(({ facts, payload }, at) => {
+    writeFacts(out, facts, batches[at - 1]?.facts);
+    out.sized(payload);
+  });
+  return out.written;
+}
+
+export function unpackStored(packed: Uint8Array): StoredBatch[] {
+  const batches: StoredBatch[] = [];
+  for (const input = new PartReader(asBuffer(packed)); input.left > 0;)
+    batches.push({ facts: readFacts(input, batches.at(-1)?.facts), payload: input.sized() });
+  return batches;
+}

@@ -1,0 +1,66 @@
+/** Gathers the values of one field in the rows of a group. */
+import { Dictionary } from './dictionary.js';
+import type { ListedColumn } from './field-list.js';
+import type { Part, PartWriter } from './part.js';
+import { firstCode, noCode, unknownCode, writeValues } from './values.js';
+
+/** Nobody groups by a longer value, and a filter on it gains little over parsing the line. */
+const valueBytesMax = 256;
+const dictionaryBytesMax = 2 ** 18;
+/** Numbers, durations, sizes and IPv4 addresses are short, and are worth a column however many there are. */
+const figureBytesMax = 15;
+/** Ids and messages are not, since their column would be a second copy of them. They show by being nearly all distinct. */
+const distinctTexts = { early: { count: 1024, share: 0.9 }, atEnd: { count: 64, share: 0.5 } };
+
+export class ColumnBuilder {
+  readonly #codes: Uint16Array;
+  /** Undefined once the values are given up. The column then says only which rows have the field. */
+  #dictionary: Dictionary | undefined = new Dictionary();
+  #values = 0;
+  /** The entries that are no figures. */
+  #texts = 0;
+
+  constructor(rowCount: number) {
+    this.#codes = new Uint16Array(rowCount);
+  }
+
+  /** Rows come in their order. The first value of a row that is not empty counts, as in a query. */
+  set(row: number, bytes: Uint8Array, start: number, end: number): void {
+    if (start === end || this.#codes[row] !== noCode) return;
+    const dictionary = this.#dictionary;
+    if (dictionary === undefined || end - start > valueBytesMax) return this.setUnknown(row);
+    const { size } = dictionary;
+    this.#codes[row] = firstCode + dictionary.add(bytes, start, end);
+    this.#values += 1;
+    if (dictionary.size === size) return;
+    const first = bytes[start] as number;
+    if (end - start > figureBytesMax || !((first >= 0x30 && first <= 0x39) || first === 0x2d)) this.#texts += 1;
+    if (this.#isDistinct(distinctTexts.early) || dictionary.content.length > dictionaryBytesMax) this.#giveUp();
+  }
+
+  setUnknown(row: number): void {
+    this.#codes[row] = unknownCode;
+  }
+
+  /** @param store writes a part of the file */
+  finish(store: (write: (out: PartWriter) => void) => Part): ListedColumn {
+    if (this.#isDistinct(distinctTexts.atEnd)) this.#giveUp();
+    const codes = this.#codes;
+    const dictionary = this.#dictionary ?? new Dictionary();
+    const first = codes[0];
+    let same = 1;
+    while (same < codes.length && codes[same] === first) same += 1;
+    if (same < codes.length) return store((out) => writeValues(out, dictionary, codes));
+    return first === unknownCode ? undefined : dictionary.content.written.toString();
+  }
+
+  #isDistinct({ count, share }: (typeof distinctTexts)['early']): boolean {
+    return this.#texts > count && this.#texts > share * this.#values;
+  }
+
+  #giveUp(): void {
+    this.#dictionary = undefined;
+    const codes = this.#codes;
+    for (let row = 0; row < codes.length; row += 1) if (codes[row] !== noCode) codes[row] = unknownCode;
+  }
+}

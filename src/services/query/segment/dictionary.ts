@@ -1,0 +1,69 @@
+/** Numbers distinct runs of bytes from 0, in the order in which they come. It makes no string and no object for one. */
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+
+/** Senders cannot choose values whose hashes collide. The numbers do not depend on it. */
+const seed = (Math.random() * 2 ** 32) | 0;
+
+export class Dictionary {
+  size = 0;
+  /** The entries, one after another. */
+  readonly content = new ByteBuffer(256);
+  /** Entry N is from `bounds[N]` up to `bounds[N + 1]`. */
+  bounds = new Uint32Array(17);
+  /** Pairs of a hash and an entry's number plus one. */
+  #slots = new Int32Array(64);
+
+  /** Answers the entry's number, which is `size - 1` afterwards if it is new. */
+  add(bytes: Uint8Array, start: number, end: number): number {
+    let hash = seed;
+    for (let at = start; at < end; at += 1)
+      hash = Math.imul(hash ^ (hash >>> 15) ^ (bytes[at] as number), 0x9e3779b1 | 0);
+    const slots = this.#slots;
+    const mask = slots.length - 2;
+    let slot = (hash ^ (hash >>> 16)) & mask;
+    for (let found = slots[slot + 1] as number; found !== 0; found = slots[slot + 1] as number) {
+      if (slots[slot] === hash && this.#is(found - 1, bytes, start, end)) return found - 1;
+      slot = (slot + 2) & mask;
+    }
+    this.content.reserve(end - start);
+    this.content.copy(bytes, start, end);
+    slots[slot] = hash;
+    slots[slot + 1] = ++this.size;
+    this.bounds[this.size] = this.content.length;
+    if (this.size === this.bounds.length - 1) this.#grow();
+    return this.size - 1;
+  }
+
+  start(entry: number): number {
+    return this.bounds[entry] as number;
+  }
+
+  end(entry: number): number {
+    return this.bounds[entry + 1] as number;
+  }
+
+  #is(entry: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const own = this.content.bytes;
+    let from = this.start(entry);
+    if (this.end(entry) - from !== end - start) return false;
+    for (let at = start; at < end; at += 1, from += 1) if (own[from] !== bytes[at]) return false;
+    return true;
+  }
+
+  #grow(): void {
+    const old = this.#slots;
+    const slots = (this.#slots = new Int32Array(4 * old.length));
+    const mask = slots.length - 2;
+    for (let at = 0; at < old.length; at += 2) {
+      if (old[at + 1] === 0) continue;
+      const hash = old[at] as number;
+      let slot = (hash ^ (hash >>> 16)) & mask;
+      while (slots[slot + 1] !== 0) slot = (slot + 2) & mask;
+      slots[slot] = hash;
+      slots[slot + 1] = old[at + 1] as number;
+    }
+    const bounds = new Uint32Array(4 * this.size + 1);
+    bounds.set(this.bounds);
+    this.bounds = bounds;
+  }
+}

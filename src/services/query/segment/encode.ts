@@ -1,0 +1,74 @@
+/** Makes a segment file of batches. */
+import { weightOf, type Segment } from '../common/segments.js';
+import { stripeCount, type Filter } from '../filter/bloom.js';
+import { looksRandom } from '../filter/looks-random.js';
+import type { WholeBatch } from './batch-facts.js';
+import { writeListed } from './batch-list.js';
+import { spanOf } from './directory.js';
+import { FileWriter } from './file-writer.js';
+import { writeGroup } from './group-writer.js';
+import { groupRows } from './grouping.js';
+import { PartWriter, type Part } from './part.js';
+import { Rows } from './rows.js';
+
+export type SegmentFacts = Omit<Segment, 'path'>;
+
+export interface EncodeOptions {
+  readonly topic: string;
+  readonly blockBytes: number;
+  /** From this weight on, a segment whose values mostly look random is written without them. */
+  readonly textlessWeightMin: number;
+  /** The file has its own name in it, so that it is not taken for another. */
+  readonly nameOf: (facts: SegmentFacts) => string;
+}
+
+/**
+ * @param batches consecutive, one at least
+ * @throws LogboomError DATA_CORRUPT
+ */
+export function encodeSegment(
+  batches: readonly WholeBatch[],
+  { topic, blockBytes, textlessWeightMin, nameOf }: EncodeOptions,
+): { readonly facts: SegmentFacts; readonly name: string; readonly bytes: Buffer } {
+  const sum = (of: (batch: WholeBatch) => number): number => batches.reduce((total, batch) => total + of(batch), 0);
+  const weight = sum(({ facts }) => weightOf(facts));
+  const hasText =
+    weight < textlessWeightMin || sum(({ content }) => (looksRandom(content) ? content.length : 0)) < weight / 2;
+  const file = new FileWriter();
+  const rows = new Rows(sum(({ facts }) => facts.recordCount));
+  const list = new PartWriter(1024);
+  batches.forEach((batch, at) => {
+    const { facts, content } = batch;
+    const frame = rows.add(batch);
+    const listed = frame ? { facts, frame } : { facts, copy: file.storeBytes(hasText ? content : Buffer.alloc(0)) };
+    writeListed(list, listed, batches[at - 1]?.facts);
+  });
+
+  const fromSeq = batches[0]?.facts.firstSeq ?? 0;
+  const { order, groups: places } = groupRows(rows, blockBytes);
+  const draft = { file, rows, order, topic, fromSeq, hasText, filters: [], text: new PartWriter(2 ** 16) };
+  const groups = places.map((blocks) => writeGroup(draft, blocks));
+  const spans = groups.flatMap(({ blocks }) => blocks.map(spanOf));
+  const facts = {
+    fromSeq,
+    toSeq: fromSeq + rows.count,
+    minNanos: spans.map(({ minNanos }) => minNanos).reduce((a, b) => (a < b ? a : b)),
+    maxNanos: spans.map(({ maxNanos }) => maxNanos).reduce((a, b) => (a > b ? a : b)),
+    blockCount: spans.length,
+    weight,
+    hasText,
+  };
+  const name = nameOf(facts);
+  const parts = { batches: file.storeBytes(list.written), stripes: storeStripes(file, draft.filters) };
+  return { facts, name, bytes: file.finish({ ...facts, ...parts, name, groups }) };
+}
+
+/** A part has the same stripe of all blocks, so that a look-up reads little for each key. */
+function storeStripes(file: FileWriter, filters: readonly Filter[]): Part[] {
+  const stripe = new PartWriter(1024);
+  return Array.from({ length: stripeCount }, (_, index) => {
+    stripe.reset(0);
+    for (const { bits, stripeBytes } of filters) stripe.raw(bits, index * stripeBytes, (index + 1) * stripeBytes);
+    return file.storeAsIs(stripe.written);
+  });
+}

@@ -1,0 +1,134 @@
+/** Makes the columns of a group's attributes, level, and JSON and logfmt fields, with the parsers that queries use. */
+import type { RecordView } from '../common/records.js';
+import { textOfField } from '../common/searched-text.js';
+import { detectedLevelLabel, detectLevel } from '../pipeline/detected-level.js';
+import { jsonParser, notAnObject } from '../pipeline/json.js';
+import { logfmtPairsParser } from '../pipeline/logfmt.js';
+import type { Line } from '../pipeline/needle.js';
+import { nameOfKey, type BytesParser, type LineRoom } from '../pipeline/parser.js';
+import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
+import { ColumnBuilder } from './column-builder.js';
+import { Dictionary } from './dictionary.js';
+import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
+
+/** Of each kind in a group. They bound the memory and the time that thousands of distinct keys take. */
+const columnsMax = 256;
+const keysMax = 4 * columnsMax;
+const nameLengthMax = 256;
+
+const json = jsonParser({ text: '' });
+const logfmt = logfmtPairsParser(false);
+const notAnObjectError = Buffer.from(notAnObject.error);
+const field: LineRoom = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+type Store = Parameters<ColumnBuilder['finish']>[0];
+
+export class FieldColumns {
+  readonly #attributes: Columns;
+  readonly #json: Columns;
+  readonly #logfmt: Columns;
+  readonly #level: ColumnBuilder;
+  readonly #jsonError: ColumnBuilder;
+  readonly #logfmtError: ColumnBuilder;
+
+  constructor(rowCount: number) {
+    this.#attributes = new Columns(rowCount);
+    this.#json = new Columns(rowCount);
+    this.#logfmt = new Columns(rowCount);
+    this.#level = this.#attributes.reserve(detectedLevelLabel);
+    this.#jsonError = this.#json.reserve(errorLabel);
+    this.#logfmtError = this.#logfmt.reserve(errorLabel);
+  }
+
+  add(row: number, record: RecordView): void {
+    const attributes = record.attributes();
+    if (attributes.size > 0) for (const [name, value] of attributes) this.#attributes.setText(row, name, value);
+    const level = textOfField(detectLevel(record));
+    this.#level.set(row, level.bytes, level.start, level.end);
+
+    const failure = json.read(record);
+    if (failure === undefined) this.#json.setParsed(row, json);
+    else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
+    else this.#jsonError.setUnknown(row);
+
+    if (!beginsWithPair(record)) return this.#logfmtError.setUnknown(row);
+    logfmt.read(record);
+    this.#logfmt.setParsed(row, logfmt);
+  }
+
+  finish(store: Store): FieldList {
+    return {
+      attributes: this.#attributes.finish(store),
+      json: this.#json.finish(store),
+      logfmt: this.#logfmt.finish(store),
+    };
+  }
+}
+
+/** Any line can be read as logfmt. To read those that nobody would ask of would double the time of a build. */
+function beginsWithPair({ bytes, start, end }: Line): boolean {
+  for (let at = start; at < Math.min(end, start + 64); at += 1) {
+    const byte = bytes[at] as number;
+    if (byte === 0x3d) return at > start;
+    if (byte <= 0x20 || byte === 0x22) return false;
+  }
+  return false;
+}
+
+/** The columns of one kind. */
+class Columns {
+  readonly #rowCount: number;
+  readonly #byName = new Map<string, ColumnBuilder>();
+  readonly #others: ColumnBuilder;
+  /** Keys as lines have them, and the column of each. */
+  readonly #keys = new Dictionary();
+  readonly #byKey: (ColumnBuilder | undefined)[] = [];
+
+  constructor(rowCount: number) {
+    this.#rowCount = rowCount;
+    this.#others = this.reserve(otherFields);
+  }
+
+  reserve(name: string): ColumnBuilder {
+    const column = new ColumnBuilder(this.#rowCount);
+    this.#byName.set(name, column);
+    return column;
+  }
+
+  setText(row: number, name: string, value: string): void {
+    const { bytes, start, end } = textOfField(value);
+    this.#set(this.#columnOf(name), row, bytes, start, end);
+  }
+
+  setParsed(row: number, parser: BytesParser): void {
+    for (let index = 0, count = parser.count(); index < count; index += 1) {
+      parser.showKey(index, field);
+      const column = this.#columnOfKey(field);
+      parser.showValue(index, field);
+      this.#set(column, row, field.bytes, field.start, field.end);
+    }
+  }
+
+  finish(store: Store): Map<string, ListedColumn> {
+    return new Map([...this.#byName].map(([name, column]) => [name, column.finish(store)]));
+  }
+
+  #set(column: ColumnBuilder | undefined, row: number, bytes: Buffer, start: number, end: number): void {
+    if (column === this.#others) column.setUnknown(row);
+    else column?.set(row, bytes, start, end);
+  }
+
+  #columnOfKey({ bytes, start, end }: Line): ColumnBuilder | undefined {
+    if (this.#keys.size === keysMax || end - start > nameLengthMax) return this.#columnOf(nameOfKey(bytes, start, end));
+    const key = this.#keys.add(bytes, start, end);
+    if (key === this.#byKey.length) this.#byKey.push(this.#columnOf(nameOfKey(bytes, start, end)));
+    return this.#byKey[key];
+  }
+
+  /** Undefined for the names of errors, under which a query never sees a record's own field. */
+  #columnOf(name: string): ColumnBuilder | undefined {
+    if (isErrorLabel(name)) return undefined;
+    const hasRoom = this.#byName.size < columnsMax && name.length <= nameLengthMax;
+    return this.#byName.get(name) ?? (hasRoom ? this.reserve(name) : this.#others);
+  }
+}

@@ -1,0 +1,53 @@
+/** The part of a group that names its columns of fields. */
+import { noCode, unknownCode } from './values.js';
+import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
+
+/**
+ * Where fields come from. `detected_level` is among the attributes. Each parser has a column `__error__`, which is unknown for the
+ * lines that it has not read to their end; its other columns say nothing of those.
+ */
+export const fieldKinds = ['attributes', 'json', 'logfmt'] as const;
+export type FieldKind = (typeof fieldKinds)[number];
+
+/** No field has this name. Its column is that of all fields which have none of their own. */
+export const otherFields = '';
+
+/** A column that is the same in all rows needs no part. */
+export type ListedColumn = string | Part | undefined;
+
+export type FieldList = Readonly<Record<FieldKind, ReadonlyMap<string, ListedColumn>>>;
+
+const forms = { none: noCode, unknown: unknownCode, text: 2, part: 3 };
+
+export function writeFieldList(out: PartWriter, list: FieldList): void {
+  for (const kind of fieldKinds) {
+    out.number(list[kind].size);
+    for (const [name, column] of list[kind]) {
+      out.sized(Buffer.from(name));
+      if (column === undefined || column === '') out.number(column === '' ? forms.none : forms.unknown);
+      else if (typeof column === 'string') {
+        out.number(forms.text);
+        out.sized(Buffer.from(column));
+      } else {
+        out.number(forms.part);
+        out.part(column);
+      }
+    }
+  }
+}
+
+/** @throws SegmentUnreadable */
+export function readFieldList(input: PartReader): FieldList {
+  const readColumn = (): ListedColumn => {
+    const form = input.atMost(forms.part);
+    if (form === forms.part) return input.part();
+    return form === forms.text ? input.text() : form === forms.none ? '' : undefined;
+  };
+  const readColumns = (): Map<string, ListedColumn> => {
+    const columns = new Map<string, ListedColumn>();
+    for (let left = input.count(); left > 0; left -= 1) columns.set(input.text(), readColumn());
+    if (!columns.has(otherFields)) throw unreadable('a group says nothing of its other fields');
+    return columns;
+  };
+  return { attributes: readColumns(), json: readColumns(), logfmt: readColumns() };
+}

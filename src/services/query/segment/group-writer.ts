@@ -1,0 +1,211 @@
+/** Writes the blocks and the columns of one group. */
+import type { Labels } from '../common/records.js';
+import { BlockKeys } from '../filter/block-keys.js';
+import type { Filter } from '../filter/bloom.js';
+import { readLabels } from '../records/fields.js';
+import { Dictionary } from './dictionary.js';
+import type { Block, Group } from './directory.js';
+import { FieldColumns } from './field-columns.js';
+import { writeFieldList } from './field-list.js';
+import type { FileWriter } from './file-writer.js';
+import type { Places } from './grouping.js';
+import { PartWriter } from './part.js';
+import { RowView } from './row-view.js';
+import type { Rows } from './rows.js';
+import { firstCode, writeValues } from './values.js';
+
+/** What all groups of a segment share. */
+export interface SegmentDraft {
+  readonly file: FileWriter;
+  readonly rows: Rows;
+  readonly order: Uint32Array;
+  readonly topic: string;
+  readonly fromSeq: number;
+  readonly hasText: boolean;
+  /** Those of the blocks so far. */
+  readonly filters: Filter[];
+  /** A block's text is put together here. */
+  readonly text: PartWriter;
+}
+
+/** Labels and attributes are taken to compress so well, for the size of a filter. */
+const fieldCompression = 3;
+
+export function writeGroup(draft: SegmentDraft, blocks: readonly Places[]): Group {
+  return new GroupWriter(draft, draft.order.subarray(blocks[0]?.from, blocks.at(-1)?.to)).write(blocks);
+}
+
+class GroupWriter {
+  readonly #draft: SegmentDraft;
+  /** The index of each row's record. */
+  readonly #records: Uint32Array;
+  readonly #runs = new PartWriter(1024);
+  readonly #fields: FieldColumns;
+  readonly #view = new RowView();
+  #lastMinMs = 0;
+
+  constructor(draft: SegmentDraft, records: Uint32Array) {
+    this.#draft = draft;
+    this.#records = records;
+    this.#fields = new FieldColumns(records.length);
+  }
+
+  write(places: readonly Places[]): Group {
+    const { file, rows } = this.#draft;
+    const records = this.#records;
+    const first = places[0]?.from ?? 0;
+    const blocks = places.map(({ from, to }) => this.#writeBlock(from - first, to - first));
+    const fields = this.#fields.finish(file.store);
+    const parts = {
+      runs: file.storeBytes(this.#runs.written),
+      seqs: file.store((out) => writeDifferences(out, records, (record) => record)),
+      times: file.store((out) => writeDifferences(out, records, (record) => rows.times[record] as number)),
+      nanos: file.store((out) => writePlanes(out, records, rows.nanos)),
+      lengths: file.store((out) => records.forEach((record) => out.number(rows.lengths[record] as number))),
+      shapes: file.store((out) => writeShapes(out, records, rows)),
+      fields: file.store((out) => writeFieldList(out, fields)),
+    };
+    return { blocks, parts };
+  }
+
+  #writeBlock(from: number, to: number): Block {
+    const { file, rows, fromSeq, hasText, filters } = this.#draft;
+    const records = this.#records.subarray(from, to);
+    const text = this.#joinValues(records);
+    const keys = new BlockKeys(text);
+    this.#view.bytes = text;
+    this.#view.end = 0;
+    this.#view.forgetAttributes();
+    let [runCount, fieldBytes] = [0, 0];
+    for (let row = from, end = from; row < to; row = end, runCount += 1) {
+      const source = rows.sources[this.#records[row] as number];
+      while (end < to && rows.sources[this.#records[end] as number] === source) end += 1;
+      fieldBytes += this.#writeRun(row, end, keys);
+    }
+    const part = hasText ? file.storeBytes(text) : { offset: 0, length: 0, size: text.length, crc: 0 };
+    const filter = keys.filter((hasText ? part.length : text.length) + fieldBytes / fieldCompression);
+    filters.push(filter);
+    const { earliest, latest, lowest, highest } = extremesOf(records, rows);
+    return {
+      rowCount: to - from,
+      runCount,
+      fromSeq: fromSeq + lowest,
+      toSeq: fromSeq + highest + 1,
+      minMs: rows.times[earliest] as number,
+      minNanos: rows.nanos[earliest] as number,
+      maxMs: rows.times[latest] as number,
+      maxNanos: rows.nanos[latest] as number,
+      hasFoldingLetters: keys.hasFoldingLetters,
+      stripeBytes: filter.stripeBytes,
+      probes: filter.probes,
+      text: part,
+    };
+  }
+
+  #joinValues(records: Uint32Array): Buffer {
+    const { text, rows } = this.#draft;
+    const { contents, batches, starts, lengths } = rows;
+    text.reset(0);
+    for (let row = 0; row < records.length; row += 1) {
+      const record = records[row] as number;
+      const start = starts[record] as number;
+      text.raw(contents[batches[record] as number] as Buffer, start, start + (lengths[record] as number));
+    }
+    return text.written;
+  }
+
+  /** A run is the rows of one source in a block. Answers the bytes of its labels, and of its attributes where they change. */
+  #writeRun(from: number, to: number, keys: BlockKeys): number {
+    const { rows, topic } = this.#draft;
+    const { labelSets, shapeList } = rows;
+    const view = this.#view;
+    const source = rows.sources[this.#records[from] as number] as number;
+    const [labelsStart, labelsEnd] = [labelSets.start(source), labelSets.end(source)];
+    view.labels = readLabels(topic, labelSets.content.bytes, labelsStart, labelsEnd);
+    keys.addFields(view.labels);
+    const textStart = view.end;
+    let fieldBytes = labelsEnd - labelsStart;
+    let [minMs, maxMs, shape] = [Infinity, -Infinity, -1];
+    let attributes: Labels | undefined;
+    for (let row = from; row < to; row += 1) {
+      const record = this.#records[row] as number;
+      const ms = rows.times[record] as number;
+      if (ms < minMs) minMs = ms;
+      if (ms > maxMs) maxMs = ms;
+      view.start = view.end;
+      view.end += rows.lengths[record] as number;
+      if (rows.shapes[record] !== shape) {
+        shape = rows.shapes[record] as number;
+        view.setShape(shapeList.content.bytes, shapeList.start(shape), shapeList.end(shape));
+      }
+      keys.addValue(view.start, view.end);
+      if (view.attributes() !== attributes) {
+        keys.addFields((attributes = view.attributes()));
+        fieldBytes += view.shapeEnd - view.shapeStart;
+      }
+      this.#fields.add(row, view);
+    }
+    const runs = this.#runs;
+    runs.sized(labelSets.content.bytes, labelsStart, labelsEnd);
+    runs.number(to - from);
+    runs.number(view.end - textStart);
+    runs.signed(minMs - this.#lastMinMs);
+    runs.number(maxMs - minMs);
+    this.#lastMinMs = minMs;
+    return fieldBytes;
+  }
+}
+
+/** The records with the first and the last time, and with the lowest and the highest seq. */
+function extremesOf(
+  records: Uint32Array,
+  { times, nanos }: Rows,
+): Record<'earliest' | 'latest' | 'lowest' | 'highest', number> {
+  const isBefore = (a: number, b: number): boolean =>
+    times[a] === times[b] ? (nanos[a] as number) < (nanos[b] as number) : (times[a] as number) < (times[b] as number);
+  let earliest = records[0] as number;
+  let [latest, lowest, highest] = [earliest, earliest, earliest];
+  for (let row = 1; row < records.length; row += 1) {
+    const record = records[row] as number;
+    if (isBefore(record, earliest)) earliest = record;
+    if (isBefore(latest, record)) latest = record;
+    if (record < lowest) lowest = record;
+    if (record > highest) highest = record;
+  }
+  return { earliest, latest, lowest, highest };
+}
+
+function writeDifferences(out: PartWriter, records: Uint32Array, valueOf: (record: number) => number): void {
+  for (let row = 0, last = 0; row < records.length; row += 1) {
+    const value = valueOf(records[row] as number);
+    out.signed(value - last);
+    last = value;
+  }
+}
+
+/** The lowest bytes of all rows, then the middle ones, then the highest, which have little in them. */
+function writePlanes(out: PartWriter, records: Uint32Array, values: Uint32Array): void {
+  const count = records.length;
+  out.reserve(3 * count);
+  const { bytes, length: start } = out;
+  for (let row = 0; row < count; row += 1) {
+    const value = values[records[row] as number] as number;
+    bytes[start + row] = value;
+    bytes[start + count + row] = value >> 8;
+    bytes[start + 2 * count + row] = value >> 16;
+  }
+  out.length += 3 * count;
+}
+
+function writeShapes(out: PartWriter, records: Uint32Array, { shapes, shapeList }: Rows): void {
+  const own = new Dictionary();
+  const codes = new Uint16Array(records.length);
+  for (let row = 0, shape = -1, code = 0; row < records.length; row += 1) {
+    if (shapes[records[row] as number] !== shape) {
+      shape = shapes[records[row] as number] as number;
+      code = firstCode + own.add(shapeList.content.bytes, shapeList.start(shape), shapeList.end(shape));
+    }
+    codes[row] = code;
+  }
+  writeValues(out, own, codes);
+}

@@ -1,0 +1,95 @@
+/** Puts the records of a segment in order by source, like sources side by side, and cuts them into blocks and groups. */
+import type { Labels } from '../common/records.js';
+import { readLabels } from '../records/fields.js';
+import { groupRowsMax } from './directory.js';
+import type { Rows } from './rows.js';
+
+/** Places in the order, from `from` up to `to`. */
+export interface Places {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Grouping {
+  /** The index of the record at each place. Those of one source keep their order. */
+  readonly order: Uint32Array;
+  /** The blocks of each group. */
+  readonly groups: readonly (readonly Places[])[];
+}
+
+/** More sources stay in the order in which they came: their labels would take too much memory, and each has few records. */
+const sortedSourcesMax = 2 ** 14;
+/** A query for one source reads little else if blocks end between sources, which they do from this share of their size on. */
+const endsBetweenSources = 1 / 4;
+const groupBlocksMax = 16;
+
+export function groupRows(rows: Rows, blockBytes: number): Grouping {
+  const order = orderOf(rows, rankSources(rows));
+  const groups: Places[][] = [];
+  for (const block of cutBlocks(rows, order, blockBytes)) {
+    const group = groups.at(-1) ?? [];
+    const fits = group[0] !== undefined && group.length < groupBlocksMax && block.to - group[0].from <= groupRowsMax;
+    if (fits) group.push(block);
+    else groups.push([block]);
+  }
+  return { order, groups };
+}
+
+/** The sources in their order. Labels with few values decide first, so a namespace comes together, and in it an application. */
+function rankSources({ labelSets }: Rows): number[] {
+  const sources = Array.from({ length: labelSets.size }, (_, source) => source);
+  if (sources.length > sortedSourcesMax) return sources;
+  const { bytes } = labelSets.content;
+  const all = sources.map((source) => readLabels('', bytes, labelSets.start(source), labelSets.end(source)));
+  const ranks = rankNames(all);
+  const keys = all.map((labels) =>
+    [...labels]
+      .sort(([a], [b]) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0))
+      .flat()
+      .join('\0'),
+  );
+  return sources.sort((a, b) => compare(keys[a] as string, keys[b] as string) || a - b);
+}
+
+function rankNames(all: readonly Labels[]): Map<string, number> {
+  const valuesOf = new Map<string, Set<string>>();
+  for (const labels of all)
+    for (const [name, value] of labels) valuesOf.set(name, (valuesOf.get(name) ?? new Set<string>()).add(value));
+  const sorted = [...valuesOf].sort(([a, ofA], [b, ofB]) => ofA.size - ofB.size || compare(a, b));
+  return new Map(sorted.map(([name], rank) => [name, rank]));
+}
+
+const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+
+function orderOf({ count, sources }: Rows, ranked: readonly number[]): Uint32Array {
+  const places = new Uint32Array(ranked.length);
+  for (let row = 0; row < count; row += 1) (places[sources[row] as number] as number)++;
+  let place = 0;
+  for (const source of ranked) {
+    const records = places[source] as number;
+    places[source] = place;
+    place += records;
+  }
+  const order = new Uint32Array(count);
+  for (let row = 0; row < count; row += 1) order[(places[sources[row] as number] as number)++] = row;
+  return order;
+}
+
+function cutBlocks(rows: Rows, order: Uint32Array, blockBytes: number): Places[] {
+  const { sources, shapes, lengths, labelSets, shapeList } = rows;
+  const blocks: Places[] = [];
+  let [from, bytes, source] = [0, 0, -1];
+  for (let place = 0; place < order.length; place += 1) {
+    const row = order[place] as number;
+    const isNewSource = sources[row] !== source;
+    if (bytes >= (isNewSource ? endsBetweenSources : 1) * blockBytes || place - from === groupRowsMax) {
+      blocks.push({ from, to: place });
+      [from, bytes] = [place, 0];
+    }
+    source = sources[row] as number;
+    if (isNewSource) bytes += labelSets.end(source) - labelSets.start(source);
+    const shape = shapes[row] as number;
+    bytes += (lengths[row] as number) + shapeList.end(shape) - shapeList.start(shape);
+  }
+  return [...blocks, { from, to: order.length }];
+}

@@ -1,0 +1,115 @@
+/** A part of a segment file is numbers and bytes, which are compressed and checked together. */
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
+
+/** The file is gone, is another's, or is not as it was written. */
+export class SegmentUnreadable extends Error {}
+
+export const unreadable = (problem: string): SegmentUnreadable => new SegmentUnreadable(problem);
+
+/** Where a part lies in its file. */
+export interface Part {
+  readonly offset: number;
+  readonly length: number;
+  /** After decompression. A part of this `length` is not compressed. */
+  readonly size: number;
+  readonly crc: number;
+}
+
+const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
+
+export class PartWriter extends ByteBuffer {
+  /** A safe integer from 0. */
+  number(value: number): void {
+    this.reserve(varintBytesMax);
+    if (value < 0x80) this.bytes[this.length++] = value;
+    else this.length = writeVarint(this.bytes, this.length, value);
+  }
+
+  signed(value: number): void {
+    this.number(zigzag(value));
+  }
+
+  raw(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.reserve(end - start);
+    this.copy(bytes, start, end);
+  }
+
+  sized(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.number(end - start);
+    this.raw(bytes, start, end);
+  }
+
+  part({ offset, length, size, crc }: Part): void {
+    this.number(offset);
+    this.number(length);
+    this.number(size);
+    this.number(crc);
+  }
+}
+
+/** All methods throw SegmentUnreadable. */
+export class PartReader {
+  readonly bytes: Buffer;
+  position = 0;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+
+  get left(): number {
+    return this.bytes.length - this.position;
+  }
+
+  number(): number {
+    const first = this.bytes[this.position];
+    if (first === undefined || first >= 0x80) return this.#longNumber();
+    this.position += 1;
+    return first;
+  }
+
+  signed(): number {
+    const value = this.number();
+    if (value <= 0x3fff_ffff) return (value >> 1) ^ -(value & 1);
+    return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
+  }
+
+  atMost(max: number): number {
+    const value = this.number();
+    if (value > max) throw unreadable(`it has ${value} where ${max} is the most`);
+    return value;
+  }
+
+  /** Of things that each take a byte at least. */
+  count(): number {
+    return this.atMost(this.left);
+  }
+
+  /** Passes so many bytes, and answers where they begin. */
+  skip(length: number): number {
+    if (length > this.left) throw unreadable('a part is cut short');
+    return (this.position += length) - length;
+  }
+
+  raw(length: number): Buffer {
+    return this.bytes.subarray(this.skip(length), this.position);
+  }
+
+  sized(): Buffer {
+    return this.raw(this.number());
+  }
+
+  text(): string {
+    return this.bytes.toString('utf8', this.skip(this.number()), this.position);
+  }
+
+  part(): Part {
+    return { offset: this.number(), length: this.number(), size: this.number(), crc: this.number() };
+  }
+
+  #longNumber(): number {
+    const value = readVarint(this.bytes, this.position, unreadable);
+    this.position += varintBytes(value);
+    return value;
+  }
+}

@@ -1,0 +1,61 @@
+/** The records of a segment that is to be written, taken apart. A record's index is its seq less the segment's first. */
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import { RecordSetSplitter, type Frame } from '../../../lib/records/parts.js';
+import type { WholeBatch } from './batch-facts.js';
+import { Dictionary } from './dictionary.js';
+
+export class Rows {
+  count = 0;
+  /** The value of a record is `contents[batch][start, start + length)`. */
+  readonly contents: Buffer[] = [];
+  readonly batches: Uint32Array;
+  readonly starts: Uint32Array;
+  readonly lengths: Uint32Array;
+  /** The event time, as in `nanosOf`. */
+  readonly times: Float64Array;
+  readonly nanos: Uint32Array;
+  /** The number of each record's entry in `labelSets`, and in `shapeList`. */
+  readonly sources: Uint32Array;
+  readonly shapes: Uint32Array;
+  readonly labelSets = new Dictionary();
+  readonly shapeList = new Dictionary();
+  readonly #splitter = new RecordSetSplitter();
+
+  constructor(capacity: number) {
+    this.batches = new Uint32Array(capacity);
+    this.starts = new Uint32Array(capacity);
+    this.lengths = new Uint32Array(capacity);
+    this.times = new Float64Array(capacity);
+    this.nanos = new Uint32Array(capacity);
+    this.sources = new Uint32Array(capacity);
+    this.shapes = new Uint32Array(capacity);
+  }
+
+  /**
+   * Answers what `RecordSetSplitter.frame` does.
+   *
+   * @throws LogboomError DATA_CORRUPT
+   */
+  add({ facts, content }: WholeBatch): Frame | undefined {
+    const splitter = this.#splitter;
+    const { reader, shape } = splitter;
+    const batch = this.contents.push(content) - 1;
+    const sourceOfSet: number[] = [];
+    for (splitter.open(content, facts.codec === Codec.zstdLabels, facts.recordCount); splitter.next();) {
+      const row = this.count++;
+      const ms = reader.timestampMs(facts.appendTimeMs);
+      this.times[row] = ms;
+      this.nanos[row] = reader.nanosAfter(ms);
+      this.batches[row] = batch;
+      this.starts[row] = reader.valueStart;
+      this.lengths[row] = reader.valueEnd - reader.valueStart;
+      this.sources[row] = sourceOfSet[reader.labelSet] ??= this.labelSets.add(
+        content,
+        reader.labelsStart(),
+        reader.labelsEnd(),
+      );
+      this.shapes[row] = this.shapeList.add(shape.bytes, 0, shape.length);
+    }
+    return splitter.frame();
+  }
+}

@@ -1,0 +1,96 @@
+/** A column of texts: a dictionary, and a code for each row. */
+import type { Dictionary } from './dictionary.js';
+import { unreadable, type PartReader, type PartWriter } from './part.js';
+
+/** The row has no such field. */
+export const noCode = 0;
+/** The column does not say: the value has to be taken from the record. */
+export const unknownCode = 1;
+/** That of the dictionary's first entry. */
+export const firstCode = 2;
+
+export interface Values {
+  /** By row of the group. */
+  readonly codes: Uint32Array;
+  /** One above the highest code. */
+  readonly size: number;
+  /** '' for `noCode`. */
+  text(code: number): string;
+  /** What the text says if it is a decimal number of up to 15 digits; otherwise NaN. It makes no string. */
+  plainNumber(code: number): number;
+}
+
+/** A field of a group's rows: a text that all have, '' for none, or their values. It is undefined where none is known. */
+export type Column = string | Values | undefined;
+
+/** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
+const nextCode = firstCode;
+
+/** @param codes which are given out in the order of the rows */
+export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint16Array): void {
+  out.number(dictionary.size);
+  for (let entry = 0; entry < dictionary.size; entry += 1) out.number(dictionary.end(entry) - dictionary.start(entry));
+  out.raw(dictionary.content.written);
+  for (let row = 0, next = firstCode; row < codes.length; row += 1) {
+    const code = codes[row] as number;
+    if (code !== next) out.number(code < firstCode ? code : code + 1);
+    else {
+      out.number(nextCode);
+      next += 1;
+    }
+  }
+}
+
+const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
+
+export class StoredValues implements Values {
+  readonly codes: Uint32Array;
+  readonly size: number;
+  /** The text of a code is `bytes[bounds[code], bounds[code + 1])`. */
+  readonly bytes: Buffer;
+  readonly bounds: Uint32Array;
+  #texts: (string | undefined)[] | undefined;
+
+  /** @throws SegmentUnreadable */
+  constructor(input: PartReader, codes: Uint32Array) {
+    const size = (this.size = firstCode + input.atMost(codes.length));
+    const bounds = (this.bounds = new Uint32Array(size + 1));
+    let end = 0;
+    for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += input.number();
+    this.bytes = input.raw(end);
+    this.codes = codes;
+    let next = firstCode;
+    for (let row = 0; row < codes.length; row += 1) {
+      const stored = input.number();
+      if (stored > next) throw unreadable('a column has a code before its entry');
+      codes[row] = stored === nextCode ? next++ : stored < firstCode ? stored : stored - 1;
+    }
+    if (next !== size) throw unreadable('a column does not fit its dictionary');
+  }
+
+  text(code: number): string {
+    const texts = (this.#texts ??= new Array<string | undefined>(this.size).fill(undefined));
+    return (texts[code] ??= this.bytes.toString('utf8', this.bounds[code], this.bounds[code + 1]));
+  }
+
+  plainNumber(code: number): number {
+    const { bytes } = this;
+    const end = this.bounds[code + 1] as number;
+    let at = this.bounds[code] as number;
+    const isNegative = bytes[at] === 0x2d;
+    let [digits, point, whole] = [0, -1, 0];
+    for (at += Number(isNegative); at < end; at += 1) {
+      const digit = (bytes[at] as number) - 0x30;
+      if (digit === -2 && point < 0) point = digits;
+      else if (digit < 0 || digit > 9) return NaN;
+      else {
+        whole = 10 * whole + digit;
+        digits += 1;
+      }
+    }
+    if (digits === 0 || digits >= powersOfTen.length) return NaN;
+    // Both are exact, so the quotient is the double nearest to the decimal.
+    const value = point < 0 ? whole : whole / (powersOfTen[digits - point] as number);
+    return isNegative ? -value : value;
+  }
+}

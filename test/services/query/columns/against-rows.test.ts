@@ -1,0 +1,266 @@
+/** Columns change no answer: any query gives for a segment what it gives for the batches, on lines as ragged as they come. */
+import fc from 'fast-check';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { isLogboomError } from '../../../../src/lib/base/errors.js';
+import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { allTime, type Batch } from '../../../../src/services/query/common/records.js';
+import type { Segment } from '../../../../src/services/query/common/segments.js';
+import type { ShardSearch, Work } from '../../../../src/services/query/common/shard-search.js';
+import { scanBatches } from '../../../../src/services/query/scan/batch-scan.js';
+import { packBatches, type PackedHits } from '../../../../src/services/query/scan/packing.js';
+import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import { SeededRandom, testSeed } from '../../../integration/support/random.js';
+import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { limits, seriesOf } from '../metrics/support.js';
+import { times } from '../naive/random-records.js';
+import { batchOf, writeBatches, type Line } from '../segment/support.js';
+
+let folder = '';
+beforeEach(async () => void (folder = await temporaryDirectory()));
+
+const names = [
+  'a',
+  'b',
+  'a_b',
+  'n',
+  'level',
+  'app',
+  'service_name',
+  'detected_level',
+  'a_extracted',
+  '__error__',
+  'severity_text',
+];
+const keys = [
+  'a',
+  'a',
+  'b',
+  'n',
+  'n',
+  'a.b',
+  'a_b',
+  'level',
+  'app',
+  'service_name',
+  'detected_level',
+  'a_extracted',
+  '__error__',
+  'scope_b',
+  'scope_name',
+];
+const texts = [
+  '',
+  'x',
+  'x',
+  'y',
+  'error',
+  '1',
+  '2',
+  '2.50',
+  '-0',
+  '1e1',
+  '.5',
+  '7.',
+  '0.1234567890123456789',
+  'NaN',
+  '3ms',
+  '2KB',
+  '10.0.0.1',
+  'é"\\',
+  'z'.repeat(300),
+];
+const jsonValues = [
+  ...texts.map((text) => JSON.stringify(text)),
+  '1',
+  '2',
+  '2.5',
+  '-3',
+  'true',
+  'null',
+  '[1]',
+  '{}',
+  '{"b":2}',
+];
+const secondMs = 1000;
+
+function raggedLines(random: SeededRandom): Line[] {
+  const some = <Item>(all: readonly Item[]): Item[] => times(random.between(1, 6), () => random.pick(all));
+  // Each stream has habits, so that some columns are clean, constant or absent.
+  const [own, values, ofFields, fieldKeys] = [some(keys), some(jsonValues), some(texts), some(keys)];
+  const pairs = (max: number): Record<string, string> =>
+    Object.fromEntries(times(random.below(max + 1), () => [random.pick(fieldKeys), random.pick(ofFields)]));
+  const sources = times(random.between(1, 4), () => pairs(2));
+  const [attributesMax, hasManyKeys] = [random.pick([0, 0, 1, 3]), random.below(6) === 0];
+  const key = (): string => random.pick(own);
+  const spare = (): string[] => (hasManyKeys ? times(random.below(40), () => `k${random.below(3000)}`) : []);
+  const json = (): string =>
+    `{${[...spare(), ...times(random.below(5), key)].map((name) => `"${name}":${random.pick(values)}`).join(',')}}`;
+  const logfmt = (): string =>
+    [...spare(), ...times(random.between(1, 4), key)].map((name) => `${name}=${random.pick(values)}`).join(' ');
+  const kinds = some([
+    json,
+    json,
+    json,
+    logfmt,
+    logfmt,
+    () => json().slice(0, -2),
+    () => `${json()} rest`,
+    () => `\ufeff${json()}`,
+    () => `ERROR ${logfmt()}`,
+    () => '',
+  ]);
+  return times(random.between(1, 120), (at) => ({
+    value: random.pick(kinds)(),
+    timeNanos:
+      BigInt(random.pick([at >> 4, at >> 4, random.below(8)]) * secondMs) * 1_000_000n +
+      BigInt(random.pick([0, 0, 1, -1, 5e8])),
+    labels: random.pick(sources),
+    attributes: pairs(attributesMax),
+  }));
+}
+
+function logQuery(random: SeededRandom): string {
+  const name = (): string => random.pick([...names, ...names.slice(0, 4), 'k7']);
+  const matcher = (): string =>
+    `${name()}${random.pick(['=', '!=', '!=', '=~', '!~'])}"${random.pick(['', '', 'x', '1', 'error', 'unknown_service'])}"`;
+  const comparison = (): string =>
+    random.pick([
+      matcher,
+      matcher,
+      () => `${name()} ${random.pick(['>', '<=', '==', '!='])} ${random.pick(['0', '2', '2.5', '1ms', '1KB'])}`,
+      () => `${name()} = ip("10.0.0.0/8")`,
+    ])();
+  const condition = (): string =>
+    random.below(3) > 0 ? comparison() : `(${condition()} ${random.pick(['and', 'or', 'or'])} ${condition()})`;
+  const stages = [
+    ...times(3, () => () => '| json'),
+    ...times(3, () => () => `| ${condition()}`),
+    () => '| logfmt',
+    () => '| logfmt',
+    () => `| logfmt a, b="${random.pick(['n', 'a.b'])}"`,
+    () => '| __error__=""',
+    () => '| drop __error__',
+    () => `| ${random.pick(['drop', 'keep'])} ${name()}, ${random.pick([name, name, matcher])()}`,
+    () =>
+      `${random.pick(['|=', '|= "" !=', '|~', '|= anywhere', '|= "" != anywhere'])} "${random.pick(['', 'x', 'a', 'error'])}"`,
+    () =>
+      random.pick([
+        '| json a',
+        '| logfmt --strict',
+        '| line_format "{{.a}}"',
+        '| label_format a=b',
+        '| pattern "<a> <_>"',
+      ]),
+  ];
+  return `{${times(random.below(2), matcher).join()}} ${times(random.below(4), () => random.pick(stages)()).join(' ')}`;
+}
+
+function metricQuery(random: SeededRandom): string {
+  const log = `${logQuery(random)} ${random.pick(['', '| drop __error__', '| __error__=""'])}`;
+  const range = `[${random.pick(['1s', '2s', '1500ms', '1m'])}]`;
+  const grouping = `${random.pick(['by', 'by', 'by', 'without'])} (${times(random.below(4), () => random.pick(names)).join()})`;
+  if (random.below(3) > 0)
+    return `sum ${grouping} (${random.pick(['count_over_time', 'bytes_over_time'])}(${log} ${range}))`;
+  const unwrap = `| unwrap ${random.pick(['a', 'n', 'n', 'duration(a)', 'bytes(n)'])} ${random.pick(['', '| __error__=""', '| __error__="" | b!="x"'])}`;
+  const operation = random.pick([
+    'avg_over_time(',
+    'min_over_time(',
+    'last_over_time(',
+    'quantile_over_time(0.7, ',
+    'stdvar_over_time(',
+  ]);
+  return `${operation}${log} ${unwrap} ${range}) ${grouping}`;
+}
+
+const steps = { firstNanos: 1_000_000_000n, stepNanos: 1_000_000_000n, count: 7 };
+const samplesOf = (query: string): ShardSearch => ({ type: 'samples', query, leaf: 0, steps });
+
+/** Answers the work on the segment, unless the query fails on both. */
+async function compare(
+  segment: Segment,
+  batches: readonly Batch[],
+  search: ShardSearch,
+  fromSeq = 0,
+): Promise<Work | undefined> {
+  const input = { search, topic: 'web', shard: 0, limits, range: { fromSeq, toSeq: segment.toSeq } };
+  let work: Work | undefined;
+  const answerOf = async (run: () => { hits: PackedHits; partial: Uint8Array }): Promise<unknown> => {
+    try {
+      const { hits, partial } = run();
+      if (search.type === 'samples') return await seriesOf(search.query, [partial], steps);
+      return Buffer.concat([hits.bytes, partial]).toString('latin1');
+    } catch (error) {
+      if (!isLogboomError(error, 'QUERY_FAILED')) throw error;
+      return error.reason;
+    }
+  };
+  const expected = await answerOf(() => scanBatches({ ...input, batches: packBatches(batches) }));
+  const actual = await answerOf(() => {
+    const output = searchSegments({ ...input, works: [{ segment }], budgetMs: Infinity });
+    if (output.type !== 'searched') throw new Error(output.type);
+    ({ work } = output);
+    return output;
+  });
+  expect(actual, search.type === 'sources' ? search.selector : search.query).toEqual(expected);
+  return work;
+}
+
+it('any query gives the same on columns as on records', async () => {
+  let counted = 0;
+  const numRuns = rounds(40, 3000);
+  const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
+    const random = new SeededRandom(seed);
+    const lines = raggedLines(random);
+    const batches = times(Math.ceil(lines.length / 10), (at) => batchOf(10 * at, lines.slice(10 * at, 10 * at + 10)));
+    const { segment } = writeBatches(folder, batches, { blockBytes: random.pick([64, 1024, 2 ** 20]) });
+    const inMode = (query: string): string => (random.below(2) === 0 ? inLokiMode(query) : query);
+    const time = random.pick([allTime, { startNanos: 1_000_000_000n, endNanos: 5_000_000_001n }]);
+    for (let round = 0; round < 8; round += 1) {
+      const fromSeq = random.pick([0, 0, random.below(lines.length)]);
+      counted += (await compare(segment, batches, samplesOf(inMode(metricQuery(random))), fromSeq))?.blocksCounted ?? 0;
+      const page = {
+        direction: random.pick(['forward', 'backward'] as const),
+        limit: random.pick([3, 999]),
+        bytesMax: 1e9,
+      };
+      await compare(segment, batches, { type: 'hits', query: inMode(logQuery(random)), time, ...page }, fromSeq);
+    }
+    const selector = inMode(logQuery(random).replace(/}.*/, '}'));
+    await compare(segment, batches, { type: 'sources', selector, time, by: [], namesOnly: false, limit: 99 });
+  });
+  await fc.assert(property, { numRuns, seed: testSeed() });
+  expect(counted).toBeGreaterThan(numRuns);
+});
+
+describe('a query reads no text', () => {
+  const lines = times(3000, (at) => ({
+    value: [
+      `{"status":${200 + 100 * (at % 4)},"req":{"route":"/r${at % 7}"},"ms":${at}.5,"id":"id-${at * 7919}"}`,
+      `took=${at % 50}ms at=${at % 3}`,
+      'ERROR plain',
+    ][at % 3]!,
+    timeNanos: BigInt(at) * 2_000_000n,
+    labels: { app: `app-${at % 3}`, pod: `pod-${at % 12}` },
+    attributes: { zone: `z${at % 5}` },
+  }));
+  const batches = [batchOf(0, lines)];
+
+  it.each([
+    ['sum by (detected_level) (count_over_time({} |= "" | drop __error__ [1s]))', true],
+    ['sum by (app, zone) (bytes_rate({zone=~"z[12]"} [1500ms]))', true],
+    ['count_over_time({} [1s])', true],
+    ['absent_over_time({pod="pod-1"} [1s])', true],
+    ['sum by (req_route) (count_over_time({} | json | status >= 400 or nobody="x" [1s]))', true],
+    ['quantile_over_time(0.9, {app="app-0"} | json | unwrap ms [1s]) by (pod)', true],
+    ['avg_over_time({app="app-1"} | logfmt | at != 2 | unwrap duration(took) [1s]) by (at)', true],
+    ['sum by (id) (count_over_time({app="app-0"} | json [1s]))', false],
+    ['sum(count_over_time({} |= "plain" [1s]))', false],
+  ])('for %s: %s', async (query, isOnColumns) => {
+    const { segment } = writeBatches(folder, batches, { blockBytes: 2 ** 15 });
+    for (const text of [query, inLokiMode(query)]) {
+      const work = await compare(segment, batches, samplesOf(text));
+      expect([work!.blocksCounted > 0, work!.blocksScanned === 0]).toEqual([isOnColumns, isOnColumns]);
+    }
+  });
+});

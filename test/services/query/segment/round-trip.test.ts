@@ -1,0 +1,141 @@
+/** A segment gives back every batch byte for byte, however its sender has encoded it. */
+import { readFileSync } from 'node:fs';
+import fc from 'fast-check';
+import { beforeEach, expect, it } from 'vitest';
+import { Codec } from '../../../../src/lib/base/ports/compressor.js';
+import { RecordSetSplitter } from '../../../../src/lib/records/parts.js';
+import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { Segment } from '../../../../src/services/query/common/segments.js';
+import type { StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
+import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
+import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
+import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { batchOfBytes } from '../records/batches.js';
+import { batchOf, contentOf, field, numberField, storedOf, writeStored } from './support.js';
+
+let folder = '';
+beforeEach(async () => void (folder = await temporaryDirectory()));
+
+function expectSame(segment: Segment, stored: readonly StoredBatch[]): void {
+  const given = withSegmentFile(segment, decodeBatches);
+  expect(given.map(({ facts }) => facts)).toEqual(stored.map(({ facts }) => facts));
+  expect(given.map(({ content }) => content.toString('hex'))).toEqual(
+    stored.map(({ facts, payload }) => contentOf({ ...facts, payload }).toString('hex')),
+  );
+}
+
+/** With one more byte than it needs: in its tag, or in the varint behind that. */
+function padded(bytes: Buffer, where: 'tag' | 'varint'): Buffer {
+  const last = where === 'tag' ? 0 : bytes.findIndex((byte, at) => at > 0 && byte < 0x80);
+  if (last >= 5) return bytes;
+  return Buffer.concat([bytes.subarray(0, last), Buffer.of(bytes[last]! | 0x80, 0), bytes.subarray(last + 1)]);
+}
+
+const attribute = fc
+  .tuple(fc.constantFrom('app', 'level', 'k.8', ''), fc.constantFrom('web', 'db', '', 'é'))
+  .map(([key, value]) => field(0x1a, Buffer.concat([field(0x0a, Buffer.from(key)), field(0x12, Buffer.from(value))])));
+const nanos = fc.oneof(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(-2_000_000n, 2_000_000n));
+const ownField = fc.oneof(
+  fc.uint8Array({ maxLength: 200 }).map((value) => field(0x0a, value)),
+  fc.constant(field(0x0a, Buffer.from('{"a":1} a=1'))),
+  nanos.map((time) => numberField(0x10, time)),
+  attribute,
+  fc.constant(field(0x4a, Buffer.from('unknown'))),
+);
+
+function contents(isOdd: boolean): fc.Arbitrary<{ content: Buffer; recordCount: number; codec: Codec }> {
+  const padding = fc.constantFrom(
+    ...(isOdd ? (['tag', 'varint'] as const) : []),
+    ...Array<undefined>(30).fill(undefined),
+  );
+  const record = fc.record({
+    fields: fc.array(fc.tuple(ownField, padding), { maxLength: 5 }),
+    number: fc.option(fc.tuple(fc.nat(), fc.nat(), padding)),
+    setsBefore: fc.array(fc.array(attribute, { maxLength: 2 }), { maxLength: 1 }),
+    padding,
+    after: fc.constantFrom(...(isOdd ? [numberField(0x48, 1n)] : []), ...Array<Buffer>(20).fill(Buffer.alloc(0))),
+  });
+  const codecs = fc.constantFrom(Codec.none, Codec.zstd, Codec.zstdLabels, Codec.zstdLabels);
+  return fc
+    .tuple(fc.array(record, { minLength: 1, maxLength: 8 }), codecs, fc.boolean())
+    .map(([records, codec, endsWithSet]) => {
+      const hasSets = codec === Codec.zstdLabels;
+      const maybePadded = (bytes: Buffer, where?: 'tag' | 'varint'): Buffer => (where ? padded(bytes, where) : bytes);
+      const parts: Buffer[] = [];
+      let sets = 0;
+      for (const { fields, number, setsBefore, padding: where, after } of records) {
+        const own = fields.map(([bytes, place]) => maybePadded(bytes, place));
+        if (hasSets) sets += setsBefore.map((labels) => parts.push(field(0x12, Buffer.concat(labels)))).length;
+        if (hasSets && number)
+          own.splice(
+            number[1] % (own.length + 1),
+            0,
+            maybePadded(numberField(0x20, BigInt(number[0] % (sets + 1))), number[2]),
+          );
+        parts.push(maybePadded(field(0x0a, Buffer.concat(own)), where), after);
+      }
+      if (hasSets && endsWithSet) parts.push(field(0x12, Buffer.alloc(0)));
+      return { content: Buffer.concat(parts), recordCount: records.length, codec };
+    });
+}
+
+const producer = fc.option(
+  fc.record(
+    { id: fc.constantFrom('', 'agent/é'), epoch: fc.maxSafeNat(), firstRecordNumber: fc.maxSafeNat() },
+    { noNullPrototype: true },
+  ),
+  { nil: undefined },
+);
+const batchLists = fc
+  .array(fc.tuple(contents(true), producer, fc.nat(2 ** 31 - 1)), { minLength: 1, maxLength: 12 })
+  .map((drawn) => {
+    let seq = 2 ** 40;
+    return drawn.map(([{ content, recordCount, codec }, own, ms]) =>
+      storedOf(batchOfBytes((seq += recordCount) - recordCount, recordCount, content, codec), {
+        producer: own,
+        appendTimeMs: 1000 * ms,
+      }),
+    );
+  });
+
+it('gives back any batches, also after a merge, which makes the same file as one build does', () => {
+  const property = fc.property(batchLists, fc.constantFrom(1, 100, 2 ** 20), fc.nat(), (stored, blockBytes, draw) => {
+    const { segment } = writeStored(`${folder}/whole`, stored, { blockBytes });
+    expectSame(segment, stored);
+    const cut = 1 + (draw % stored.length);
+    const merged = [writeStored(folder, stored.slice(0, cut), { blockBytes }).segment];
+    const again = writeStored(folder, stored.slice(cut), { blockBytes, merged }).segment;
+    expect(readFileSync(again.path).equals(readFileSync(segment.path))).toBe(true);
+  });
+  fc.assert(property, { numRuns: rounds(100, 5000) });
+});
+
+it('needs no second copy of a batch in any order of fields and label sets', () => {
+  const property = fc.property(contents(false), ({ content, recordCount, codec }) => {
+    const splitter = new RecordSetSplitter();
+    for (splitter.open(content, codec === Codec.zstdLabels, recordCount); splitter.next(););
+    expect(splitter.frame()).toBeDefined();
+  });
+  fc.assert(property, { numRuns: rounds(200, 10_000) });
+});
+
+it('holds more records, sources and shapes than a group does', () => {
+  const lines = (from: number): Batch =>
+    batchOf(
+      from,
+      Array.from({ length: 9000 }, (_, at) => ({
+        value: at % 2 === 0 ? '' : `{"n":${from + at}}`,
+        labels: { id: `${from + at}` },
+        attributes: { trace: `${at}-${from}` },
+      })),
+    );
+  const stored = [storedOf(lines(0)), storedOf(lines(9000))];
+  expectSame(writeStored(folder, stored).segment, stored);
+});
+
+it('leaves out the batches that retention has deleted', () => {
+  const stored = [0, 1, 2].map((seq) => storedOf(batchOf(seq, [{ value: `line ${seq}` }])));
+  const merged = [writeStored(folder, stored).segment];
+  expectSame(writeStored(folder, [], { merged, firstSeq: 1 }).segment, stored.slice(1));
+});

@@ -1,0 +1,123 @@
+import { crc32 } from '@node-rs/crc32';
+import { Codec } from '../../../../src/lib/base/ports/compressor.js';
+import { writeBigVarint, writeVarint } from '../../../../src/lib/base/varint.js';
+import { compressZstd, recordSetOf } from '../../../../src/lib/zstd/sync.js';
+import type { Batch, Requirements } from '../../../../src/services/query/common/records.js';
+import type { Segment } from '../../../../src/services/query/common/segments.js';
+import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
+import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
+import { packStored, type BatchFacts, type StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
+import { BlockFilters } from '../../../../src/services/query/segment/block-filters.js';
+import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
+
+export interface Line {
+  readonly value: string | Uint8Array;
+  readonly timeNanos?: bigint;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly attributes?: Readonly<Record<string, string>>;
+}
+
+export function field(tag: number, bytes: Uint8Array): Buffer {
+  const head = Buffer.alloc(9, tag);
+  return Buffer.concat([head.subarray(0, writeVarint(head, 1, bytes.length)), bytes]);
+}
+
+export function numberField(tag: number, value: bigint): Buffer {
+  const bytes = Buffer.alloc(11, tag);
+  return bytes.subarray(0, writeBigVarint(bytes, 1, value));
+}
+
+const attributesOf = (pairs: Line['labels'] = {}): Buffer[] =>
+  Object.entries(pairs).map(([key, value]) =>
+    field(0x1a, Buffer.concat([field(0x0a, Buffer.from(key)), field(0x12, Buffer.from(value))])),
+  );
+
+/** With label sets, compressed. */
+export function batchOf(firstSeq: number, lines: readonly Line[]): Batch {
+  const numbers = new Map<string, number>();
+  const parts: Buffer[] = [];
+  for (const { value, timeNanos, labels, attributes } of lines) {
+    const fields = [field(0x0a, Buffer.from(value)), ...attributesOf(attributes)];
+    if (timeNanos !== undefined) fields.push(numberField(0x10, timeNanos));
+    if (labels !== undefined) {
+      const key = JSON.stringify(labels);
+      if (!numbers.has(key)) {
+        numbers.set(key, numbers.size + 1);
+        parts.push(field(0x12, Buffer.concat(attributesOf(labels))));
+      }
+      fields.push(numberField(0x20, BigInt(numbers.get(key) ?? 0)));
+    }
+    parts.push(field(0x0a, Buffer.concat(fields)));
+  }
+  const content = Buffer.concat(parts);
+  const stored = { codec: Codec.zstdLabels, uncompressedBytes: content.length, payload: compressZstd(content) };
+  return { firstSeq, recordCount: lines.length, appendTimeMs: 1_800_000_000_000, ...stored };
+}
+
+export const contentOf = (batch: Batch): Buffer => recordSetOf(batch, batch.payload, (bytes) => Buffer.alloc(bytes));
+
+export function storedOf(batch: Batch, given: Partial<BatchFacts> = {}): StoredBatch {
+  const { payload, ...head } = batch;
+  const contentCrc = given.contentCrc ?? crc32(contentOf(batch));
+  return { facts: { ...head, lsn: 7 + batch.firstSeq, producer: undefined, contentCrc, ...given }, payload };
+}
+
+export const orderOf = (
+  folder: string,
+  batches: readonly StoredBatch[],
+  rest: Partial<SegmentOrder> = {},
+): SegmentOrder => ({
+  ...{ folder, topic: 'web', origin: 'origin', blockBytes: 2 ** 20, firstSeq: 0, merged: [] },
+  loads: [packStored(batches)],
+  ...rest,
+});
+
+export interface Written {
+  readonly segment: Segment;
+  readonly fileBytes: number;
+}
+
+export function writeStored(folder: string, batches: readonly StoredBatch[], rest?: Partial<SegmentOrder>): Written {
+  const outcome = writeSegmentTask.run(orderOf(folder, batches, rest)) as Awaited<
+    ReturnType<typeof writeSegmentTask.run>
+  >;
+  if (outcome.type !== 'written') throw new Error(JSON.stringify(outcome, (_, each) => String(each)));
+  return outcome;
+}
+
+export const writeBatches = (folder: string, batches: readonly Batch[], rest?: Partial<SegmentOrder>): Written =>
+  writeStored(
+    folder,
+    batches.map((batch) => storedOf(batch)),
+    rest,
+  );
+
+export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<SegmentOrder>): Written =>
+  writeBatches(folder, [batchOf(0, lines)], rest);
+
+/** Of the requirements, those that some block of the segment may meet. */
+export const mayMeet = (segment: Segment, asked: readonly Requirements[]): Requirements[] =>
+  withSegmentFile(segment, (file) => {
+    const filters = new BlockFilters(file);
+    const blocks = file.directory.groups.flatMap((group) => group.blocks);
+    return asked.filter((requirements) => blocks.some((block) => filters.mayMeet(block, requirements)));
+  });
+
+export const containing = (text: string | Uint8Array, ignoresCase = false): Requirements => ({
+  literals: [[{ bytes: Buffer.from(text), ignoresCase }]],
+  fields: [],
+});
+
+export const having = (name: string, value: string): Requirements => ({ literals: [], fields: [{ name, value }] });
+
+/** The same hexadecimal digits for the same seed. */
+export function randomHex(seed: number): (digits: number) => string {
+  let state = seed;
+  return (digits) =>
+    Array.from({ length: digits }, () => {
+      state ^= state << 13;
+      state ^= state >>> 17;
+      state ^= state << 5;
+      return (state >>> 28).toString(16);
+    }).join('');
+}
