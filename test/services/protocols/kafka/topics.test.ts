@@ -136,6 +136,19 @@ test('a topic is created, described, grown and deleted', async () => {
   expect(await topicsOf(client, null)).toEqual({});
 });
 
+test('each topic has an id of its own, by which it is described and deleted', async () => {
+  const client = await (await startKafkaNode()).connect();
+  const topics = ['a', 'b'].map((name) => ({ name, numPartitions: 1, replicationFactor: 1 }));
+  const created = (await client.call(createTopics, { topics })).topics.map(({ name, topicId }) => ({ name, topicId }));
+  expect(new Set([...created.map(({ topicId }) => topicId), '00'.repeat(16)]).size).toBe(3);
+  const byId = created.map(({ topicId }) => ({ name: null, topicId }));
+  for (const asked of [null, topics, byId])
+    expect((await client.call(metadata, { topics: asked })).topics).toMatchObject(created);
+  const { responses } = await client.call(deleteTopics, { topics: byId.slice(1) });
+  expect(responses).toMatchObject([{ ...created[1], errorCode: 0 }]);
+  expect(await topicsOf(client, null)).toEqual({ a: 1 });
+});
+
 test('CreateTopics refuses what it cannot do, and says why', async () => {
   const client = await (await startKafkaNode()).connect();
   const cases = [

@@ -1,4 +1,4 @@
-/** The messages about the cluster and its topics. Topics have no ids: answers give the id of all zeros. */
+/** The messages about the cluster and its topics. */
 import { array, bool, defineApi, int16, int32, int64, int8, string, uuid } from '../wire/schema.js';
 
 /** Authorized operations are not reported. */

@@ -8,7 +8,7 @@ import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { currentEpoch, leaderEpochsOf, noEpoch } from './leader-epochs.js';
 import { describeCluster, metadata } from './messages.js';
-import { byName, eachTopic, findTopic, listTopics, requireKafkaName, shardCountOf } from './topics.js';
+import { byName, eachTopic, findTopic, listTopics, requireKafkaName, shardCountOf, topicIdOf } from './topics.js';
 import type { Broker, Handler, KafkaCall } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
@@ -42,7 +42,7 @@ export function metadataHandlers(parts: ClusterParts): Handler[] {
   return [
     handler(metadata, async ({ topics, allowAutoTopicCreation }, call) => {
       const asksForAll = topics === null || (call.version === 0 && topics.length === 0);
-      const { named, unknown } = byName(topics ?? []);
+      const { named, unknown } = await byName(parts, topics ?? [], call.context);
       const found: Found[] = asksForAll
         ? (await listTopics(parts, call.context)).map(({ name, shardCount }) => ({ name, shardCount }))
         : await namedTopics(parts, named, allowAutoTopicCreation, call);
@@ -152,5 +152,5 @@ export function describeTopic(
       offlineReplicas: replicaNodes.filter((id) => silent.includes(id)),
     };
   });
-  return { name, errorCode, partitions };
+  return { name, topicId: errorCode === undefined ? topicIdOf(name) : undefined, errorCode, partitions };
 }

@@ -5,7 +5,16 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { configsOf, retentionOf } from './topic-configs.js';
-import { byName, eachTopic, failureOf, findTopic, requireAdmin, requireKafkaName, shardCountOf } from './topics.js';
+import {
+  byName,
+  eachTopic,
+  failureOf,
+  findTopic,
+  requireAdmin,
+  requireKafkaName,
+  shardCountOf,
+  topicIdOf,
+} from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf } from '../wire/schema.js';
@@ -20,10 +29,10 @@ export function topicAdminHandlers(parts: ClusterParts): Handler[] {
       results: await outcomes(topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
     })),
     handler(deleteTopics, async (request, call) => {
-      const { named, unknown } = byName(request.topics);
+      const { named, unknown } = await byName(parts, request.topics, call.context);
       const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
       const deleted = await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context));
-      return { responses: [...deleted, ...unknown] };
+      return { responses: [...deleted.map((each) => ({ ...each, topicId: topicIdOf(each.name) })), ...unknown] };
     }),
   ];
 }
@@ -62,7 +71,12 @@ async function create(
     : (await parts.api.call('CreateTopic', { name, shards, config }, context)).created;
   if (!isNew) throw new Refusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
-  return { numPartitions: shards, replicationFactor: replicas, configs: configsOf(parts.configuration, config) };
+  return {
+    topicId: topicIdOf(name),
+    numPartitions: shards,
+    replicationFactor: replicas,
+    configs: configsOf(parts.configuration, config),
+  };
 }
 
 async function grow(

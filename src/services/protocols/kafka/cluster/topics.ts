@@ -1,4 +1,5 @@
 /** What the requests about topics share. A Kafka topic has the name of ours, and partition N is shard N. */
+import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
@@ -65,15 +66,28 @@ export async function listTopics({ api }: KafkaParts, context: RequestContext): 
 /** A node of release 0.1.0 sends no count. */
 export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shardCount);
 
-/** Parts the topics that a request names from those that it gives only an id of, which get their answers here. */
-export function byName(topics: readonly { readonly name: string | null; readonly topicId: string }[]): {
+/**
+ * Some clients tell the topics of a fetch apart by their ids, even where the request has names. The id comes from the name alone:
+ * leader epochs show that a topic was restored or created again, and a new id would make clients forget the epoch that they know.
+ */
+export const topicIdOf = (name: string): string => createHash('sha256').update(name).digest('hex').slice(0, 32);
+
+/** Finds the names of the topics that a request gives only an id of. Ids of no listed topic get their answers here. */
+export async function byName(
+  parts: KafkaParts,
+  topics: readonly { readonly name: string | null; readonly topicId: string }[],
+  context: RequestContext,
+): Promise<{
   readonly named: { readonly name: string }[];
   readonly unknown: { readonly topicId: string; readonly errorCode: ErrorCode }[];
-} {
+}> {
+  const listed = topics.some(({ name }) => name === null) ? await listTopics(parts, context) : [];
+  const names = new Map(listed.map(({ name }) => [topicIdOf(name), name]));
+  const found = topics.map(({ name, topicId }) => ({ name: name ?? names.get(topicId), topicId }));
   return {
-    named: topics.flatMap(({ name }) => (name === null ? [] : [{ name }])),
-    unknown: topics.flatMap(({ name, topicId }) =>
-      name === null ? [{ topicId, errorCode: ErrorCode.unknownTopicId }] : [],
+    named: found.flatMap(({ name }) => (name === undefined ? [] : [{ name }])),
+    unknown: found.flatMap(({ name, topicId }) =>
+      name === undefined ? [{ topicId, errorCode: ErrorCode.unknownTopicId }] : [],
     ),
   };
 }
