@@ -2,10 +2,11 @@
 import { expect, test } from 'vitest';
 import { createTopics, metadata } from '../../../src/services/protocols/kafka/cluster/messages.js';
 import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
+import { produce, textBatch } from '../../services/protocols/kafka/support/record-calls.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';
 
-test('brokers are the live nodes with a listener', async () => {
+test('brokers are the live nodes with a listener, and each takes a batch beyond limits.batchRecords', async () => {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3 });
   const started = cluster.hosts.map((host, index) => host.spawn({ kafka: { enabled: index < 2, port: 0 } }));
   const [first = '', second = ''] = await Promise.all(
@@ -32,6 +33,13 @@ test('brokers are the live nodes with a listener', async () => {
       return { brokers, wrong: named.filter((leader, shard) => leader !== expected[shard]), count: named.length };
     })
     .toEqual({ brokers: [`1@${first}`, `2@${second}`], wrong: [], count: 3 });
+
+  // At least one of the two forwards to the shard's leader.
+  const many = textBatch(Array.from({ length: 10_001 }, () => 'x'));
+  for (const [index, broker] of [client, await KafkaClient.connect(second)].entries()) {
+    for (const shard of partitions.keys())
+      expect(await produce(broker, 'web', many, shard)).toMatchObject({ errorCode: 0, baseOffset: index * 10_001 });
+  }
 
   await Promise.all([2, 3].map((id) => cluster.node(id).process.kill()));
   await expect.poll(view).toEqual({ brokers: [`1@${first}`], leaders: [1, 1, 1] });
