@@ -223,7 +223,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const { forwarding, readBudget } = shared;
   const { streams, listStreams } = local;
   const { clock, crc32 } = parts.environment;
-  const shards = new ShardSync(streams, forwarding);
+  const shards = new ShardSync(streams, forwarding, parts.environment.logger);
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
   const changes = new TopicChanges({ streams, shards, catalog, forwarding });
   return {

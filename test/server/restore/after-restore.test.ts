@@ -1,6 +1,7 @@
 /** Partitions go back to different moments. Each test loses a node, and looks at what the restore says and the new node does. */
 import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { runHere } from '../../cli/command-runner.js';
 import { appendLines, definitionIn, linesIn } from '../../services/export/support.js';
@@ -20,6 +21,8 @@ interface Running {
   /** Answers all that the command printed. */
   readonly run: (...args: string[]) => Promise<string>;
   readonly stop: () => Promise<void>;
+  /** The fields of the warnings that shards were taken in. */
+  readonly takenIn: unknown[];
 }
 
 interface Scene extends Running {
@@ -34,15 +37,20 @@ async function scene(): Promise<Scene> {
   const root = await temporaryDirectory();
   const shared = [`--snapshots-repository=${root}/snapshots`, `--export-allowed-locations=${root}`];
   const start = async (directory: string, flags: readonly string[]): Promise<Running> => {
+    const takenIn: unknown[] = [];
+    const warn = (message: string, fields: unknown): void =>
+      void (message.includes('taken in') && takenIn.push(fields));
+    const logger: typeof noLogger = { ...noLogger, warn, child: () => logger };
     const { node, stop } = await startTestNode({
       directory,
+      start: { logger },
       flags: [...shared, '--snapshots-automatic=false', ...flags],
     });
     const run = async (...args: string[]): Promise<string> => {
       const { text, errors } = await runHere(args, { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
       return text + errors;
     };
-    return { call: callsOf(() => node.api), run, stop };
+    return { call: callsOf(() => node.api), run, stop, takenIn };
   };
   const first = await start(`${root}/lost`, []);
   const restore: Scene['restore'] = async () => {
@@ -96,7 +104,7 @@ test('the partition of the groups is the older one: shards, held records and exp
   expect.soft(subjectsOf(notices, 'RETENTION_DELAYED')).toEqual(['held']);
   expect.soft(subjectsOf(notices, 'EXPORT_ROLLED_BACK')).toEqual(['e']);
 
-  const { call, run, stop } = await start();
+  const { call, run, stop, takenIn } = await start();
   await call('EnsureTopic', { name: 'wide' });
   for (const name of ['wide', 'grown', 'kept']) {
     const { topic } = await call('UpdateTopic', { name, shards: 2 });
@@ -105,6 +113,7 @@ test('the partition of the groups is the older one: shards, held records and exp
   // The shard is the topic's now, and goes with it.
   await call('DeleteTopic', { name: 'wide' });
   expect((await call('CreateTopic', { name: 'wide', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(0);
+  expect(takenIn).toMatchObject(['wide#1', 'grown#1', 'kept#1'].map((stream) => ({ stream, records: 3 })));
 
   // Retention has had its turn at `held` when it reaches a newer topic of the same partition.
   await call('CreateTopic', { name: 'out', config: { retentionBytes: 150 } });

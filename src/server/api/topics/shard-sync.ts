@@ -1,5 +1,6 @@
 /** Brings one further shard into line with the plan in its topic's first shard. Runs where the further shard is led. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Logger } from '../../../lib/base/ports/logger.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type {
   DeleteStreamRequest,
@@ -45,10 +46,12 @@ const noPlan: GetShardPlanResponse = {
 export class ShardSync {
   readonly #streams: StreamMethods;
   readonly #forwarding: Forwarding;
+  readonly #logger: Logger;
 
-  constructor(streams: StreamMethods, forwarding: Forwarding) {
+  constructor(streams: StreamMethods, forwarding: Forwarding, logger: Logger) {
     this.#streams = streams;
     this.#forwarding = forwarding;
+    this.#logger = logger;
   }
 
   /** Runs where the first shard is led. */
@@ -134,7 +137,16 @@ export class ShardSync {
         timeZone: config.timeZone ?? (shard.config.timeZone && ''),
         sharding,
       });
+      if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard);
     }
     return true;
+  }
+
+  /** The restore has reported the shard, but a sender or a Kafka client may create its topic long after that. */
+  #reportTakenIn({ name, firstSeq, nextSeq }: StreamView): void {
+    const message =
+      'a topic has taken in a restored shard with the records of another topic of its name, which was lost or deleted; ' +
+      'to be rid of them, delete the topic and create it again';
+    this.#logger.warn(message, { topic: topicOfStream(name), stream: name, firstSeq, records: nextSeq - firstSeq });
   }
 }
