@@ -1,12 +1,15 @@
 /** Tells the statements that concern the session from queries, which go to the SQL engine. */
-import { isKey, nameOf, textOf } from '../../sql/catalog/tokens.js';
-import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
+import { textOf } from '../../sql/catalog/tokens.js';
+import { parseCopy, type Copy } from './copy.js';
+import { Parser } from './parser.js';
+import { notSupported } from './wire/sql-state.js';
 import type { Token } from '../../sql/catalog/tokens.js';
 
 /** An undefined name stands for ALL. */
 export type Command =
   | { readonly type: 'empty' | 'discard' | 'unlisten' }
   | { readonly type: 'query'; readonly sql: string }
+  | Copy
   /** An undefined value stands for DEFAULT. */
   | { readonly type: 'set'; readonly name: string; readonly value: string | undefined; readonly isLocal: boolean }
   | { readonly type: 'show' | 'reset' | 'deallocate' | 'close'; readonly name: string | undefined }
@@ -15,59 +18,6 @@ export type Command =
   | { readonly type: 'savepoint' | 'release' | 'rollback to'; readonly name: string }
   | { readonly type: 'declare'; readonly name: string; readonly sql: string; readonly isBinary: boolean }
   | { readonly type: 'fetch' | 'move'; readonly name: string; readonly rows: number };
-
-/** PostgreSQL's own limit is 63. */
-const nameLengthMax = 255;
-
-export function checkedName(name: string): string {
-  if (name.length <= nameLengthMax) return name;
-  throw new PostgresError(SqlState.limitExceeded, `the name ${shown(name)} is longer than ${nameLengthMax} characters`);
-}
-
-class Parser {
-  readonly #tokens: readonly Token[];
-  #at = 0;
-
-  constructor(tokens: readonly Token[]) {
-    this.#tokens = tokens;
-  }
-
-  get next(): Token | undefined {
-    return this.#tokens[this.#at];
-  }
-
-  /** Takes the first of these phrases that comes next. */
-  take<Phrase extends string>(...phrases: readonly Phrase[]): Phrase | undefined {
-    const found = phrases.find((phrase) =>
-      phrase.split(' ').every((key, index) => isKey(this.#tokens[this.#at + index], key)),
-    );
-    this.#at += found?.split(' ').length ?? 0;
-    return found;
-  }
-
-  token(): Token {
-    const token = this.next ?? this.fail();
-    this.#at += 1;
-    return token;
-  }
-
-  name(): string {
-    const name = checkedName(nameOf(this.next) ?? this.fail());
-    this.#at += 1;
-    return name;
-  }
-
-  rest(): Token[] {
-    const rest = this.#tokens.slice(this.#at);
-    this.#at = this.#tokens.length;
-    return rest;
-  }
-
-  fail(): never {
-    const where = this.next === undefined ? 'the end of the statement' : shown(this.next.text);
-    throw new PostgresError(SqlState.syntaxError, `syntax error at ${where}`);
-  }
-}
 
 function settingName(parser: Parser): string {
   if (parser.take('time zone')) return 'timezone';
@@ -145,6 +95,7 @@ function sessionCommand(parser: Parser): Command | undefined {
   if (parser.take('close')) return { type: 'close', name: nameOrAll(parser) };
   if (parser.take('discard all')) return { type: 'discard' };
   if (parser.take('unlisten *')) return { type: 'unlisten' };
+  if (parser.take('copy')) return parseCopy(parser);
   if (parser.take('declare')) return declare(parser);
   const type = parser.take('show', 'reset', 'fetch', 'move');
   if (type === 'fetch' || type === 'move') return fetch(parser, type);

@@ -1,5 +1,6 @@
 /** Describes and runs the portals of one session. */
 import { postgresType } from '../../sql/postgres/types.js';
+import { sendCopy } from './copy.js';
 import { portals, preparedStatements } from './portals.js';
 import { settingOf, withSetting } from './settings.js';
 import { commandComplete, emptyQuery, portalSuspended, report, textRow } from './wire/backend.js';
@@ -23,7 +24,9 @@ export interface ExecutorParts {
   readonly runningMax: number;
 }
 
-type SessionCommand = Command & { readonly type: Exclude<Command['type'], 'empty' | 'query' | 'fetch' | 'move'> };
+type SessionCommand = Command & {
+  readonly type: Exclude<Command['type'], 'empty' | 'query' | 'copy' | 'fetch' | 'move'>;
+};
 
 const textFields = (...names: readonly string[]): Field[] =>
   names.map((name) => ({ name, type: postgresType('text') }));
@@ -53,7 +56,9 @@ export class Executor {
 
   bind(name: string, command: Command, parameters: readonly Parameter[], formats: Formats, bytes: number): Portal {
     this.admit(command);
-    const rows = command.type === 'query' ? this.#parts.queries.open(command.sql, parameters, formats) : undefined;
+    const copy = command.type === 'copy' ? command.options : undefined;
+    const hasRows = command.type === 'query' || command.type === 'copy';
+    const rows = hasRows ? this.#parts.queries.open(command.sql, parameters, copy ? [] : formats, copy) : undefined;
     const portal = { command, parameters, formats, bytes, rows };
     this.portals.add(name, portal);
     return portal;
@@ -73,6 +78,7 @@ export class Executor {
     signal: AbortSignal,
   ): Promise<readonly Field[] | undefined> {
     this.admit(command);
+    if (command.type === 'copy') return undefined;
     if (rows !== undefined) return this.#start(rows, signal);
     if (command.type === 'fetch') return this.#start(this.#cursor(command.name), signal);
     if (command.type !== 'show') return undefined;
@@ -86,6 +92,10 @@ export class Executor {
     const fields = await this.describe(portal, signal);
     if (fields !== undefined && portal.fields !== undefined && oidsOf(fields) !== oidsOf(portal.fields)) {
       throw notSupported('the types of the columns depend on the parameters: cast the parameters, as in $1::bigint');
+    }
+    if (rows !== undefined && command.type === 'copy') {
+      await this.#start(rows, signal);
+      return sendCopy(channel, rows, command.options, signal);
     }
     if (rows !== undefined) {
       const count = await rows.send(channel, rowsMax, false, signal);
@@ -112,8 +122,9 @@ export class Executor {
   }
 
   #cursor(name: string): Rows {
-    const { rows } = this.portals.get(name);
-    if (rows === undefined) throw new PostgresError(SqlState.wrongState, `the portal ${shown(name)} has no query`);
+    const { command, rows } = this.portals.get(name);
+    if (rows === undefined || command.type === 'copy')
+      throw new PostgresError(SqlState.wrongState, `the portal ${shown(name)} has no query`);
     return rows;
   }
 

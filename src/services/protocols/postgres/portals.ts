@@ -1,5 +1,5 @@
 /** The prepared statements and the portals of a session, within their limits. A cursor is a portal. */
-import { checkedName } from './commands.js';
+import { checkedName } from './parser.js';
 import { PostgresError, shown, SqlState } from './wire/sql-state.js';
 import type { Parameter } from '../../sql/common/sql.js';
 import type { Command } from './commands.js';

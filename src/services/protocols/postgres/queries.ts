@@ -4,7 +4,16 @@ import { needsTranslation } from '../../sql/dialect/translate.js';
 import { postgresType } from '../../sql/postgres/types.js';
 import { Rows } from './rows.js';
 import type { Token } from '../../sql/catalog/tokens.js';
-import type { Description, Parameter, SessionFacts, Sql, SqlEvent, Statement } from '../../sql/common/sql.js';
+import type {
+  CopyOptions,
+  Description,
+  Encoding,
+  Parameter,
+  SessionFacts,
+  Sql,
+  SqlEvent,
+  Statement,
+} from '../../sql/common/sql.js';
 import type { Formats } from './wire/frontend.js';
 
 /** The highest n of a `$n`. */
@@ -49,20 +58,21 @@ export class Queries {
     return this.#sql.describe(this.#statement(text, parameters), context);
   }
 
-  open(text: string, parameters: readonly Parameter[], formats: Formats): Rows {
+  open(text: string, parameters: readonly Parameter[], formats: Formats, copy?: CopyOptions): Rows {
+    const encoding: Encoding = copy ? { kind: 'copy', options: copy } : { kind: 'postgres', binary: formats };
     const allowsPartial = this.#facts().settings.get('allow_partial') === 'on';
-    return new Rows(formats, allowsPartial, (signal) => this.#execute(text, parameters, formats, signal));
+    return new Rows(formats, allowsPartial, (signal) => this.#execute(text, parameters, encoding, signal));
   }
 
   async *#execute(
     text: string,
     parameters: readonly Parameter[],
-    binary: Formats,
+    encoding: Encoding,
     signal: AbortSignal,
   ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
     const statement = this.#statement(text, parameters);
-    yield* this.#sql.execute({ ...statement, encoding: { kind: 'postgres', binary } }, context);
+    yield* this.#sql.execute({ ...statement, encoding }, context);
   }
 
   #statement(text: string, given: readonly Parameter[]): Statement {

@@ -19,7 +19,7 @@ export class Rows {
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<SqlEvent, void, void>;
   #fields: readonly Field[] | undefined;
-  /** Whole DataRow messages. */
+  /** Whole DataRow or CopyData messages. */
   #unsent: Buffer = Buffer.alloc(0);
   #state: State = 'new';
 

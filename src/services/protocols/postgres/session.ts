@@ -44,6 +44,8 @@ export class Session {
   #reported: Settings = new Map();
   #running: AbortController | undefined;
   #turnEndMs = 0;
+  /** The unnamed statement, if the last request made it. */
+  #justParsed: Prepared | undefined;
 
   constructor(parts: SessionParts) {
     const { channel, id, user, configuration } = parts;
@@ -118,12 +120,15 @@ export class Session {
   async #handle(request: Request, bytes: number): Promise<void> {
     const { channel } = this.#parts;
     const { statements, portals } = this.#executor;
+    const justParsed = this.#justParsed;
+    if (request.type !== 'flush') this.#justParsed = undefined;
     switch (request.type) {
       case 'query':
         return this.#query(request.sql, bytes);
       case 'parse':
         if (request.name === '') statements.delete('');
         statements.add(request.name, this.#prepare(request.sql, request.oids, bytes));
+        if (request.name === '') this.#justParsed = statements.get('');
         return channel.send(backend.parseComplete);
       case 'bind':
         await this.#bind(request, bytes);
@@ -146,7 +151,8 @@ export class Session {
       case 'flush':
         return channel.flush();
       default:
-        return;
+        // pg8000 expects a statement's error at the Sync after Parse. A later one leaves its Bind behind, which fails the next statement.
+        if (justParsed !== undefined) await this.#cancellable((signal) => this.#settleTypes({ ...justParsed }, signal));
     }
   }
 

@@ -64,6 +64,12 @@ const grants = forEachTable({
   },
 });
 
+/** Drivers choose their decoders by these names. */
+function functionsOf(type: string): Record<string, string> {
+  const stem = /^(array|json|date|time|interval|numeric|uuid)/.test(type) ? `${type}_` : type;
+  return { typinput: `${stem}in`, typoutput: `${stem}out`, typreceive: `${stem}recv`, typsend: `${stem}send` };
+}
+
 const types = listed(
   postgresTypes.map(({ oid, bytes, scalar, isArray, category }) => ({
     oid,
@@ -72,8 +78,7 @@ const types = listed(
     typcategory: category,
     typelem: isArray ? postgresType(scalar).oid : 0,
     typarray: isArray ? 0 : postgresType(scalar, true).oid,
-    typinput: isArray ? 'array_in' : `${scalar}in`,
-    typreceive: isArray ? 'array_recv' : `${scalar}recv`,
+    ...functionsOf(isArray ? 'array' : scalar),
   })),
   {
     typnamespace: namespaceOids.pg_catalog,
@@ -138,6 +143,8 @@ const contents: Readonly<Record<string, Content | ((session: SessionFacts) => Co
   pg_settings: ({ settings }) => listed([...settings].map(([name, setting]) => ({ name, setting }))),
   pg_stat_all_tables: statistics,
   pg_stat_user_tables: statistics,
+  pg_statio_all_tables: statistics,
+  pg_statio_user_tables: statistics,
   pg_tables: forEachTable({ values: { schemaname: '_schema', tablename: '_name', tableowner: ownerName } }),
   pg_tablespace: listed([{ oid: tablespaceOid, spcname: 'pg_default', spcowner: ownerOid }]),
   pg_timezone_names: {

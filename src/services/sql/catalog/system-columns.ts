@@ -90,6 +90,10 @@ export const systemColumns: Readonly<Record<string, string>> = {
     n_tup_upd:l n_tup_del:l n_tup_hot_upd:l n_live_tup:l n_dead_tup:l n_mod_since_analyze:l n_ins_since_vacuum:l
     last_vacuum:z last_autovacuum:z last_analyze:z last_autoanalyze:z vacuum_count:l autovacuum_count:l analyze_count:l
     autoanalyze_count:l`,
+  pg_statio_all_tables: `relid:o schemaname relname heap_blks_read:l heap_blks_hit:l idx_blks_read:l idx_blks_hit:l
+    toast_blks_read:l toast_blks_hit:l tidx_blks_read:l tidx_blks_hit:l`,
+  pg_statio_user_tables: `relid:o schemaname relname heap_blks_read:l heap_blks_hit:l idx_blks_read:l idx_blks_hit:l
+    toast_blks_read:l toast_blks_hit:l tidx_blks_read:l tidx_blks_hit:l`,
   pg_statistic_ext: `oid:o stxrelid:o stxname stxnamespace:o stxowner:o stxstattarget:i stxkeys:i[] stxkind:t[]
     stxexprs`,
   pg_stats: `schemaname tablename attname inherited:b null_frac:f avg_width:i n_distinct:f most_common_vals

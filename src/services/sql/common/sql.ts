@@ -46,12 +46,21 @@ export interface Statement {
   readonly session?: SessionFacts;
 }
 
+/** The options of PostgreSQL's COPY. */
+export interface CopyOptions {
+  readonly format: 'text' | 'csv' | 'binary';
+  readonly hasHeader: boolean;
+  readonly delimiter: string;
+  readonly nullText: string;
+}
+
 /** How the child process encodes rows: see encoding/encoders.ts. */
 export type Encoding =
   | { readonly kind: 'rows' | 'json' }
   | { readonly kind: 'csv'; readonly isSpreadsheetSafe: boolean }
   /** `binary` has no entry (all are text), one for all columns, or one for each. */
-  | { readonly kind: 'postgres'; readonly binary: readonly boolean[] };
+  | { readonly kind: 'postgres'; readonly binary: readonly boolean[] }
+  | { readonly kind: 'copy'; readonly options: CopyOptions };
 
 export interface Execution extends Statement {
   readonly encoding: Encoding;

@@ -76,7 +76,7 @@ function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[
 const controls: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
 
 /** DuckDB takes `\u0041` for `u0041`. */
-function unescaped({ text }: Token): string {
+export function unescaped({ text }: Token): string {
   const escapes = /''|(?:\\x[\da-fA-F]{1,2}|\\[0-7]{1,3})+|\\u[\da-fA-F]{4}|\\U[\da-fA-F]{8}|\\[^]/g;
   const value = text.slice(2, -1).replace(escapes, (escape) => {
     if (/^\\[uU]./.test(escape)) return String.fromCodePoint(Math.min(parseInt(escape.slice(2), 16), 0x10_ffff));

@@ -5,6 +5,7 @@ import { ExecuteSqlResponse } from '../../../lib/proto/generated/logboom/v1/sql.
 import { pieceBytes, type ResultColumn, type RowEncoder } from '../common/row-encoder.js';
 import type { Encoding } from '../common/sql.js';
 import { cellOf, jsonOf } from './cells.js';
+import { copyEncoder } from './copy.js';
 import { postgresEncoder } from './postgres.js';
 
 export function encoderOf(encoding: Encoding, columns: readonly ResultColumn[]): RowEncoder {
@@ -17,6 +18,8 @@ export function encoderOf(encoding: Encoding, columns: readonly ResultColumn[]):
       return csvEncoder(columns, encoding.isSpreadsheetSafe);
     case 'postgres':
       return postgresEncoder(columns, encoding.binary);
+    case 'copy':
+      return copyEncoder(columns, encoding.options);
   }
 }
 

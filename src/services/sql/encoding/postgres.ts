@@ -143,7 +143,7 @@ function arrayBinary(item: Codec, oid: number): Encode {
 /** Of the decimals that stand for a `numeric` without a scale, and of their products. */
 const trimmed = (value: Value): string => String(value).replace(/\.?0+$/, '');
 
-function encoderOf({ type, typeName: name }: ResultColumn, isBinary: boolean): Encode {
+export function valueEncoderOf({ type, typeName: name }: ResultColumn, isBinary: boolean): Encode {
   const { scalar, isArray } = typeOfDuckdb(name);
   if (/^DECIMAL\(38,(12|24)\)$/.test(name)) return isBinary ? (value) => numericBinary(trimmed(value)) : trimmed;
   const codec: Codec =
@@ -179,7 +179,9 @@ class Piece {
 
 /** @param binary no entry (all are text), one for all columns, or one for each */
 export function postgresEncoder(columns: readonly ResultColumn[], binary: readonly boolean[]): RowEncoder {
-  const encoders = columns.map((column, index) => encoderOf(column, binary[binary.length === 1 ? 0 : index] ?? false));
+  const encoders = columns.map((column, index) =>
+    valueEncoderOf(column, binary[binary.length === 1 ? 0 : index] ?? false),
+  );
   return {
     *encode(chunk: DuckDBDataChunk) {
       const fields = encoders.map((encode, index) => ({ encode, vector: chunk.getColumnVector(index) }));

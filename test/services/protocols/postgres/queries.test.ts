@@ -55,6 +55,30 @@ test('simple and extended queries give the same rows, and errors have their SQLS
   }
 });
 
+test('COPY only reads, and a statement that is parsed alone has its error at once', async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  for (const [statement, state] of [
+    ['COPY audit TO STDOUT', '42501'],
+    ['COPY (DELETE FROM web) TO STDOUT', '25006'],
+    ['COPY web FROM STDIN', '25006'],
+    ["COPY web TO 'web.csv'", '25006'],
+    ['COPY (SELECT 1 TO STDOUT', '42601'],
+    ["COPY web TO STDOUT (FORMAT csv, QUOTE '|')", '0A000'],
+    ["COPY web TO STDOUT (DELIMITER 'ab')", '0A000'],
+    ['COPY web TO STDOUT (FORMAT binary, HEADER)', '0A000'],
+    ['COPY (SELECT line::int FROM web) TO STDOUT', '22P02'],
+  ] as const) {
+    expect((await client.query(statement)).slice(-2), statement).toEqual([`ERROR ${state}`, 'ready I']);
+  }
+  expect(await client.ask(parse('', 'SELECT nothing FROM web'), message('H'), sync)).toEqual([
+    'parsed',
+    'ERROR 42703',
+    'ready I',
+  ]);
+  expect(await client.ask(parse('', 'SELECT count(*) FROM web WHERE seq > $1'), sync)).toEqual(['parsed', 'ready I']);
+  expect(await client.ask(bind('', '', ['0.5']), execute(''), sync)).toContain('row 2');
+});
+
 test('portals and cursors give their rows in parts, and free their turn when they end', async () => {
   const { url } = await startPostgresNode(['--sql-concurrent=1']);
   const [client, other] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.reader.token)];

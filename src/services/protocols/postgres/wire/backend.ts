@@ -36,6 +36,15 @@ export const closeComplete = message('3');
 export const portalSuspended = message('s');
 export const emptyQuery = message('I');
 
+export const copyDone = message('c');
+
+export const copyData = (bytes: Buffer): Buffer => message('d', [bytes]);
+export const copyOutResponse = (isBinary: boolean, columns: number): Buffer =>
+  message('H', [
+    Buffer.of(Number(isBinary)),
+    int16(columns),
+    ...Array.from({ length: columns }, () => int16(Number(isBinary))),
+  ]);
 export const backendKey = (id: number, secret: number): Buffer => message('K', [int32(id), int32(secret)]);
 export const parameterStatus = (name: string, value: string): Buffer => message('S', [string(name), string(value)]);
 export const readyForQuery = (status: TransactionStatus): Buffer => message('Z', [Buffer.from(status)]);

@@ -74,6 +74,7 @@ const plain: Readonly<Record<string, string>> = {
   n: 'no data',
   s: 'suspended',
   I: 'empty',
+  c: 'copied',
 };
 
 export class PostgresClient {
@@ -150,6 +151,8 @@ export class PostgresClient {
       C: () => strings()[0] ?? '',
       T: () => `columns ${columnsIn(body).join(' ')}`,
       D: () => `row ${valuesIn(body).join('|')}`,
+      H: () => `copying ${body.toString('hex')}`,
+      d: () => `data ${body.includes(0) ? body.toString('hex') : body.toString()}`,
       t: () => `parameters ${oidsIn(body).join(' ')}`,
       v: () =>
         `version ${body.readInt16BE()}.${body.readInt16BE(2)} without ${body.toString('utf8', 8, body.length - 1)}`,

@@ -1,0 +1,57 @@
+/** Reads the tokens of a statement that the listener runs itself. */
+import { isKey, nameOf } from '../../sql/catalog/tokens.js';
+import { PostgresError, shown, SqlState } from './wire/sql-state.js';
+import type { Token } from '../../sql/catalog/tokens.js';
+
+/** PostgreSQL's own limit is 63. */
+const nameLengthMax = 255;
+
+export function checkedName(name: string): string {
+  if (name.length <= nameLengthMax) return name;
+  throw new PostgresError(SqlState.limitExceeded, `the name ${shown(name)} is longer than ${nameLengthMax} characters`);
+}
+
+export class Parser {
+  readonly #tokens: readonly Token[];
+  #at = 0;
+
+  constructor(tokens: readonly Token[]) {
+    this.#tokens = tokens;
+  }
+
+  get next(): Token | undefined {
+    return this.#tokens[this.#at];
+  }
+
+  /** Takes the first of these phrases that comes next. */
+  take<Phrase extends string>(...phrases: readonly Phrase[]): Phrase | undefined {
+    const found = phrases.find((phrase) =>
+      phrase.split(' ').every((key, index) => isKey(this.#tokens[this.#at + index], key)),
+    );
+    this.#at += found?.split(' ').length ?? 0;
+    return found;
+  }
+
+  token(): Token {
+    const token = this.next ?? this.fail();
+    this.#at += 1;
+    return token;
+  }
+
+  name(): string {
+    const name = checkedName(nameOf(this.next) ?? this.fail());
+    this.#at += 1;
+    return name;
+  }
+
+  rest(): Token[] {
+    const rest = this.#tokens.slice(this.#at);
+    this.#at = this.#tokens.length;
+    return rest;
+  }
+
+  fail(): never {
+    const where = this.next === undefined ? 'the end of the statement' : shown(this.next.text);
+    throw new PostgresError(SqlState.syntaxError, `syntax error at ${where}`);
+  }
+}
