@@ -1,9 +1,9 @@
 /** Calls and operators whose translation depends on their operands. */
 import { each } from '../catalog/functions.js';
 import { folded, type Node } from '../syntax/tree.js';
-import { coerced, printed } from './casts.js';
+import { coerced, printed, withLetters } from './casts.js';
 import { containment, jsonField, jsonPath } from './json.js';
-import { arrayOf, commonKind, elementOf, isArray, kindOf, kindOfCall, withKind, type Kind } from './kinds.js';
+import { arrayOf, commonKind, elementOf, isArray, isWhole, kindOf, kindOfCall, withKind, type Kind } from './kinds.js';
 import { functions, setFunctions } from './macros.js';
 import {
   call,
@@ -18,7 +18,8 @@ import {
   unsupported,
   withOperands,
 } from './nodes.js';
-import { groupCountOf, parsingFormatOf, regexpOf, regexpOfSimilar, timeFormatOf } from './patterns.js';
+import { groupCountOf, parsingFormatOf, regexpOfSimilar, timeFormatOf } from './patterns.js';
+import { extracting, flagged, grouped, regexp, requireFlags, separator } from './regexp-operands.js';
 import { jsonOperators, writtenMark } from './spelling.js';
 
 /** Undefined leaves the call as it is. `operands` has the first two again, and the others. */
@@ -41,33 +42,13 @@ const like =
     return operator.startsWith('!') ? negation(match) : match;
   };
 
-const regexp = (pattern: Node): Node =>
-  knownText(pattern) === undefined ? macro('dot_matches_all', pattern) : converted(pattern, 'A pattern', regexpOf);
-
-function requireFlags(flags: Node | undefined, known: RegExp): void {
-  const text = flags === undefined ? '' : knownText(flags);
-  if (text === undefined || !known.test(text ?? ''))
-    throw unsupported('This option of a regular expression', 'Leave it out.');
-}
-
-/** With its flags inside. */
-function flagged(pattern: Node, flags: Node | undefined): Node {
-  requireFlags(flags, /^i?$/);
-  return converted(pattern, 'A pattern', (text) => (knownText(flags) === 'i' ? '(?i)' : '') + regexpOf(text));
-}
-
 const substring: Rule = (text, start, [, , length]) => {
   if (
     length === undefined &&
     isText(start) &&
     !/^\s*-?\d+\s*$/.test((start.class === 'PARAMETER' && knownText(start)) || '')
   ) {
-    return macro(
-      'regexp_group',
-      text,
-      flagged(start, undefined),
-      integer(Math.min(1, groupCountOf(knownText(start) ?? ''))),
-    );
+    return macro('regexp_group', ...grouped(text, start), integer(Math.min(1, groupCountOf(knownText(start) ?? ''))));
   }
   if ((integerOf(start) ?? 0) > 0 && (length === undefined || (integerOf(length) ?? -1) >= 0)) return undefined;
   const whole = (node: Node): Node => (kindOf(node) === 'literal' ? cast(node, 'INTEGER') : node);
@@ -84,7 +65,7 @@ const round: Rule = (value, digits, operands) => {
 };
 
 const secondParts = new Map(
-  Object.entries({ ...each('second seconds sec secs s', 1e6), ...each('millisecond milliseconds ms', 1e3) }),
+  Object.entries({ ...each('second seconds sec secs s', '0.000001'), ...each('millisecond milliseconds ms', '0.001') }),
 );
 
 function partOf(node: Node): string {
@@ -94,9 +75,19 @@ function partOf(node: Node): string {
   return folded(part ?? '');
 }
 
-const datePart: Rule = (part, time) => {
-  const divisor = secondParts.get(partOf(part));
-  return divisor === undefined ? undefined : macro('seconds', time, integer(divisor), part);
+const extract: Rule = (part, time, _, node) => {
+  // The double is within half a microsecond, and the narrow decimal is the faster way to the wide one.
+  const scale = kindOf(time) === 'date' ? 0 : 6;
+  if (partOf(part) === 'epoch') return cast(cast(node, 'DECIMAL', 18, scale), 'DECIMAL', 38, scale);
+  const unit = secondParts.get(partOf(part));
+  return unit === undefined
+    ? undefined
+    : macro('seconds', time, cast(string(unit), 'DECIMAL', 7, unit.length - 2), part);
+};
+
+const datePart: Rule = (part, time, operands, node) => {
+  const seconds = partOf(part) === 'epoch' ? undefined : extract(part, time, operands, node);
+  return seconds && cast(seconds, 'DOUBLE');
 };
 
 const format: Rule = (template, _, [, ...values]) => {
@@ -139,17 +130,56 @@ const alike: Rule = (_, __, operands, node) => {
   return withOperands(node, ...operands.map((each) => coerced(each, kind)));
 };
 
+/** Beside a constant, DuckDB cannot choose the type of a parameter. A fraction beside an integer is left to child/fractions.ts. */
+function typedBeside(node: Node, other: Node): Node {
+  if (node.class !== 'PARAMETER' || kindOf(node) !== 'literal' || other.class !== 'CONSTANT') return node;
+  const text = knownText(node) ?? '0';
+  if (isWhole(kindOf(other)) && /^-?\d{1,18}$/.test(text)) return withKind(cast(node, 'BIGINT'), 'bigint');
+  const isDecimal = kindOf(other) === 'numeric' && /^-?\d{1,18}(\.\d{1,12})?$/.test(text);
+  return isDecimal ? withKind(cast(node, 'DECIMAL', 38, 12), 'numeric') : node;
+}
+
+const arithmetic: Rule = (left, right, given, node) => {
+  const operands = given.length === 2 ? [typedBeside(left, right), typedBeside(right, left)] : given;
+  // psycopg sends 60 as a smallint, and DuckDB would make one of the 1000 beside it too.
+  const hasSmall = operands.some((each) => folded(each.type_expr?.type_name ?? '') === 'smallint');
+  const widened = operands.map((each) =>
+    hasSmall && each.class === 'CONSTANT' && kindOf(each) === 'integer'
+      ? withKind(cast(each, 'INTEGER'), 'integer')
+      : each,
+  );
+  const result = alike(left, right, widened, node) ?? node;
+  const kinds = operands.map(kindOf);
+  const isNumeric =
+    kinds.length === 2 && kinds.includes('numeric') && kinds.every((kind) => kind === 'numeric' || isWhole(kind));
+  return isNumeric ? macro('as_decimal', result) : result;
+};
+
+/** PostgreSQL sorts the values to find the distinct ones, and queries rely on that. */
+function sortedIfDistinct(node: Node): Node {
+  if (node.distinct !== true || node.class !== 'FUNCTION' || (node.order_bys?.orders?.length ?? 0) > 0) return node;
+  const order = { type: 'ASCENDING', null_order: 'NULLS_LAST', expression: operandsOf(node)[0] ?? {} };
+  return { ...node, order_bys: { type: 'ORDER_MODIFIER', orders: [order] } };
+}
+
+const inJson = (node: Node): Node => (kindOf(node) === 'timestamp' ? macro('time_json', node) : node);
+
 const rules = new Map(
   Object.entries<Rule>({
-    ...each('+ * % && <@ greatest least nullif', alike),
+    ...each('+ *', arithmetic),
+    ...each('% && <@ greatest least nullif', alike),
     '-': (left, right, operands, node) =>
       kindOf(left) === 'date' && kindOf(right) === 'literal'
         ? withOperands(node, left, cast(right, 'DATE'))
-        : alike(left, right, operands, node),
+        : arithmetic(left, right, operands, node),
     '/': (left, right, operands, node) => {
+      // Dashboards divide the seconds of every row. They are a double at first, and this quotient is one too.
+      const seconds = left.child?.child;
+      if (seconds?.function_name === 'date_part' && left.child?.inferred === undefined && isWhole(kindOf(right)))
+        return withOperands(node, seconds, right);
       const isExact = operands.some((each) => ['numeric', 'float', 'interval'].includes(kindOf(each)));
       // `//` cuts off the fraction only if both are integers.
-      return alike(left, right, operands, isExact ? node : renamedCall(node, '//'));
+      return arithmetic(left, right, operands, isExact ? node : renamedCall(node, '//'));
     },
     '||': concatenation,
     '@>': (left, right, operands, node) =>
@@ -162,7 +192,19 @@ const rules = new Map(
     ...each<Rule>('json_extract_path_text jsonb_extract_path_text', (json, _, [, ...keys]) =>
       jsonPath('#>>', json, keys),
     ),
-    ...each<Rule>('json_agg jsonb_agg', (_, __, ___, node) => macro('json_list', renamedCall(node, 'array_agg'))),
+    ...each<Rule>('json_agg jsonb_agg', (value, _, __, node) =>
+      macro(
+        'json_list',
+        sortedIfDistinct(withOperands(renamedCall(node, 'array_agg'), node.distinct ? value : inJson(value))),
+      ),
+    ),
+    ...each<Rule>('array_agg string_agg', (_, __, ___, node) => sortedIfDistinct(node)),
+    ...each<Rule>('to_json to_jsonb', (value, _, operands) =>
+      operands.length === 1 ? call('to_json', inJson(value)) : undefined,
+    ),
+    ...each<Rule>('json_build_object jsonb_build_object json_build_array jsonb_build_array', (_, __, operands, node) =>
+      macro(folded(node.function_name ?? ''), ...operands.map(inJson)),
+    ),
 
     ...each('~~ !~~', like('like_escape')),
     ...each('~~* !~~*', like('ilike_escape')),
@@ -179,24 +221,27 @@ const rules = new Map(
     regexp_matches: (text, pattern, [, , ...flags], node) => withOperands(node, text, regexp(pattern), ...flags),
     regexp_like: (text, pattern, [, , flags]) => call('regexp_matches', text, flagged(pattern, flags)),
     regexp_count: (text, pattern, operands) =>
-      operands.length === 2 ? call('len', call('regexp_extract_all', text, regexp(pattern))) : undefined,
+      operands.length === 2
+        ? call('len', call('regexp_extract_all', text, extracting(pattern, undefined, { isRepeated: true })))
+        : undefined,
     regexp_match: (text, pattern, [, , flags]) => {
       const count = groupCountOf(knownText(pattern) ?? '');
       const groups = count === 0 ? [0] : Array.from({ length: count }, (_, index) => index + 1);
-      return macro('regexp_groups', text, flagged(pattern, flags), ...groups.map(integer));
+      return macro('regexp_groups', ...grouped(text, pattern, flags), ...groups.map(integer));
     },
     regexp_replace: (text, pattern, [, , replacement = {}, ...flags], node) => {
       requireFlags(flags[0], /^[gic]*$/);
       const whole = (each: string): string => each.replace(/\\[^]/g, (escape) => (escape === '\\&' ? '\\0' : escape));
       const known = knownText(replacement) === undefined ? replacement : converted(replacement, 'A replacement', whole);
+      const isRepeated = knownText(flags[0])?.includes('g') === true && knownText(replacement) !== '';
+      const hasGroups = knownText(replacement) === undefined || /\\[1-9]/.test(knownText(replacement) ?? '');
       return flags.length > 1 || replacement.class === undefined
         ? undefined
-        : withOperands(node, text, regexp(pattern), known, ...flags);
+        : withOperands(node, text, extracting(pattern, flags[0], { isRepeated, hasGroups }), known, ...flags);
     },
-    regexp_split_to_array: (text, pattern, [, , flags], node) =>
-      withOperands(node, text, flags ? flagged(pattern, flags) : regexp(pattern)),
+    regexp_split_to_array: (text, pattern, [, , flags], node) => withOperands(node, text, separator(pattern, flags)),
     regexp_split_to_table: (text, pattern, [, , flags]) =>
-      macro('regexp_split_to_table', text, flags ? flagged(pattern, flags) : regexp(pattern)),
+      macro('regexp_split_to_table', text, separator(pattern, flags)),
 
     ...each('substring substr', substring),
     // DuckDB also removes the other spaces of Unicode.
@@ -209,12 +254,13 @@ const rules = new Map(
     length: (value) => (kindOf(value) === 'bytea' ? call('octet_length', value) : undefined),
     every: (_, __, ___, node) => renamedCall(node, 'bool_and'),
     round,
-    // In doubles, 0.3 / 0.1 is a little less than 3.
-    ...each<Rule>('floor ceil ceiling trunc', (value, _, [, ...rest], node) =>
-      value.function_name === '/' && kindOf(value) === 'numeric' && kindOf(operandsOf(value)[1]) === 'numeric'
-        ? withOperands(node, macro('significant_digits', value), ...rest)
+    split_part: (_, delimiter, operands) =>
+      operands.length === 3 && !(delimiter.class === 'CONSTANT' && knownText(delimiter))
+        ? macro('split_part', ...operands)
         : undefined,
-    ),
+    to_hex: (value) =>
+      kindOf(value) === 'integer' ? macro('to_hex', call('&', cast(value, 'BIGINT'), integer(2 ** 32 - 1))) : undefined,
+    array_to_string: (list, _, [, ...rest]) => macro('array_to_string', withLetters(list), ...rest),
     corr: (_, __, ___, node) => call('nullif', node, cast(string('NaN'), 'DOUBLE')),
     ...each<Rule>('lpad rpad', (text, length, operands, node) =>
       operands.length === 2 ? withOperands(node, text, length, string(' ')) : undefined,
@@ -228,7 +274,8 @@ const rules = new Map(
     unnest: (list, _, operands, node) =>
       operands.length === 1 ? withOperands(node, coerced(list, 'text[]')) : undefined,
 
-    ...each(`date_part ${writtenMark}date_part`, datePart),
+    date_part: extract,
+    [`${writtenMark}date_part`]: datePart,
     date_trunc: (part, time, [, , zone], node) => {
       if (/^(cent|mil+enni)/.test(partOf(part)))
         throw unsupported('date_trunc to a century or a millennium', 'Use extract.');

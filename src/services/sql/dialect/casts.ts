@@ -45,7 +45,20 @@ const duckdbTypes: Partial<Record<Kind, string>> = {
 export function printed(node: Node): Node {
   const kind = kindOf(node);
   const name = isArray(kind) ? 'array_text' : texts[kind];
-  return name === undefined ? node : withKind(macro(name, node), 'text');
+  return name === undefined ? node : withKind(macro(name, withLetters(node)), 'text');
+}
+
+/** PostgreSQL prints the booleans of an array as letters. */
+export const withLetters = (node: Node): Node => (kindOf(node) === 'boolean[]' ? macro('boolean_letters', node) : node);
+
+/** PostgreSQL counts the offset in `UTC+2` westward, and takes an abbreviation such as CET for one without summer time. */
+function requirePlainZone(text: string | null | undefined): void {
+  const [, zone] = /:\d[\d.]*\s*(?:[ap]m\s+)?([a-z]{2,4}(?:[+-][\d:]+)?)\s*$/i.exec(text?.slice(-100) ?? '') ?? [];
+  if (zone !== undefined && !/^(utc|gmt|[ap]m|bc)$/i.test(zone))
+    throw unsupported(
+      `The time zone ${JSON.stringify(zone)}`,
+      'Write an offset such as +02:00, or a name such as Europe/Paris.',
+    );
 }
 
 function listOf(text: string, element: Kind): string {
@@ -67,6 +80,7 @@ export function coerced(node: Node, kind: Kind): Node {
   if (kindOf(node) !== 'literal') return node;
   const text = node.class === 'CONSTANT' ? knownText(node) : undefined;
   if (isWhole(kind)) requireWhole(text);
+  if (kind === 'timestamp') requirePlainZone(knownText(node));
   if (kind === 'numeric' && typeof text === 'string') return toNumeric(node);
   if (kind === 'bytea') return withKind(toBytes(node), kind);
   if (!isArray(kind)) return numberTypes[kind] === undefined ? node : { ...node, wanted: numberTypes[kind] };
@@ -92,7 +106,7 @@ function toNumeric(child: Node): Node {
 function toWhole(child: Node, isTry: boolean): Node {
   const kind = kindOf(child);
   // A double that stands for a `numeric` would be rounded to even.
-  if (kind === 'numeric') return call('round', child);
+  if (kind === 'numeric') return macro('whole_of_numeric', child);
   if (kind === 'json') return call('round', cast(child, 'DECIMAL', 38, defaultScale));
   return kind === 'text' && !isTry ? macro('whole_number', child) : coerced(child, 'integer');
 }
@@ -125,6 +139,8 @@ export function translateCast(node: Node): Node {
   const [from, to] = [kindOf(child), kindOfType(name)];
   const object = objectTypes.get(name as 'regclass');
   if (object !== undefined) return toObject(child, object);
+  if (name === 'bit' && isWhole(from)) throw unsupported('A cast of an integer to bit', 'Use to_hex, & or >>.');
+  if (to === 'timestamp') requirePlainZone(knownText(child));
   if (name === 'list' && modifier !== undefined) return toArray(node, child, modifier);
   const replacement = renamed.get(name);
   const of = (operand: Node): Node =>

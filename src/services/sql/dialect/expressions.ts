@@ -2,13 +2,24 @@
 import { translateCall } from './calls.js';
 import { coerced, translateCast } from './casts.js';
 import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type Kind } from './kinds.js';
-import { call, integerOf, macro, operandsOf, unsupported, withOperands } from './nodes.js';
+import { call, cast, integerOf, macro, operandsOf, string, unsupported, withOperands } from './nodes.js';
 import type { Node } from '../syntax/tree.js';
 
 function kindOfConstant({ literal }: Node): Kind {
   if (literal?.kind === 'INTEGER') return Math.abs(Number(literal.text)) < 2 ** 31 ? 'integer' : 'bigint';
   return ({ NUMERIC: 'numeric', STRING: 'literal', BOOLEAN: 'boolean' } as const)[literal?.kind ?? ''] ?? 'unknown';
 }
+
+/** DuckDB takes `1e9` for a double. */
+function constant(node: Node): Node {
+  const { kind, text = '' } = node.literal ?? {};
+  const isWholePower = kind === 'NUMERIC' && /^-?\d+e\+?\d+$/i.test(text) && Number.isSafeInteger(Number(text));
+  return withKind(isWholePower ? cast(node, 'DECIMAL', 38, 0) : node, kindOfConstant(node));
+}
+
+const isProcedure = (node: Node): boolean =>
+  kindOf(node) === 'text' &&
+  /^typ(input|output|receive|send|modin|modout|analyze)$/.test(node.column_names?.at(-1) ?? '');
 
 /** DuckDB would compare the texts, in which 9 comes after 10. */
 export function requireOrdered(node: Node): void {
@@ -17,6 +28,10 @@ export function requireOrdered(node: Node): void {
 
 /** The operands as they are compared with each other. */
 function comparable(operands: readonly Node[], type = ''): Node[] {
+  const [first = {}, second] = operands;
+  // The catalog has the names of a type's functions as text, and drivers compare them with the OID of none.
+  if (operands.length === 2 && isProcedure(first) && integerOf(second) === 0)
+    return [call('ifnull', first, string('-')), string('-')];
   const kind = commonKind(operands.map(kindOf));
   if (kind !== 'json') return operands.map((each) => coerced(each, kind));
   if (/THAN|BETWEEN/.test(type)) operands.forEach(requireOrdered);
@@ -72,7 +87,7 @@ export const setOfMatches = (): Error =>
 export function translateExpression(node: Node): Node {
   switch (node.class ?? '') {
     case 'CONSTANT':
-      return withKind(node, kindOfConstant(node));
+      return constant(node);
     case 'CAST':
       return translateCast(node);
     case 'FUNCTION':

@@ -104,6 +104,7 @@ const results = new Map(
     ),
     ...each<Result>('count count_star row_number rank dense_rank', 'bigint'),
     ...each<Result>('date_part div', 'numeric'),
+    sha256: 'bytea',
     ...each<Result>(
       'written:date_part random pi percent_rank cume_dist corr cbrt sin cos tan degrees radians',
       'float',

@@ -16,6 +16,20 @@ const ofJsonType = (type: string, value: string): string =>
 const keys = `CASE json_type(_1) WHEN 'OBJECT' THEN json_keys(_1) WHEN 'VARCHAR' THEN [_1 ->> '$']
   ELSE list_transform(list_filter(json_extract(_1, '$[*]'), lambda _e: json_type(_e) = 'VARCHAR'), lambda _e: _e ->> '$') END`;
 
+/** The body has the value as `_x`. A macro that named its parameter several times would grow with each level of nesting. */
+const once = (value: string, body: string): string => `list_transform([${value}], lambda _x: ${body})[1]`;
+
+/**
+ * A double that stands for a `numeric` becomes the short decimal that it misses only by its last bits: 0.7 / 0.1 is 7, and no
+ * little less. The margin is below a microsecond in the seconds since 1970.
+ */
+const asDecimal = (value: string): string =>
+  once(
+    value,
+    `CASE WHEN typeof(_x) = 'DOUBLE' AND abs(_x) BETWEEN 5e-7 AND 1e9 AND abs(_x - round(_x, 6)) <= 3.4e-16 * greatest(abs(_x), 100)
+    THEN cast_to_type(round(_x, 6), _x) ELSE _x END`,
+  );
+
 /** For `json_NAME` and `jsonb_NAME`. */
 const json = (name: string, body: MacroBody): Record<string, MacroBody> => each(`json_${name} jsonb_${name}`, body);
 
@@ -64,7 +78,8 @@ export const functions: ReadonlyMap<string, MacroBody> = new Map(
     btrim: (count) => `trim(_1, ${count < 2 ? "' '" : '_2'})`,
     to_hex: 'lower(to_hex(_1))',
     quote_literal: `if(contains(_1::VARCHAR, '\\'), 'E', '') || '''' || replace(replace(_1::VARCHAR, '''', ''''''), '\\', '\\\\') || ''''`,
-    div: 'trunc(_1 // _2)',
+    div: `trunc(${asDecimal('_1 // _2')})`,
+    sha256: 'unhex(sha256(_1))',
     date_bin: 'time_bucket(_1::INTERVAL, _2, cast_to_type(_3, _2))',
     ...each('statement_timestamp clock_timestamp', 'now()'),
   }),
@@ -93,8 +108,16 @@ const parts: Readonly<Record<string, MacroBody>> = {
   regexp_group: 'regexp_extract_all(_1, _2, _3)[1]',
   regexp_groups: (count) =>
     `CASE WHEN regexp_matches(_1, _2) THEN [${macroParameters(count, 3).replace(/_\d+/g, 'regexp_extract_all(_1, _2, $&)[1]')}] END`,
-  significant_digits: "printf('%.15g', _1)::DOUBLE",
-  seconds: "date_part('microseconds', _1) / _2",
+  as_decimal: asDecimal('_1'),
+  whole_of_numeric: once(
+    '_1',
+    `CASE WHEN typeof(_x) = 'DOUBLE' AND abs(_x) > ${Number.MAX_SAFE_INTEGER}
+    THEN error('A quotient or an average has about 15 digits, and this integer needs more.') ELSE round(_x) END`,
+  ),
+  seconds: "date_part('microseconds', _1)::DECIMAL(38, 0) * _2",
+  time_json: `regexp_replace(regexp_replace(_1::VARCHAR, ' ', 'T'), '\\+00$', '+00:00')`,
+  boolean_letters: 'list_transform(_1, lambda _e: left(_e::VARCHAR, 1))',
+  split_part: "CASE WHEN _2 <> '' THEN split_part(_1, _2, _3) WHEN _2 = '' THEN if(abs(_3) = 1, _1, left(_1, 0)) END",
   subscript: 'CASE WHEN _1 < 1 THEN 0 ELSE _1 END',
   concatenation: 'CASE WHEN _1 IS NULL THEN _2 WHEN _2 IS NULL THEN _1 ELSE list_concat(_1, _2) END',
   json_contains: (count) =>

@@ -8,6 +8,7 @@ import { isQuery } from '../syntax/guard.js';
 import { folded, type Node } from '../syntax/tree.js';
 import { isSetFunction, translateCallAsList } from './calls.js';
 import { requireOrdered, setOfMatches, translateExpression } from './expressions.js';
+import { withDistinctGroups } from './grouping.js';
 import { pairsOf } from './json.js';
 import {
   commonKind,
@@ -130,7 +131,8 @@ export class Translator {
     for (const { expression } of (clauses.modifiers ?? []).flatMap(({ orders = [] }) => orders)) {
       requireOrdered(withKind({}, columns[(integerOf(expression) ?? 0) - 1]?.kind ?? 'unknown'));
     }
-    return [{ ...clauses, from_table: from, select_list: list }, columns];
+    const tableOf = (name: string): string | undefined => available.find((column) => column.name === name)?.table;
+    return [withDistinctGroups({ ...clauses, from_table: from, select_list: list }, tableOf), columns];
   }
 
   #name(name: string): string {

@@ -15,9 +15,8 @@ const constantsMax = 512;
 /** They depend only on their arguments and on the start of the transaction. */
 const stableFunctions = new Set(
   `+ - * / // || concat date_trunc epoch_ms lower make_timestamp make_timestamptz now strptime timezone today trunc upper
-  to_days to_hours to_microseconds to_milliseconds to_minutes to_months to_seconds to_timestamp to_weeks to_years`.split(
-    /\s+/,
-  ),
+  to_days to_hours to_microseconds to_milliseconds to_minutes to_months to_seconds to_timestamp to_weeks to_years
+  logboom_as_decimal`.split(/\s+/),
 );
 /** The parser takes these for columns. */
 const clockWords = new Set(['current_date', 'current_timestamp']);

@@ -17,6 +17,8 @@ export interface Node {
   readonly where_clause?: Node | null;
   readonly sample?: unknown;
   readonly select_list?: readonly Node[];
+  readonly group_expressions?: readonly Node[];
+  readonly group_sets?: readonly (readonly number[])[];
   readonly aggregate_handling?: string;
   readonly modifiers?: readonly Node[];
   readonly orders?: readonly Node[];
@@ -54,6 +56,7 @@ export interface Node {
   readonly literal?: { readonly kind: string; readonly text?: string };
   readonly type_name?: string;
   readonly try_cast?: boolean;
+  readonly distinct?: boolean;
   readonly order_bys?: Node;
   readonly case_checks?: readonly { readonly then_expr: Node }[];
   readonly else_expr?: Node;
