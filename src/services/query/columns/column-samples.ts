@@ -14,19 +14,21 @@ import type { ColumnUnwrap } from './unwrap.js';
 /** The rows of a run that have the same labels behind the last stage are a class. */
 interface Classes {
   /** By row. */
-  readonly ids: Uint32Array;
+  readonly ids: Uint16Array;
   readonly seriesOf: (row: number) => Row;
 }
 
 /** By row. */
-const oneClass = new Uint32Array(groupRowsMax);
-const combinedIds = new Uint32Array(groupRowsMax);
+const oneClass = new Uint16Array(groupRowsMax);
+const combinedIds = new Uint16Array(groupRowsMax);
 /** The first row of each class in an interval, and the values of their rows, class after class. */
 const firstRows = new Uint32Array(groupRowsMax);
 const gathered = new Float64Array(groupRowsMax);
 /** By class; all 0 between intervals. */
-let counts = new Uint32Array(groupRowsMax);
-let sums = new Float64Array(groupRowsMax);
+const counts = new Uint32Array(2 ** 16);
+const sums = new Float64Array(2 ** 16);
+/** A query was refused in the middle of an interval. */
+let isDirty = false;
 
 export class ColumnSamples {
   readonly #collector: SampleCollector;
@@ -39,9 +41,7 @@ export class ColumnSamples {
     this.#pipeline = pipeline;
     this.#unwrap = unwrap;
     this.#intervals = new Intervals((nanos) => collector.intervalAt(nanos));
-    // A query that was refused has left them in the middle of an interval.
-    counts.fill(0);
-    sums.fill(0);
+    if (isDirty) for (const array of [counts, sums]) array.fill(0);
   }
 
   /** Makes the rows unsure that it cannot add. @throws LogboomError QUERY_LIMIT_EXCEEDED */
@@ -60,7 +60,8 @@ export class ColumnSamples {
         const next = this.#periodOf(rows.group, row);
         if (next === period) continue;
         this.#add(rows, from, row, period, classes, numbers);
-        [from, period] = [row, next];
+        from = row;
+        period = next;
       }
     }
     this.#add(rows, from, run.to, period, classes, numbers);
@@ -80,13 +81,12 @@ export class ColumnSamples {
     const names =
       all === undefined ? grouping.names : [...new Set(all)].filter((name) => !grouping.names.includes(name));
     const columns = names.map((name) => pipeline.names(rows.group, run, name));
-    let ids: Uint32Array = oneClass;
+    let ids: Uint16Array = oneClass;
     for (const column of columns) {
       if (column === undefined) return undefined;
       if (typeof column === 'string') continue;
       leaveUnknown(rows, run, column);
       ids = ids === oneClass ? column.codes : combine(rows, run, ids, column);
-      if (column.size > counts.length) [counts, sums] = [new Uint32Array(column.size), new Float64Array(column.size)];
     }
     const known = new Map<number, Row>();
     const seriesOf = (row: number): Row => {
@@ -111,13 +111,15 @@ export class ColumnSamples {
   ): void {
     if (key === undefined) return;
     const { table, countsBytes } = this.#collector;
+    isDirty = true;
     const classCount = count(rows.states, from, to, ids);
     if (numbers !== undefined) gather(rows.states, from, to, ids, classCount, numbers);
     else if (countsBytes && classCount > 0) sumBytes(rows, from, to, ids);
     for (let index = 0; index < classCount; index += 1) {
       const row = firstRows[index] as number;
       const id = ids[row] as number;
-      const [records, sum] = [counts[id] as number, sums[id] as number];
+      const records = counts[id] as number;
+      const sum = sums[id] as number;
       counts[id] = sums[id] = 0;
       const state = numbers
         ? table.accumulator.ofAll?.(gathered.subarray(sum - records, sum))
@@ -126,6 +128,7 @@ export class ColumnSamples {
           : records;
       table.add(seriesOf(row), key, state);
     }
+    isDirty = false;
   }
 }
 
@@ -141,13 +144,14 @@ function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
 
 /** The first row from `from` on that is not certain to be in the period. */
 function nextOutside(times: Float64Array, from: number, to: number, { start, end }: KeyedPeriod): number {
-  const [startMs, endMs] = [start.ms, end.ms];
+  const startMs = start.ms;
+  const endMs = end.ms;
   let row = from;
   while (row < to && (times[row] as number) > startMs && (times[row] as number) < endMs) row += 1;
   return row;
 }
 
-function combine({ states }: BlockRows, { from, to }: Run, ids: Uint32Array, { codes, size }: Values): Uint32Array {
+function combine({ states }: BlockRows, { from, to }: Run, ids: Uint16Array, { codes, size }: Values): Uint16Array {
   const known = new Map<number, number>();
   for (let row = from; row < to; row += 1) {
     if (states[row] !== passed) continue;
@@ -160,7 +164,7 @@ function combine({ states }: BlockRows, { from, to }: Run, ids: Uint32Array, { c
 }
 
 /** Fills `counts` and `firstRows`, and answers how many classes have rows. */
-function count(states: Int32Array, from: number, to: number, ids: Uint32Array): number {
+function count(states: Int32Array, from: number, to: number, ids: Uint16Array): number {
   const byClass = counts;
   let classCount = 0;
   for (let row = from; row < to; row += 1)
@@ -168,7 +172,7 @@ function count(states: Int32Array, from: number, to: number, ids: Uint32Array): 
   return classCount;
 }
 
-function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: number, ids: Uint32Array): void {
+function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: number, ids: Uint16Array): void {
   for (let row = from; row < to; row += 1)
     if (states[row] === passed)
       (sums[ids[row] as number] as number) += (bounds[row + 1] as number) - (bounds[row] as number);
@@ -179,7 +183,7 @@ function gather(
   states: Int32Array,
   from: number,
   to: number,
-  ids: Uint32Array,
+  ids: Uint16Array,
   classCount: number,
   numbers: Float64Array,
 ): void {

@@ -36,7 +36,7 @@ export function compileCondition(filter: LabelFilter, place: Place, names: Names
 /** Makes the rows unsure for which the column is unknown. */
 export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Names>): void {
   if (column === undefined) return rows.change(run, passed, unsure);
-  if (typeof column === 'string') return;
+  if (typeof column === 'string' || !column.hasUnknown) return;
   const { states } = rows;
   const { codes } = column;
   for (let row = run.from; row < run.to; row += 1)

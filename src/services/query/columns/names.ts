@@ -81,6 +81,7 @@ const joined = new WeakMap<Values, Map<Column, Values>>();
 function firstOf(first: Column, second: Column): Column {
   if (typeof first !== 'object') return first === '' ? second : first;
   if (second === '') return first;
+  if (first.size + (typeof second === 'object' ? second.size : 1) > 2 ** 16) return undefined;
   const known = joined.get(first) ?? new Map<Column, Values>();
   const values = known.get(second) ?? join(first, second);
   joined.set(first, known.set(second, values));
@@ -94,6 +95,7 @@ function join(first: Values, second: Column): Values {
     return {
       codes: first.codes.map((code) => (code === noCode ? other : code)),
       size: size + 1,
+      hasUnknown: first.hasUnknown || second === undefined,
       text: (code) => (code < size ? first.text(code) : (second ?? '')),
       plainNumber: (code) => (code < size ? first.plainNumber(code) : NaN),
     };
@@ -102,6 +104,7 @@ function join(first: Values, second: Column): Values {
   return {
     codes: first.codes.map((code, row) => (code === noCode ? moved(second.codes[row] as number) : code)),
     size: size + second.size,
+    hasUnknown: first.hasUnknown || second.hasUnknown,
     text: (code) => (code < size ? first.text(code) : second.text(code - size)),
     plainNumber: (code) => (code < size ? first.plainNumber(code) : second.plainNumber(code - size)),
   };

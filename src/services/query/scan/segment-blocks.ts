@@ -8,8 +8,8 @@ import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
 
-/** Columns take more memory than a group's text does, and a search seldom comes back to a group after so many others. */
-const openGroupsMax = 8;
+/** For blocks in any order. A search seldom comes back to a group after so many others. */
+const openGroupsMax = 4;
 
 export class SegmentBlocks {
   /** A block's number is its place here. */
@@ -18,8 +18,11 @@ export class SegmentBlocks {
   readonly #topic: string;
   readonly #groups: readonly Group[];
   readonly #readers = new Map<Group, GroupReader>();
+  readonly #openGroupsMax: number;
 
-  constructor(file: SegmentFile, topic: string) {
+  /** @param isInOrder the blocks are asked for by their numbers, so one group is open at a time */
+  constructor(file: SegmentFile, topic: string, isInOrder = true) {
+    this.#openGroupsMax = isInOrder ? 1 : openGroupsMax;
     const { groups } = file.directory;
     this.all = groups.flatMap(({ blocks }) => blocks);
     this.#groups = groups.flatMap((group) => group.blocks.map(() => group));
@@ -49,16 +52,27 @@ export class SegmentBlocks {
     return numbers;
   }
 
+  /** They last until the next call. */
   rowsOf(number: number): BlockRows {
     const block = this.at(number);
     return new BlockRows(this.#file, this.#readerOf(number), block);
+  }
+
+  /** No rows of it are used afterwards. */
+  close(): void {
+    for (const group of this.#readers.keys()) this.#close(group);
+  }
+
+  #close(group: Group): void {
+    this.#readers.get(group)?.release();
+    this.#readers.delete(group);
   }
 
   #readerOf(number: number): GroupReader {
     const group = this.#groups[number] as Group;
     let reader = this.#readers.get(group);
     if (reader === undefined) {
-      if (this.#readers.size === openGroupsMax) this.#readers.delete(this.#readers.keys().next().value as Group);
+      if (this.#readers.size === this.#openGroupsMax) this.#close(this.#readers.keys().next().value as Group);
       this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.#topic)));
     }
     return reader;

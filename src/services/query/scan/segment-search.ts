@@ -102,14 +102,10 @@ class SegmentSearch {
       return [];
     }
     return withSegmentFile(segment, (file) => {
-      const blocks = new SegmentBlocks(file, this.#input.topic);
-      const numbers = given ?? this.#choose(blocks);
-      for (const [at, number] of numbers.entries()) {
-        if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
-        else if (at > 0 && this.isLate) return this.#leave(blocks, numbers.slice(at));
-        else this.#searchBlock(blocks.rowsOf(number));
-      }
-      return [];
+      const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
+      const left = this.#searchBlocks(blocks, given ?? this.#choose(blocks));
+      blocks.close();
+      return left;
     });
   }
 
@@ -122,6 +118,15 @@ class SegmentSearch {
       work: this.#work,
       time: this.#goal.time,
     };
+  }
+
+  #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
+    for (const [at, number] of numbers.entries()) {
+      if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
+      else if (at > 0 && this.isLate) return this.#leave(blocks, numbers.slice(at));
+      else this.#searchBlock(blocks.rowsOf(number));
+    }
+    return [];
   }
 
   /** For a page, the most promising come first. */
@@ -180,8 +185,9 @@ class SegmentSearch {
     const { states } = rows;
     for (const run of rows.runs) {
       collector.addRun(rows, run);
-      for (let row = run.from; row < run.to; row += 1) {
-        const entry = states[row] === unsure ? pipeline.run(rows.recordAt(run, row)) : undefined;
+      const own = states.subarray(run.from, run.to);
+      for (let at = own.indexOf(unsure); at >= 0; at = own.indexOf(unsure, at + 1)) {
+        const entry = pipeline.run(rows.recordAt(run, run.from + at));
         if (entry !== undefined) collector.add(entry);
       }
     }

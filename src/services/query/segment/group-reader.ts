@@ -1,9 +1,11 @@
 /** The columns of one group, each decoded when it is first asked for. All methods throw SegmentUnreadable. */
+import { reusedRoom } from '../../../lib/base/byte-buffer.js';
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
+import { ColumnMemory } from './column-memory.js';
 import { nanosPerMs, type Block, type Group, type GroupPart } from './directory.js';
 import { otherFields, readFieldList, type FieldKind, type FieldList } from './field-list.js';
-import { unreadable, type Part, type PartReader } from './part.js';
+import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
 import type { SegmentFile } from './segment-file.js';
 import { StoredValues, type Column } from './values.js';
@@ -22,6 +24,9 @@ export interface Run {
   readonly labelsEnd: number;
 }
 
+/** For parts that are not needed once they are decoded. */
+const passingRoom = reusedRoom();
+
 export class GroupReader {
   readonly rowCount: number;
   readonly #file: SegmentFile;
@@ -34,6 +39,7 @@ export class GroupReader {
   #bounds: Float64Array | undefined;
   #shapes: StoredValues | undefined;
   #fields: FieldList | undefined;
+  readonly #memory = new ColumnMemory();
   readonly #values = new Map<Part, StoredValues>();
 
   constructor(file: SegmentFile, group: Group, topic: string) {
@@ -55,7 +61,7 @@ export class GroupReader {
   get seqs(): Float64Array {
     if (this.#seqs !== undefined) return this.#seqs;
     const { fromSeq, toSeq } = this.#file.directory;
-    const seqs = this.#readDifferences('seqs', fromSeq);
+    const seqs = this.#readSums('seqs', this.#memory.numbers(this.rowCount), fromSeq);
     for (let row = 0; row < seqs.length; row += 1) {
       const seq = seqs[row] as number;
       if (seq < fromSeq || seq >= toSeq) throw unreadable('a row is outside of its range');
@@ -65,7 +71,7 @@ export class GroupReader {
 
   /** The milliseconds of the event times. */
   get times(): Float64Array {
-    return (this.#times ??= this.#readDifferences('times', 0));
+    return (this.#times ??= this.#readSums('times', this.#memory.numbers(this.rowCount), 0));
   }
 
   /** The nanoseconds after them, which few queries need. */
@@ -81,20 +87,19 @@ export class GroupReader {
   /** The value of a row is from `bounds[row]` up to `bounds[row + 1]` in the texts of all blocks, one after another. */
   get bounds(): Float64Array {
     if (this.#bounds !== undefined) return this.#bounds;
-    const input = this.#read('lengths');
-    const bounds = new Float64Array(this.rowCount + 1);
+    const bounds = this.#memory.numbers(this.rowCount + 1);
+    this.#readSums('lengths', bounds.subarray(1), (bounds[0] = 0));
     let row = 0;
-    for (const block of this.#group.blocks) {
+    for (const { rowCount, text } of this.#group.blocks) {
       const start = bounds[row] as number;
-      for (const to = row + block.rowCount; row < to; row += 1)
-        bounds[row + 1] = (bounds[row] as number) + input.number();
-      if ((bounds[row] as number) - start !== block.text.size) throw unreadable('the values do not fill their block');
+      if ((bounds[(row += rowCount)] as number) - start !== text.size)
+        throw unreadable('the values do not fill their block');
     }
     return (this.#bounds = bounds);
   }
 
   get shapes(): StoredValues {
-    return (this.#shapes ??= new StoredValues(this.#read('shapes'), new Uint32Array(this.rowCount)));
+    return (this.#shapes ??= new StoredValues(this.#read('shapes'), this.#memory.codes(this.rowCount)));
   }
 
   /** The same object for the same field. */
@@ -104,7 +109,7 @@ export class GroupReader {
     if (typeof listed !== 'object') return listed;
     let values = this.#values.get(listed);
     if (values === undefined) {
-      values = new StoredValues(this.#file.read(listed), new Uint32Array(this.rowCount));
+      values = new StoredValues(this.#file.read(listed), this.#memory.codes(this.rowCount));
       this.#values.set(listed, values);
     }
     return values;
@@ -134,6 +139,11 @@ export class GroupReader {
     view.setShape(bytes, bounds[shape] as number, bounds[shape + 1] as number);
   }
 
+  /** Gives the memory of its columns to the next group. It must not be used afterwards. */
+  release(): void {
+    this.#memory.release();
+  }
+
   get #fieldList(): FieldList {
     return (this.#fields ??= readFieldList(this.#read('fields')));
   }
@@ -142,11 +152,9 @@ export class GroupReader {
     return this.#file.read(this.#group.parts[part]);
   }
 
-  #readDifferences(part: GroupPart, origin: number): Float64Array {
-    const input = this.#read(part);
-    const values = new Float64Array(this.rowCount);
-    for (let row = 0, value = origin; row < values.length; row += 1) values[row] = value += input.signed();
-    return values;
+  #readSums(part: GroupPart, into: Float64Array, origin: number): Float64Array {
+    new PartReader(this.#file.readInto(this.#group.parts[part], passingRoom)).sums(into, origin, part !== 'lengths');
+    return into;
   }
 
   #readRuns(): { readonly bytes: Buffer; readonly byBlock: Map<Block, Run[]> } {

@@ -74,6 +74,27 @@ export class PartReader {
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
+  /** Fills the array with the running sums of so many numbers, from `origin` on. It is the inner loop of most queries. */
+  sums(into: Float64Array, origin: number, isSigned: boolean): void {
+    const { bytes } = this;
+    let at = this.position;
+    for (let index = 0, sum = origin; index < into.length; index += 1) {
+      let value = bytes[at] ?? 0x80;
+      if (value < 0x80) at += 1;
+      else if ((bytes[at + 1] ?? 0x80) < 0x80) {
+        value = (value & 0x7f) | ((bytes[at + 1] as number) << 7);
+        at += 2;
+      } else {
+        this.position = at;
+        into[index] = sum += isSigned ? this.signed() : this.number();
+        at = this.position;
+        continue;
+      }
+      into[index] = sum += isSigned ? (value >> 1) ^ -(value & 1) : value;
+    }
+    this.position = at;
+  }
+
   atMost(max: number): number {
     const value = this.number();
     if (value > max) throw unreadable(`it has ${value} where ${max} is the most`);

@@ -11,9 +11,11 @@ export const firstCode = 2;
 
 export interface Values {
   /** By row of the group. */
-  readonly codes: Uint32Array;
-  /** One above the highest code. */
+  readonly codes: Uint16Array;
+  /** Above the highest code. */
   readonly size: number;
+  /** Some row may have `unknownCode`. */
+  readonly hasUnknown: boolean;
   /** '' for `noCode`. */
   text(code: number): string;
   /** What the text says if it is a decimal number of up to 15 digits; otherwise NaN. It makes no string. */
@@ -25,12 +27,15 @@ export type Column = string | Values | undefined;
 
 /** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
 const nextCode = firstCode;
+/** With so many codes at most, the file has each as a byte, which needs no decoding. */
+const byteCodes = 256;
 
 /** @param codes which are given out in the order of the rows */
 export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint16Array): void {
   out.number(dictionary.size);
   for (let entry = 0; entry < dictionary.size; entry += 1) out.number(dictionary.end(entry) - dictionary.start(entry));
   out.raw(dictionary.content.written);
+  if (firstCode + dictionary.size <= byteCodes) return out.raw(new Uint8Array(codes));
   for (let row = 0, next = firstCode; row < codes.length; row += 1) {
     const code = codes[row] as number;
     if (code !== next) out.number(code < firstCode ? code : code + 1);
@@ -44,28 +49,32 @@ export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint
 const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
 
 export class StoredValues implements Values {
-  readonly codes: Uint32Array;
+  readonly codes: Uint16Array;
   readonly size: number;
+  readonly hasUnknown: boolean;
   /** The text of a code is `bytes[bounds[code], bounds[code + 1])`. */
   readonly bytes: Buffer;
   readonly bounds: Uint32Array;
   #texts: (string | undefined)[] | undefined;
 
-  /** @throws SegmentUnreadable */
-  constructor(input: PartReader, codes: Uint32Array) {
-    const size = (this.size = firstCode + input.atMost(codes.length));
+  /**
+   * @param codes is filled
+   * @throws SegmentUnreadable
+   */
+  constructor(input: PartReader, codes: Uint16Array) {
+    const used = firstCode + input.atMost(codes.length);
+    // Every byte is a code, so that none needs a check.
+    const size = (this.size = Math.max(used, byteCodes));
     const bounds = (this.bounds = new Uint32Array(size + 1));
     let end = 0;
-    for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += input.number();
+    for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += code < used ? input.number() : 0;
     this.bytes = input.raw(end);
     this.codes = codes;
-    let next = firstCode;
-    for (let row = 0; row < codes.length; row += 1) {
-      const stored = input.number();
-      if (stored > next) throw unreadable('a column has a code before its entry');
-      codes[row] = stored === nextCode ? next++ : stored < firstCode ? stored : stored - 1;
-    }
-    if (next !== size) throw unreadable('a column does not fit its dictionary');
+    const stored = input.bytes.subarray(input.position);
+    // A longer number can have this byte too, which only costs a look at the rows.
+    this.hasUnknown = stored.includes(unknownCode);
+    if (used <= byteCodes) codes.set(input.raw(codes.length));
+    else if (readCodes(input, codes) !== used) throw unreadable('a column does not fit its dictionary');
   }
 
   text(code: number): string {
@@ -78,7 +87,9 @@ export class StoredValues implements Values {
     const end = this.bounds[code + 1] as number;
     let at = this.bounds[code] as number;
     const isNegative = bytes[at] === 0x2d;
-    let [digits, point, whole] = [0, -1, 0];
+    let digits = 0;
+    let point = -1;
+    let whole = 0;
     for (at += Number(isNegative); at < end; at += 1) {
       const digit = (bytes[at] as number) - 0x30;
       if (digit === -2 && point < 0) point = digits;
@@ -93,4 +104,15 @@ export class StoredValues implements Values {
     const value = point < 0 ? whole : whole / (powersOfTen[digits - point] as number);
     return isNegative ? -value : value;
   }
+}
+
+/** Answers the code after the highest. */
+function readCodes(input: PartReader, codes: Uint16Array): number {
+  let next = firstCode;
+  for (let row = 0; row < codes.length; row += 1) {
+    const stored = input.number();
+    if (stored > next) throw unreadable('a column has a code before its entry');
+    codes[row] = stored === nextCode ? next++ : stored < firstCode ? stored : stored - 1;
+  }
+  return next;
 }

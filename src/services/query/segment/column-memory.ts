@@ -1,0 +1,31 @@
+/** Memory for the columns of a group, which the next group takes over. New memory would cost more than decoding into it does. */
+import { groupRowsMax } from './directory.js';
+
+/** Holds a number for each row, and one more. */
+const pieceBytes = 8 * (groupRowsMax + 1);
+const sparePiecesMax = 32;
+const spare: ArrayBuffer[] = [];
+
+/** Its arrays begin with any content. */
+export class ColumnMemory {
+  readonly #pieces: ArrayBuffer[] = [];
+
+  numbers(length: number): Float64Array {
+    return new Float64Array(this.#take(), 0, length);
+  }
+
+  codes(length: number): Uint16Array {
+    return new Uint16Array(this.#take(), 0, length);
+  }
+
+  /** None of its arrays may be used afterwards. */
+  release(): void {
+    for (const piece of this.#pieces.splice(0)) if (spare.length < sparePiecesMax) spare.push(piece);
+  }
+
+  #take(): ArrayBuffer {
+    const piece = spare.pop() ?? new ArrayBuffer(pieceBytes);
+    this.#pieces.push(piece);
+    return piece;
+  }
+}
