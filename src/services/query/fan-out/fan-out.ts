@@ -2,6 +2,7 @@
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
 import type { QueryMethods } from '../../../server/api/common/query-methods.js';
 import { orAborted } from '../../../lib/async/abort.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Histogram } from '../../../lib/base/ports/metrics.js';
 import type { Init } from '../../../lib/proto/codec.js';
@@ -13,7 +14,7 @@ import type { ShardSearcher } from '../common/shard-search.js';
 import { Admission } from './admission.js';
 import { LocalSearches } from './local-searches.js';
 import { logPage } from './log-page.js';
-import { metricResult } from './metric-result.js';
+import { metricResult, type MetricParts } from './metric-result.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { QueryRun } from './query-run.js';
@@ -27,8 +28,10 @@ export function fanOutMethods(
 ): Pick<QueryMethods, 'query' | 'listSources' | 'searchShard'> {
   const local = new LocalSearches(parts, searcher);
   const runs = new QueryRuns(parts, new RoutedSearches(parts, local));
+  const metricParts = { ...parts, largeEvaluations: new Semaphore(Math.max(1, parts.configuration.query.threads - 1)) };
   return {
-    query: (request, sink, context) => runs.run(request, context, (run) => answerQuery(parts, run, request, sink)),
+    query: (request, sink, context) =>
+      runs.run(request, context, (run) => answerQuery(metricParts, run, request, sink)),
     listSources: (request, context) =>
       runs.run(request, context, async (run) => {
         const sources = await run.attempt(() => sourceList(parts, run, request));
@@ -40,7 +43,7 @@ export function fanOutMethods(
 }
 
 async function answerQuery(
-  parts: QueryParts,
+  parts: MetricParts,
   run: QueryRun,
   request: QueryRequest,
   sink: MessageSink<Init<QueryResponse> | Buffer>,

@@ -1,4 +1,5 @@
 /** A metric query: each shard sums up each range aggregation, and a worker here evaluates the rest. */
+import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { limitExceeded } from '../common/errors.js';
@@ -19,8 +20,15 @@ const mib = 2 ** 20;
 const narrowing = 1 / 4;
 /** So that one dense minute does not leave all later passes short. */
 const widening = 5 / 4;
+/** Evaluating more than this is one task that can take seconds. */
+const largeBytes = 4 * mib;
 
-interface Pass {
+export interface MetricParts extends QueryParts {
+  /** Fewer than there are workers, so that one is left for short tasks. */
+  readonly largeEvaluations: Semaphore;
+}
+
+interface Pass extends Pick<MetricParts, 'largeEvaluations'> {
   readonly query: string;
   readonly isInstant: boolean;
   readonly limits: SampleLimits;
@@ -28,7 +36,7 @@ interface Pass {
 }
 
 export async function metricResult(
-  parts: QueryParts,
+  parts: MetricParts,
   run: QueryRun,
   request: QueryRequest,
   parsed: MetricQuery,
@@ -45,7 +53,7 @@ export async function metricResult(
   );
   for (const gap of gaps) run.miss(gap);
 
-  const pass = { query, isInstant: request.stepMs === 0, limits, byLeaf };
+  const pass = { query, isInstant: request.stepMs === 0, limits, byLeaf, largeEvaluations: parts.largeEvaluations };
   return pushedDown(parsed).some(({ range }) => range.isReduced)
     ? inPasses(run, pass, steps)
     : overSteps(run, pass, steps);
@@ -78,7 +86,8 @@ async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer
   return { type: ResultType.RESULT_TYPE_MATRIX, messages };
 }
 
-async function overSteps(run: QueryRun, { query, isInstant, limits, byLeaf }: Pass, steps: Steps): Promise<Answer> {
+async function overSteps(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer> {
+  const { query, isInstant, limits, byLeaf, largeEvaluations } = pass;
   const { workers } = run.turn;
   const { signal } = run.context;
   // A query may have a hundred range aggregations. This is far more than evaluating them would accept.
@@ -102,5 +111,7 @@ async function overSteps(run: QueryRun, { query, isInstant, limits, byLeaf }: Pa
 
   const partials: Uint8Array[] = [];
   for (const { held } of leaves) partials.push(await held.finish());
-  return workers.run(evaluateTask, { query, steps, isInstant, limits, partials }, [], signal);
+  const isLarge = partials.reduce((sum, { length }) => sum + length, 0) > largeBytes;
+  const release = isLarge ? await largeEvaluations.acquire(1, signal) : undefined;
+  return workers.run(evaluateTask, { query, steps, isInstant, limits, partials }, [], signal).finally(release);
 }
