@@ -12,7 +12,8 @@ export const querySettings = {
       default: 2,
       min: 1,
       max: 256,
-      description: 'Maximum number of worker processes that run searches, each on one core. They start on demand.',
+      description:
+        'Maximum number of worker processes that run searches, each on one core, and of threads that build the search index. They start on demand.',
     }),
     heapBytes: bytes({
       default: 512 * mib,
@@ -77,7 +78,7 @@ export const querySettings = {
       min: kib,
       max: 16 * mib,
       description:
-        'Target uncompressed size of a search index block. A block ends with the batch that reaches this size.',
+        'Target uncompressed size of a block of the search index. A block may end earlier with its source. A segment holds the size of 32.',
     }),
     indexIntervalMs: durationMs({
       default: 1000,

@@ -74,6 +74,16 @@ export interface SeqRange {
   readonly toSeq: number;
 }
 
+/** Records with one label set, counted. */
+export interface SourceCount {
+  readonly labels: Labels;
+  readonly records: number;
+  /** Of their values. */
+  readonly bytes: number;
+  readonly minNanos: bigint;
+  readonly maxNanos: bigint;
+}
+
 /** Bytes that a value must contain. */
 export interface Literal {
   readonly bytes: Uint8Array;

@@ -2,9 +2,11 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
-import type { Entry, TimeRange } from '../common/records.js';
+import type { Entry, SourceCount, TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
+import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { checkLength } from '../pipeline/plain-entry.js';
@@ -38,7 +40,7 @@ interface RowCache {
 /** Fields in ever new orders would let the trie grow without adding series. */
 const cacheNodesMax = 50_000;
 
-/** `add` and `seriesOf` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
+/** `add`, `count` and `seriesOf` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
 export class SampleCollector {
   /** Records outside it do not matter. */
   readonly time: TimeRange;
@@ -50,6 +52,7 @@ export class SampleCollector {
   readonly countsBytes: boolean;
   /** A record that has an error behind the last stage fails the query. */
   readonly mayFail: boolean;
+  readonly #implied: ImpliedNames | undefined;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
   /** Of the last record. The next one is nearly always in it too. */
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
@@ -73,6 +76,7 @@ export class SampleCollector {
     const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
     const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
     this.mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
+    this.#implied = impliedNamesOf(text);
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
 
@@ -99,6 +103,31 @@ export class SampleCollector {
       else if (value !== '') node = this.#child(this.#child(node, names[at] as string), value);
     });
     return (node.row ??= this.table.rowOf(labelSetOf(names.map((name, at) => [name, values[at] as string]))));
+  }
+
+  /** Whether `count` does what adding each of the records would, given that the pipeline judges them `all`. */
+  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
+    const interval = this.intervalAt(source.minNanos);
+    if (source.maxNanos >= interval.endNanos) return false;
+    if (interval.key === undefined) return true;
+    if (this.#leaf.unwrap !== undefined || this.grouping.mode === 'without') return false;
+    const isNoAttribute = (name: string): boolean => name !== detectedLevelLabel && !mayHaveAttribute(name);
+    const isOfSource = (name: string): boolean =>
+      isNoAttribute(name) &&
+      isNoAttribute(name.replace(/_extracted$/, '')) &&
+      (this.#implied === undefined || this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined);
+    return this.grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
+  }
+
+  /** Only after `canCount`. */
+  count(source: SourceCount): void {
+    const { key } = this.intervalAt(source.minNanos);
+    if (key === undefined || source.records === 0) return;
+    const { labels } = source;
+    const { names } = this.grouping;
+    const values = names.map((name) => labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '');
+    const row = this.seriesOf(names, values);
+    this.table.add(row, key, this.countsBytes ? source.bytes : source.records);
   }
 
   /** No bytes when there are no samples. */

@@ -2,7 +2,7 @@
 import type { BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { ColumnSamples } from '../columns/column-samples.js';
-import type { Entry, QueryPipeline, TimeRange } from '../common/records.js';
+import type { Entry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
@@ -22,6 +22,8 @@ export interface Collector {
   add(entry: Entry): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
+  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean;
+  count(source: SourceCount): void;
   finish(): Uint8Array;
 }
 
@@ -50,6 +52,8 @@ export function goalOf({ search, limits, shard }: Subject): Goal {
     add: (entry) => samples.add(entry),
     addRun: (rows, run) =>
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),
+    canCount: (source, mayHaveAttribute) => samples.canCount(source, mayHaveAttribute),
+    count: (source) => samples.count(source),
     finish: () => samples.finish(),
   };
   return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector };

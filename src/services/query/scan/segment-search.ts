@@ -2,13 +2,14 @@
 import { TextMissing, unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { Period } from '../columns/period.js';
-import type { SeqRange, TimeRange } from '../common/records.js';
+import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
 import type { Segment, Span } from '../common/segments.js';
 import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
-import { touches } from '../common/spans.js';
+import { overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
 import { SegmentUnreadable } from '../segment/part.js';
-import { withSegmentFile } from '../segment/segment-file.js';
+import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
+import { readSummary } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
 import { goalOf, type Collector, type Goal, type Subject } from './goal.js';
 import { firstKey, HitPage, isBehind, keyOrder } from './hit-page.js';
@@ -102,6 +103,10 @@ class SegmentSearch {
       return [];
     }
     return withSegmentFile(segment, (file) => {
+      if (given === undefined && this.#countsWhole(file)) {
+        this.#work.blocksCounted += segment.blockCount;
+        return [];
+      }
       const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
       const left = this.#searchBlocks(blocks, given ?? this.#choose(blocks));
       blocks.close();
@@ -118,6 +123,25 @@ class SegmentSearch {
       work: this.#work,
       time: this.#goal.time,
     };
+  }
+
+  /** Counts the records by the segment's summary, if their labels and the bounds of their times decide all. */
+  #countsWhole(file: SegmentFile): boolean {
+    const { pipeline, collector, time } = this.#goal;
+    const { directory } = file;
+    const isInRange = recordsIn(overlap(directory, this.#input.range)) === recordsIn(directory);
+    if (collector === undefined || !isInRange || pipeline.requirements.literals.length > 0) return false;
+    const summary = readSummary(file.read(directory.summary), this.#input.topic);
+    if (summary === undefined) return false;
+    const counted: SourceCount[] = [];
+    for (const source of summary.sources) {
+      const verdict = touches(source, time) ? pipeline.judge(source.labels, summary.mayHaveAttribute) : 'none';
+      if (verdict === 'none') continue;
+      if (verdict === 'some' || !collector.canCount(source, summary.mayHaveAttribute)) return false;
+      counted.push(source);
+    }
+    for (const source of counted) collector.count(source);
+    return counted.length > 0;
   }
 
   #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {

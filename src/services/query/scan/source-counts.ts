@@ -3,9 +3,10 @@ import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/que
 import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
 import { isLokiMode } from '../common/loki-mode.js';
-import type { Entry, Labels } from '../common/records.js';
+import type { Entry, Labels, SourceCount } from '../common/records.js';
 import { serviceLabel, withService } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
+import { isIn } from '../common/spans.js';
 import type { Run } from '../segment/group-reader.js';
 
 /** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
@@ -86,9 +87,18 @@ export class SourceCollector {
   addRun(rows: BlockRows, run: Run): void {
     if (this.#needsAttribute(run.labels) && rows.group.mayHaveAttribute(serviceLabel))
       return rows.change(run, passed, unsure);
-    const { records, bytes } = rows.totalsOf(run);
-    if (records === 0) return;
-    const tally = this.#tallyOf(run.labels);
+    const totals = rows.totalsOf(run);
+    if (totals.records > 0) this.count({ labels: run.labels, ...totals });
+  }
+
+  canCount({ labels, minNanos, maxNanos }: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
+    if (this.#needsAttribute(labels) && mayHaveAttribute(serviceLabel)) return false;
+    const [isFirstIn, isLastIn] = [isIn(minNanos, this.#search.time), isIn(maxNanos, this.#search.time)];
+    return this.#search.namesOnly ? isFirstIn || isLastIn : isFirstIn && isLastIn;
+  }
+
+  count({ labels, records, bytes }: Pick<SourceCount, 'labels' | 'records' | 'bytes'>): void {
+    const tally = this.#tallyOf(labels);
     tally.records += records;
     tally.bytes += bytes;
   }

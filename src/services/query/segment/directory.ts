@@ -52,17 +52,19 @@ export interface Directory extends SeqRange {
   readonly name: string;
   readonly hasText: boolean;
   readonly batches: Part;
+  readonly summary: Part;
   readonly groups: readonly Group[];
   readonly stripes: readonly Part[];
 }
 
 export function writeDirectory(out: PartWriter, directory: Directory): void {
-  const { name, fromSeq, toSeq, hasText, batches, groups, stripes } = directory;
+  const { name, fromSeq, toSeq, hasText, batches, summary, groups, stripes } = directory;
   out.sized(Buffer.from(name));
   out.number(fromSeq);
   out.number(toSeq - fromSeq);
   out.number(Number(hasText));
   out.part(batches);
+  out.part(summary);
   for (const stripe of stripes) out.part(stripe);
   out.number(groups.length);
   for (const { blocks, parts } of groups) {
@@ -94,6 +96,7 @@ export function readDirectory(input: PartReader): Directory {
   const range = { fromSeq, toSeq: fromSeq + input.number() };
   const hasText = input.atMost(1) === 1;
   const batches = input.part();
+  const summary = input.part();
   const stripes = Array.from({ length: stripeCount }, () => input.part());
   let rows = 0;
   const groups = Array.from({ length: input.count() }, (): Group => {
@@ -106,7 +109,7 @@ export function readDirectory(input: PartReader): Directory {
     return { blocks, parts };
   });
   if (rows !== range.toSeq - fromSeq) throw unreadable('its groups do not have the records of its range');
-  return { name, ...range, hasText, batches, groups, stripes };
+  return { name, ...range, hasText, batches, summary, groups, stripes };
 }
 
 const probesMax = 32;

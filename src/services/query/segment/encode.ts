@@ -5,11 +5,13 @@ import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeListed } from './batch-list.js';
 import { spanOf } from './directory.js';
+import { otherFields } from './field-list.js';
 import { FileWriter } from './file-writer.js';
 import { writeGroup } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { PartWriter, type Part } from './part.js';
 import { Rows } from './rows.js';
+import { writeSummary } from './summary.js';
 
 export type SegmentFacts = Omit<Segment, 'path'>;
 
@@ -46,7 +48,18 @@ export function encodeSegment(
 
   const fromSeq = batches[0]?.facts.firstSeq ?? 0;
   const { order, groups: places } = groupRows(rows, blockBytes);
-  const draft = { file, rows, order, topic, fromSeq, hasText, filters: [], text: new PartWriter(2 ** 16) };
+  const attributeNames = new Set<string>();
+  const draft = {
+    file,
+    rows,
+    order,
+    topic,
+    fromSeq,
+    hasText,
+    filters: [],
+    attributeNames,
+    text: new PartWriter(2 ** 16),
+  };
   const groups = places.map((blocks) => writeGroup(draft, blocks));
   const spans = groups.flatMap(({ blocks }) => blocks.map(spanOf));
   const facts = {
@@ -59,7 +72,12 @@ export function encodeSegment(
     hasText,
   };
   const name = nameOf(facts);
-  const parts = { batches: file.storeBytes(list.written), stripes: storeStripes(file, draft.filters) };
+  const listed = attributeNames.has(otherFields) ? undefined : attributeNames;
+  const parts = {
+    batches: file.storeBytes(list.written),
+    summary: file.store((out) => writeSummary(out, rows, order, listed)),
+    stripes: storeStripes(file, draft.filters),
+  };
   return { facts, name, bytes: file.finish({ ...facts, ...parts, name, groups }) };
 }
 

@@ -6,12 +6,12 @@ import { readLabels } from '../records/fields.js';
 import { Dictionary } from './dictionary.js';
 import type { Block, Group } from './directory.js';
 import { FieldColumns } from './field-columns.js';
-import { writeFieldList } from './field-list.js';
+import { otherFields, writeFieldList } from './field-list.js';
 import type { FileWriter } from './file-writer.js';
 import type { Places } from './grouping.js';
 import { PartWriter } from './part.js';
 import { RowView } from './row-view.js';
-import type { Rows } from './rows.js';
+import { extremesOf, type Rows } from './rows.js';
 import { firstCode, writeValues } from './values.js';
 
 /** What all groups of a segment share. */
@@ -24,6 +24,8 @@ export interface SegmentDraft {
   readonly hasText: boolean;
   /** Those of the blocks so far. */
   readonly filters: Filter[];
+  /** Those of the groups so far. It has `otherFields` if one has too many to list. */
+  readonly attributeNames: Set<string>;
   /** A block's text is put together here. */
   readonly text: PartWriter;
 }
@@ -56,6 +58,8 @@ class GroupWriter {
     const first = places[0]?.from ?? 0;
     const blocks = places.map(({ from, to }) => this.#writeBlock(from - first, to - first));
     const fields = this.#fields.finish(file.store);
+    for (const [name, column] of fields.attributes)
+      if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);
     const parts = {
       runs: file.storeBytes(this.#runs.written),
       seqs: file.store((out) => writeDifferences(out, records, (record) => record)),
@@ -154,25 +158,6 @@ class GroupWriter {
     this.#lastMinMs = minMs;
     return fieldBytes;
   }
-}
-
-/** The records with the first and the last time, and with the lowest and the highest seq. */
-function extremesOf(
-  records: Uint32Array,
-  { times, nanos }: Rows,
-): Record<'earliest' | 'latest' | 'lowest' | 'highest', number> {
-  const isBefore = (a: number, b: number): boolean =>
-    times[a] === times[b] ? (nanos[a] as number) < (nanos[b] as number) : (times[a] as number) < (times[b] as number);
-  let earliest = records[0] as number;
-  let [latest, lowest, highest] = [earliest, earliest, earliest];
-  for (let row = 1; row < records.length; row += 1) {
-    const record = records[row] as number;
-    if (isBefore(record, earliest)) earliest = record;
-    if (isBefore(latest, record)) latest = record;
-    if (record < lowest) lowest = record;
-    if (record > highest) highest = record;
-  }
-  return { earliest, latest, lowest, highest };
 }
 
 function writeDifferences(out: PartWriter, records: Uint32Array, valueOf: (record: number) => number): void {

@@ -59,3 +59,22 @@ export class Rows {
     return splitter.frame();
   }
 }
+
+/** The records with the first and the last time, and with the lowest and the highest seq. */
+export function extremesOf(
+  records: Uint32Array,
+  { times, nanos }: Rows,
+): Record<'earliest' | 'latest' | 'lowest' | 'highest', number> {
+  const isBefore = (a: number, b: number): boolean =>
+    times[a] === times[b] ? (nanos[a] as number) < (nanos[b] as number) : (times[a] as number) < (times[b] as number);
+  let earliest = records[0] as number;
+  let [latest, lowest, highest] = [earliest, earliest, earliest];
+  for (let row = 1; row < records.length; row += 1) {
+    const record = records[row] as number;
+    if (isBefore(record, earliest)) earliest = record;
+    if (isBefore(latest, record)) latest = record;
+    if (record < lowest) lowest = record;
+    if (record > highest) highest = record;
+  }
+  return { earliest, latest, lowest, highest };
+}

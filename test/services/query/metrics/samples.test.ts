@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { allTime } from '../../../../src/services/query/common/records.js';
+import { allTime, type SourceCount } from '../../../../src/services/query/common/records.js';
 import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
 import { exactOf, plus, rounded, times } from '../../../../src/services/query/metrics/exact.js';
 import { SampleCollector } from '../../../../src/services/query/metrics/samples.js';
@@ -113,6 +113,32 @@ describe('a grouping that is pushed down', () => {
       collector.add({ record: entry.record, label, line: never, lineBytes: never, fields: never });
     });
     expect([...asked]).toEqual(['app']);
+  });
+});
+
+describe('counts of a summary', () => {
+  const labels = new Map([['app', 'web']]);
+  const source: SourceCount = { labels, records: 20, bytes: 70, minNanos: nanos(1), maxNanos: nanos(20) };
+  const mayHaveAttribute = (name: string): boolean => name === 'trace' || name === 'app';
+
+  it.each([
+    ['sum by (app, zone) (count_over_time({}[1m]))', true],
+    ['sum(bytes_rate({}[1m]))', true],
+    ['absent_over_time({}[1m])', true],
+    ['count_over_time({}[40s])', true],
+    ['sum(count_over_time({}[41s]))', false],
+    ['sum(count_over_time({}[59s]))', false],
+    ['count_over_time({}[1m])', false],
+    ['sum by (trace) (rate({}[1m]))', false],
+    ['sum by (app_extracted) (rate({}[1m]))', false],
+    ['sum by (detected_level) (rate({}[1m]))', false],
+    ['sum(rate({} | unwrap app [1m]))', false],
+  ])('answer %s: %s', (text, canCount) => {
+    const collector = collectorOf(text);
+    expect(collector.canCount(source, mayHaveAttribute)).toBe(canCount);
+    if (!canCount) return;
+    collector.count(source);
+    expect([collector.finish()]).toEqual(partialsOf(text, traced, stepsOf(60)));
   });
 });
 

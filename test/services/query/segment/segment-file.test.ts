@@ -226,7 +226,13 @@ function rewritten(segment: Segment, choice: number, change: (bytes: Buffer) => 
       };
     });
     const stripes = directory.stripes.map((part) => out.storeAsIs(file.bytesOf(part)));
-    const changed = { ...directory, groups, stripes, batches: copy(file.bytesOf(directory.batches)) };
+    const changed = {
+      ...directory,
+      groups,
+      stripes,
+      batches: copy(file.bytesOf(directory.batches)),
+      summary: copy(file.bytesOf(directory.summary)),
+    };
     const bytes = out.finish(changed);
     if (countdown < 0) return bytes;
     const written = new PartWriter(256);

@@ -64,12 +64,12 @@ export interface Gap {
   readonly toSeq: number;
 }
 
-/** Query statistics. A block is a run of records that the index describes. */
+/** Query statistics. A block is records that the index keeps together. */
 export interface QueryStats {
   readonly shards: number;
   /** Ruled out by time, labels or text, or not needed for the page. */
   readonly blocksSkipped: number;
-  /** Answered from their counts, without reading records. */
+  /** Answered from their columns, without reading their text. */
   readonly blocksCounted: number;
   readonly blocksScanned: number;
   readonly recordsScanned: number;
