@@ -3,6 +3,7 @@ import type { Timer } from '../../lib/base/ports/clock.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import type { CheckpointEdit, EncodedRecords } from '../../client/index.js';
+import { Pace } from './pace.js';
 import { bytesOfEdits } from './checkpoint-entries.js';
 import type { Edits } from './checkpoint-entries.js';
 import type { BufferPool } from './buffer-pool.js';
@@ -53,8 +54,6 @@ const copiedBytesMax = 64 * 1024;
 const pieceBytes = 256;
 const inFlightBatchesMax = 4;
 const lingerMs = 5;
-/** An append costs both sides much the same with one record as with a hundred, so small ones keep this distance. */
-const smallBatchEveryMs = 100;
 const editsLingerMs = 1000;
 
 const bytesOf = ({ records, edits }: Piece): number =>
@@ -65,6 +64,7 @@ export class Batcher {
   /** The size of the pieces that are not acknowledged. */
   pendingBytes = 0;
   readonly #options: BatcherOptions;
+  readonly #pace = new Pace();
   #open: Batch | undefined;
   #dueMs = Infinity;
   #timer: Timer | undefined;
@@ -105,7 +105,7 @@ export class Batcher {
     const nowMs = clock.monotonicMs();
     if (isUrgent) this.#sealBy(nowMs + lingerMs);
     else if (records === undefined) this.#sealBy(nowMs + editsLingerMs);
-    else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + smallBatchEveryMs));
+    else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + this.#pace.everyMs));
   }
 
   /** What has gathered leaves without lingering. */
@@ -179,8 +179,12 @@ export class Batcher {
       if (value === undefined) remove.push(key);
       else set.push([key, value]);
     }
+    const { writer, clock } = this.#options;
+    const sentMs = clock.monotonicMs();
     try {
-      await this.#options.writer.send(batch.records, { set, remove });
+      await writer.send(batch.records, { set, remove });
+      // A large batch takes its time on an idle server too.
+      if (batch.bytes < fullBytes) this.#pace.answered(clock.monotonicMs() - sentMs);
       this.#stored(batch);
     } catch (error) {
       this.#failed(error);
