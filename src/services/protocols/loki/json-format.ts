@@ -34,17 +34,37 @@ const emptyMap = '[]';
 
 const describe = ({ message, position }: JsonError): string => `${message} at byte ${position}`;
 
+interface Readers {
+  readonly nesting: number;
+  readonly scanner: JsonScanner;
+  readonly fields: JsonFields;
+}
+
+/** New readers cost more than a small push does. Those of a large push are not kept, since they hold it and grow with it. */
+let keptReaders: Readers | undefined;
+const smallPushBytesMax = 64 * 1024;
+
+function readersFor(body: Buffer, nesting: number): Readers {
+  const isSmall = body.length <= smallPushBytesMax;
+  if (isSmall && keptReaders?.nesting === nesting) return keptReaders;
+  const readers = { nesting, scanner: new JsonScanner(skippedNestingMax), fields: new JsonFields(nesting + 1) };
+  if (isSmall) keptReaders = readers;
+  return readers;
+}
+
 class PushDecoder {
   readonly #body: Buffer;
   readonly #out: RecordWriter;
-  readonly #scanner = new JsonScanner(skippedNestingMax);
+  readonly #scanner: JsonScanner;
   /** Reads entries and labels with a scanner of its own, so that the other still stands before one that turns out to be bad. */
   readonly #fields: JsonFields;
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#body = body;
     this.#out = out;
-    this.#fields = new JsonFields(out.limits.nesting + 1);
+    const { scanner, fields } = readersFor(body, out.limits.nesting);
+    this.#scanner = scanner;
+    this.#fields = fields;
     this.#scanner.reset(body);
   }
 

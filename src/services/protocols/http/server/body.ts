@@ -45,6 +45,13 @@ export interface Patience {
 /** Either a whole body, or the chunks that have come of one that goes on. */
 export type BodyStart = Buffer | Buffer[];
 
+interface BodySize {
+  readonly bytesMax: number;
+  /** The announced length, or else the limit. */
+  readonly expected: number;
+  readonly isChunked: boolean;
+}
+
 /** Read before anything is reserved. A connection buffers about as much by itself. */
 export const unreservedBytes: number = 64 * 1024;
 
@@ -56,6 +63,7 @@ export const unreservedBytes: number = 64 * 1024;
 export class BodyReader {
   readonly #parts: BodyReaderParts;
   readonly #overdraft = new Semaphore(1);
+  #turnEnded: Promise<void> | undefined;
 
   constructor(parts: BodyReaderParts) {
     this.#parts = parts;
@@ -65,14 +73,29 @@ export class BodyReader {
   read(asked: BodyRequest): Promise<Buffer>;
   read(asked: BodyRequest, patience: Patience): Promise<BodyStart>;
   async read(asked: BodyRequest, patience?: Patience): Promise<BodyStart> {
-    const { request, signal, releases } = asked;
+    const { request, signal } = asked;
     const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
-    const tooLarge = (): LogboomError => (bytesMax === asked.bytesMax ? tooLargeForRoute : bodyTooLarge)(bytesMax);
     const { headers } = request;
     const isChunked = headers === undefined || headers['transfer-encoding'] !== undefined;
     const expected = isChunked ? bytesMax : Number(headers['content-length'] ?? 0);
-    if (expected > bytesMax) throw tooLarge();
+    if (expected > bytesMax) throw tooLarge(asked, bytesMax);
     asked.onReady();
+    // A small body mostly comes with its headers, and then needs no listeners, no timer and no copy.
+    if (!isChunked && expected > 0 && expected <= unreservedBytes) {
+      await (this.#turnEnded ??= nextTurn().then(() => (this.#turnEnded = undefined)));
+      signal.throwIfAborted();
+      if (request.complete && request.readableLength === expected) {
+        const body = request.read(expected) as Buffer;
+        asked.releases.push(await this.#parts.reserve(expected, signal));
+        return body;
+      }
+    }
+    return this.#collect(asked, { bytesMax, expected, isChunked }, patience);
+  }
+
+  async #collect(asked: BodyRequest, size: BodySize, patience: Patience | undefined): Promise<BodyStart> {
+    const { request, signal, releases } = asked;
+    const { bytesMax, expected, isChunked } = size;
     let body = Buffer.allocUnsafe(Math.min(expected, unreservedBytes));
     let length = 0;
     let reserved = 0;
@@ -81,7 +104,7 @@ export class BodyReader {
       for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
         const needed = length + chunk.length;
         if (needed > bytesMax && patience?.mayExceedLimit) return [body.subarray(0, length), chunk];
-        if (needed > bytesMax) throw tooLarge();
+        if (needed > bytesMax) throw tooLarge(asked, bytesMax);
         if (needed > Math.max(unreservedBytes, reserved)) {
           chunks.pauseClock();
           const wanted = Math.min(expected, 2 * needed);
@@ -234,7 +257,8 @@ class Chunks {
   }
 }
 
-function tooLargeForRoute(max: number): LogboomError {
+function tooLarge({ bytesMax: ofRoute }: BodyRequest, max: number): LogboomError {
+  if (max !== ofRoute) return bodyTooLarge(max);
   return new LogboomError('REQUEST_TOO_LARGE', `the body has more than the ${max} bytes that this route takes`, {
     facts: { max },
   });

@@ -14,6 +14,9 @@ export interface BrowserPolicy {
   readonly allowedHosts: readonly string[];
 }
 
+/** Most requests to an open node have this, and need no closer look. */
+const loopbackHost = /^(?:127\.0\.0\.1|localhost):\d+$/;
+
 /** @throws LogboomError PERMISSION_DENIED */
 export function refuseForeignPages(headers: IncomingHttpHeaders, policy: BrowserPolicy): void {
   const { origin, host } = headers;
@@ -29,6 +32,7 @@ export function refuseForeignPages(headers: IncomingHttpHeaders, policy: Browser
   // Beyond loopback, senders know the node by names of which it has never heard, such as those of containers.
   const isBrowser = origin !== undefined || (headers['user-agent']?.startsWith('Mozilla/') ?? false);
   if (!policy.isLoopback && !isBrowser) return;
+  if (loopbackHost.test(host)) return;
   const name = host.toLowerCase().replace(/\.?(:\d*)?$/, '');
   if (isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || /(^|\.)localhost$/.test(name)) return;
   if (policy.allowedHosts.includes(name)) return;

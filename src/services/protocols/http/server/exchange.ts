@@ -1,5 +1,6 @@
 /** One request and its answer, as a route sees them. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { RequestContext } from '../../../../server/api/api.js';
 import { callerGaveUp } from '../../../../server/api/common/calls.js';
 import type { LogboomError } from '../../../../lib/base/errors.js';
@@ -12,7 +13,10 @@ export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** With parameters as in `/v1/topics/:topic`, or ending in `*`. */
   readonly path: string;
-  /** Of a route that takes records: the protocol under which refusals before the end of `readBody` are counted. The sink counts its own. */
+  /**
+   * Of a route that takes records: the protocol under which refusals before the end of `readBody` are counted. The sink counts its own.
+   * Such a route answers only with `send` or `json`, and leaves no listener on the signal, which serves its whole connection.
+   */
   readonly protocol?: string;
   /** It needs no token, and so must tell nothing of records or of the cluster. */
   readonly isPublic?: boolean;
@@ -37,12 +41,31 @@ export interface ExchangeParts {
 const lingerIdleMs = 2000;
 /** Probes find a silent sender whose machine is gone, and keep firewalls from forgetting the connection. */
 const probeAfterMs = 60_000;
+/** Records are data: no browser may take an answer for a page or a script. */
+const safetyHeaders = (): OutgoingHttpHeaders => ({
+  'x-content-type-options': 'nosniff',
+  'cross-origin-resource-policy': 'same-origin',
+  'cache-control': 'no-store',
+});
+const beyondAscii = /[\x80-\xff]/;
+/** A new signal costs a tenth of a small push. */
+const connectionControllers = new WeakMap<Socket, AbortController>();
+
+function controllerOf(socket: Socket): AbortController {
+  let controller = connectionControllers.get(socket);
+  if (controller === undefined) connectionControllers.set(socket, (controller = new AbortController()));
+  return controller;
+}
+
+export function pathOf({ url = '/' }: IncomingMessage): string {
+  const mark = url.indexOf('?');
+  return mark < 0 ? url : url.slice(0, mark);
+}
 
 export class Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly path: string;
-  readonly query: URLSearchParams;
   /** Of the route's path, decoded. */
   params: Readonly<Record<string, string | undefined>> = {};
   /** Aborts when the connection closes before the answer has left. */
@@ -52,27 +75,30 @@ export class Exchange {
   isBodyRead = false;
   readonly #parts: ExchangeParts;
   readonly #releases: (() => void)[] = [];
+  readonly #takesRecords: boolean;
+  #query: URLSearchParams | undefined;
   #isBodyAsked = false;
   #isStreamed = false;
 
-  constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts) {
+  constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts, route?: Route) {
     this.request = request;
     this.response = response;
     this.#parts = parts;
-    const { url = '/' } = request;
-    const mark = url.indexOf('?');
-    this.path = mark < 0 ? url : url.slice(0, mark);
-    this.query = new URLSearchParams(mark < 0 ? '' : url.slice(mark));
-    const controller = new AbortController();
-    response.once('close', () => {
+    this.path = pathOf(request);
+    this.#takesRecords = route?.protocol !== undefined;
+    const controller = this.#takesRecords ? controllerOf(request.socket) : new AbortController();
+    response.on('close', () => {
       if (!response.writableFinished) controller.abort(callerGaveUp);
     });
     this.signal = controller.signal;
     this.context = { authorization: asBearer(request.headers.authorization), signal: this.signal };
-    // Records are data: no browser may take an answer for a page or a script.
-    response.setHeader('x-content-type-options', 'nosniff');
-    response.setHeader('cross-origin-resource-policy', 'same-origin');
-    response.setHeader('cache-control', 'no-store');
+    // Node writes headers faster when they come all at once.
+    if (this.#takesRecords) return;
+    for (const [name, value] of Object.entries(safetyHeaders())) response.setHeader(name, value as string);
+  }
+
+  get query(): URLSearchParams {
+    return (this.#query ??= new URLSearchParams(this.request.url?.slice(this.path.length)));
   }
 
   /** An answer without an end of its own must end when this aborts. */
@@ -98,15 +124,16 @@ export class Exchange {
 
   /** Those of `Content-Encoding`, in the order in which they were applied. */
   get encodings(): string[] {
-    const names = (this.header('content-encoding') ?? '').toLowerCase().split(',');
+    const names = this.header('content-encoding')?.toLowerCase().split(',') ?? [];
     return names.map((name) => name.trim()).filter((name) => name !== '' && name !== 'identity');
   }
 
   /** By its name in lower case; undefined also when it is empty. */
   header(name: string): string | undefined {
     const value = String(this.request.headers[name] ?? '');
+    if (value === '') return undefined;
     // Node reads headers as Latin-1; senders write names in UTF-8.
-    return value === '' ? undefined : Buffer.from(value, 'latin1').toString();
+    return beyondAscii.test(value) ? Buffer.from(value, 'latin1').toString() : value;
   }
 
   /**
@@ -141,21 +168,20 @@ export class Exchange {
     this.send(status, jsonBody(value));
   }
 
-  send(status: number, body?: Body, headers: OutgoingHttpHeaders = {}): void {
+  send(status: number, body?: Body, headers?: OutgoingHttpHeaders): void {
     const { request, response } = this;
     const hasBody = request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length']) > 0;
     const isEarly = hasBody && !request.complete;
-    response.writeHead(status, {
-      ...(body === undefined ? {} : { 'content-type': body.type }),
-      ...(status === 204 ? {} : { 'content-length': Buffer.byteLength(body?.content ?? '') }),
-      ...(isEarly || this.draining.aborted ? { connection: 'close' } : {}),
-      ...headers,
-    });
-    // A caller that does not take its answer must not hold it in memory for ever.
-    response.setTimeout(this.#parts.receiveTimeoutMs);
+    const all = this.#takesRecords ? safetyHeaders() : {};
+    if (body !== undefined) all['content-type'] = body.type;
+    if (status !== 204) all['content-length'] = Buffer.byteLength(body?.content ?? '');
+    if (isEarly || this.draining.aborted) all.connection = 'close';
+    response.writeHead(status, Object.assign(all, headers));
     if (!isEarly) {
       request.resume();
       response.end(body?.content);
+      // A caller that does not take its answer must not hold it in memory for ever.
+      if (response.writableLength > 0) response.setTimeout(this.#parts.receiveTimeoutMs);
       return;
     }
     if (body === undefined) response.flushHeaders();

@@ -16,7 +16,7 @@ import { formatAddress, listenError } from '../../../../lib/platform/listen.js';
 import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
-import { Exchange, type ExchangeParts, type Route } from './exchange.js';
+import { Exchange, pathOf, type ExchangeParts, type Route } from './exchange.js';
 import { requestClass, responseToUpgrade } from './upgrades.js';
 
 export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
@@ -176,14 +176,13 @@ export class HttpServer {
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     if (request.socket.destroyed) return;
     // The time limit for sending the answer before this one.
-    request.socket.setTimeout(0);
-    const exchange = new Exchange(request, response, this.#exchangeParts);
+    if (request.socket.timeout) request.socket.setTimeout(0);
+    const found = this.#router.find(request.method as Route['method'], pathOf(request));
+    const route = found?.store as Route | undefined;
+    const exchange = new Exchange(request, response, this.#exchangeParts, route);
     const isTaken = !this.#draining.signal.aborted;
     if (isTaken) this.#countUntilAnswered(response);
-    let route: Route | undefined;
     try {
-      const found = this.#router.find(request.method as Route['method'], exchange.path);
-      route = found?.store as Route | undefined;
       exchange.params = found?.params ?? {};
       this.#check(exchange, route);
       if (!isTaken) throw shuttingDown();
@@ -198,11 +197,13 @@ export class HttpServer {
 
   #countUntilAnswered(response: http.ServerResponse): void {
     this.#unanswered += 1;
-    response.once('close', () => {
-      this.#unanswered -= 1;
-      if (this.#unanswered === 0) this.#onAnswered?.();
-    });
+    response.on('close', this.#countAnswered);
   }
+
+  readonly #countAnswered = (): void => {
+    this.#unanswered -= 1;
+    if (this.#unanswered === 0) this.#onAnswered?.();
+  };
 
   #check({ request, response, context }: Exchange, route: Route | undefined): void {
     const { authenticator, connectionsMax } = this.#parts;
