@@ -69,6 +69,7 @@ export const slow = [
   'server/restore/after-restore',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
+  'services/ingest/{groups,sink}',
   'services/protocols/kafka/{access,administration,groups/membership,leader-epochs,records/fetch,records/produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,otlp/server}',

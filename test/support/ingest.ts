@@ -1,11 +1,12 @@
 // Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
 import { ProtobufReader } from '../../src/lib/base/protobuf.js';
-import { decodeTask } from '../../src/services/ingest/decode-task.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import { decodeTask, type Decoded } from '../../src/services/ingest/decode-task.js';
 import type { Format } from '../../src/services/ingest/format.js';
 import type { IngestLimits } from '../../src/services/ingest/limits.js';
 import type { Timing } from '../../src/services/ingest/record-times.js';
-import type { RecordWriter, Routing, WrittenRecords } from '../../src/services/ingest/record-writer.js';
-import type { EncodedBatch } from '../../src/services/ingest/shard-batches.js';
+import type { RecordWriter, Remarks, Routing } from '../../src/services/ingest/record-writer.js';
+import type { EncodedBatch } from '../../src/services/ingest/batch-maker.js';
 import { decompressZstd } from '../../src/lib/zstd/sync.js';
 import { defaultStreamsLimits } from '../../src/core/streams/common/limits.js';
 
@@ -32,20 +33,25 @@ export function decodeRecords<Options, Report = void>(
     encodings?: string[];
     timing?: Partial<Timing>;
   } = {},
-): WrittenRecords & { records: PlainRecord[]; rejected: number; report: Report } {
-  const written = decodeTask([format]).run({
-    format: format.name,
-    options: structuredClone(options),
-    body: Buffer.from(body),
-    encodings: more.encodings ?? [],
+): Remarks & Pick<Decoded, 'shards'> & { records: PlainRecord[]; accepted: number; rejected: number; report: Report } {
+  const bytes = Buffer.from(body);
+  const { defaultShard = 0, ...routing } = more.routing ?? {};
+  const request = { format: format.name, options: structuredClone(options), encodings: more.encodings, defaultShard };
+  const { shards, outcomes } = decodeTask([format]).run({
+    body: bytes,
+    requests: [{ ...request, bodyBytes: bytes.length, nowMs: Date.now(), ...more.timing }],
     limits: { ...testLimits, ...more.limits },
-    routing: { shardCount: 1, defaultShard: 0, isPinned: false, hasLabelCodec: true, ...more.routing },
-    timing: { nowMs: Date.now(), ...more.timing },
-  }) as WrittenRecords & { report: unknown };
-  const records = written.shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
-  const rejected = [...written.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
-  return { ...written, records, rejected, report: written.report as Report };
+    routing: { shardCount: 1, isPinned: false, hasLabelCodec: true, ...routing },
+  }) as Decoded;
+  const outcome = outcomes[0] as Decoded['outcomes'][number];
+  if ('refusal' in outcome) throw new LogboomError(outcome.refusal.reason, outcome.refusal.message, outcome.refusal);
+  const { accepted, report, remarks = noRemarks() } = outcome;
+  const records = shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
+  const rejected = [...remarks.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
+  return { ...remarks, shards, records, accepted, rejected, report: report as Report };
 }
+
+const noRemarks = (): Remarks => ({ rejectedByReason: new Map(), problems: [], markedByKind: new Map(), marks: [] });
 
 /** The values of the records without a mark, and of those with one. */
 export function byMark({ records }: { records: PlainRecord[] }): [read: string[], marked: string[]] {
@@ -54,7 +60,7 @@ export function byMark({ records }: { records: PlainRecord[] }): [read: string[]
   return [texts(false), texts(true)];
 }
 
-function recordsOf(batch: EncodedBatch, shard: number): PlainRecord[] {
+export function recordsOf(batch: Pick<EncodedBatch, 'compressed' | 'uncompressedBytes'>, shard: number): PlainRecord[] {
   const reader = new ProtobufReader(decompressZstd(batch.compressed, batch.uncompressedBytes) as Uint8Array);
   const labelSets: Record<string, string>[] = [{}];
   const records: PlainRecord[] = [];

@@ -23,7 +23,7 @@ export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/l
 export type { StreamsLimits } from './common/limits.js';
 export type * from './common/types.js';
 
-export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
+export { acceptOwnBatch, parseRecordBatch, verifyBatch } from './format/record-batch.js';
 export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';

@@ -4,6 +4,7 @@
  * encoded: a batch has a RecordSet as bytes, which the caller encodes and decodes off this thread.
  */
 import type { RequestInit, ResponseOf, ServerStreamMethodName, UnaryMethodName } from '../../lib/proto/methods.js';
+import type { OwnBatch } from './common/context.js';
 
 /** Who calls, and for how long. */
 export interface RequestContext {
@@ -13,6 +14,8 @@ export interface RequestContext {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds since the Unix epoch. Ends the call with DEADLINE_EXCEEDED; what it asked for may be done all the same. */
   readonly deadlineUnixMs?: number | undefined;
+  /** Only for an Append. A leader on another node checks the batch all the same. */
+  readonly ownBatch?: OwnBatch | undefined;
 }
 
 /** Every failure is a LogboomError that the caller may be shown. Facts of an error from another node are strings. */

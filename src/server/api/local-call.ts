@@ -14,15 +14,17 @@ export class LocalCall implements IncomingCall {
   readonly authorization: string | undefined;
   readonly isForwarded = false;
   readonly deadlineUnixMs: number;
+  readonly ownBatch: RequestContext['ownBatch'];
   readonly #clock: Clock;
   readonly #source: AbortSignal | undefined;
   readonly #controller = new AbortController();
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity }: RequestContext) {
+  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity, ownBatch }: RequestContext) {
     // What no header could carry to the leader is no token.
     this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
     this.deadlineUnixMs = deadlineUnixMs - clock.wallMs() > deadlineMsMax ? Infinity : deadlineUnixMs;
+    this.ownBatch = ownBatch;
     this.#clock = clock;
     this.#source = signal;
     signal?.addEventListener('abort', this.end, { once: true });

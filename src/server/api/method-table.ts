@@ -121,7 +121,7 @@ export const methodTable: MethodTable = {
   Append: {
     requires: onStream('append'),
     route: routes.appendLeader,
-    handle: ({ appender }, bytes, { signal }) => appender.appendUnary(bytes, signal),
+    handle: ({ appender }, bytes, { signal, ownBatch }) => appender.appendUnary(bytes, signal, ownBatch),
   },
   AppendSession: {
     requires: sessionRequirement,

@@ -3,8 +3,8 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { latencyBoundsSeconds } from '../../lib/base/ports/metrics.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import type { Counter, Histogram } from '../../lib/base/ports/metrics.js';
-import type { WrittenRecords } from './record-writer.js';
+import type { Counter, Histogram, MetricLabels } from '../../lib/base/ports/metrics.js';
+import type { Remarks } from './record-writer.js';
 
 const logIntervalMs = 10_000;
 
@@ -25,6 +25,8 @@ export class IngestMetrics {
   readonly #refused: Counter;
   readonly #bytes: Counter;
   readonly #seconds: Histogram;
+  /** By protocol. A series is found fastest by a label object that it has seen before. */
+  readonly #labels = new Map<string, MetricLabels>();
   readonly #logRates = new Map<string, LogRate>();
 
   constructor(environment: ReportingEnvironment) {
@@ -54,16 +56,19 @@ export class IngestMetrics {
     );
   }
 
-  stored({ protocol, topic, bodyBytes, seconds }: StoredRequest, written: Omit<WrittenRecords, 'shards'>): void {
-    this.#accepted.add(written.accepted, { protocol });
-    this.#bytes.add(bodyBytes, { protocol });
-    this.#seconds.observe(seconds, { protocol });
-    for (const [reason, records] of written.rejectedByReason) {
-      const first = written.problems.find((problem) => problem.reason === reason)?.message;
+  stored({ protocol, topic, bodyBytes, seconds }: StoredRequest, accepted: number, remarks?: Remarks): void {
+    let labels = this.#labels.get(protocol);
+    if (labels === undefined) this.#labels.set(protocol, (labels = { protocol }));
+    this.#accepted.add(accepted, labels);
+    this.#bytes.add(bodyBytes, labels);
+    this.#seconds.observe(seconds, labels);
+    if (remarks === undefined) return;
+    for (const [reason, records] of remarks.rejectedByReason) {
+      const first = remarks.problems.find((problem) => problem.reason === reason)?.message;
       this.rejected(protocol, reason, records, { topic, first });
     }
-    for (const [kind, records] of written.markedByKind) {
-      const first = written.marks.find((mark) => mark.kind === kind)?.message;
+    for (const [kind, records] of remarks.markedByKind) {
+      const first = remarks.marks.find((mark) => mark.kind === kind)?.message;
       this.#marked.add(records, { protocol, kind });
       this.#warn('records were stored with a mark', protocol, kind, { records, topic, first });
     }

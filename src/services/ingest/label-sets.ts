@@ -1,4 +1,4 @@
-/** The label sets of one request: each is encoded once. */
+/** The label sets of a group of requests: equal ones are one object, and so are written once in a batch. */
 import { shardOfKey } from '../../lib/base/shards.js';
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { writeLabels } from '../../lib/records/writer.js';

@@ -11,15 +11,14 @@ import {
   writeTimestampWords,
 } from '../../lib/records/writer.js';
 import { shardOfKey } from '../../lib/base/shards.js';
-import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from '../../lib/base/byte-buffer.js';
+import { fieldHeadBytesMax, utf8Bytes, type ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { mayBeMeant } from '../../lib/parsers/event-time/finder.js';
-import { LabelSets } from './label-sets.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { IngestLimits } from './limits.js';
-import type { LabelPair, LabelSet } from './label-sets.js';
-import type { EncodedBatch } from './shard-batches.js';
+import type { BatchMaker } from './batch-maker.js';
+import type { LabelPair, LabelSet, LabelSets } from './label-sets.js';
 
 export interface Routing {
   readonly shardCount: number;
@@ -45,9 +44,8 @@ export interface Mark extends Omit<Problem, 'reason'> {
   readonly kind: MarkKind;
 }
 
-export interface WrittenRecords {
-  readonly shards: readonly { readonly shard: number; readonly batches: readonly EncodedBatch[] }[];
-  readonly accepted: number;
+/** What the sender is told of the records that were not stored as they came. */
+export interface Remarks {
   readonly rejectedByReason: ReadonlyMap<Reason, number>;
   /** Of the first few rejected records. */
   readonly problems: readonly Problem[];
@@ -55,6 +53,21 @@ export interface WrittenRecords {
   readonly markedByKind: ReadonlyMap<MarkKind, number>;
   /** Of the first few marked records. */
   readonly marks: readonly Mark[];
+}
+
+export interface WrittenRecords {
+  /** By their numbers. It has holes. */
+  readonly shards: readonly ShardBatches[];
+  readonly accepted: number;
+  /** Most requests have none, and then need none copied between threads. */
+  readonly remarks: Remarks | undefined;
+}
+
+/** What the requests of a group use one after the other. */
+export interface Workspace {
+  readonly maker: BatchMaker;
+  readonly labelSets: LabelSets;
+  readonly fields: ByteBuffer;
 }
 
 export const problemsMax = 10;
@@ -69,12 +82,13 @@ export class RecordWriter {
   readonly times: RecordTimes;
   readonly #routing: Routing;
   readonly #labelSets: LabelSets;
-  readonly #shards: (ShardBatches | undefined)[] = [];
+  readonly #maker: BatchMaker;
+  readonly #shards: ShardBatches[] = [];
   readonly #rejected = new Map<Reason, number>();
   readonly #problems: Problem[] = [];
   readonly #marked = new Map<MarkKind, number>();
   readonly #marks: Mark[] = [];
-  readonly #fields = new ByteBuffer(4096);
+  readonly #fields: ByteBuffer;
   /** Of the open record: what was not written because it is over the limit already. */
   #excessBytes = 0;
   #attributes = 0;
@@ -92,11 +106,14 @@ export class RecordWriter {
   #seen = 0;
   #totalBytes = 0;
 
-  constructor(limits: IngestLimits, routing: Routing, timing: Timing) {
+  constructor(limits: IngestLimits, routing: Routing, timing: Timing, workspace: Workspace) {
     this.times = new RecordTimes(timing);
     this.limits = limits;
     this.#routing = routing;
-    this.#labelSets = new LabelSets(routing.shardCount);
+    this.#labelSets = workspace.labelSets;
+    this.#maker = workspace.maker;
+    this.#fields = workspace.fields;
+    this.begin();
   }
 
   /** False while labels are written as attributes, under the lower limits of plain batches. */
@@ -252,7 +269,7 @@ export class RecordWriter {
     const problem = this.problemWith(labels);
     if (problem !== undefined) return problem;
     const shard = this.#shardOf(source, key);
-    const batches = (this.#shards[shard] ??= new ShardBatches(this.limits.records));
+    const batches = (this.#shards[shard] ??= new ShardBatches(this.#maker));
     this.#count(batches.add(this.#fields, labels));
     this.#accepted += 1;
     this.#seen += 1;
@@ -287,15 +304,16 @@ export class RecordWriter {
   }
 
   finish(): WrittenRecords {
-    const shards = this.#shards.flatMap((batches, shard) => (batches ? [{ shard, batches: batches.finish() }] : []));
-    return {
-      shards,
-      accepted: this.#accepted,
-      rejectedByReason: this.#rejected,
-      problems: this.#problems,
-      markedByKind: this.#marked,
-      marks: this.#marks,
-    };
+    const remarks =
+      this.#rejected.size + this.#marked.size === 0
+        ? undefined
+        : {
+            rejectedByReason: this.#rejected,
+            problems: this.#problems,
+            markedByKind: this.#marked,
+            marks: this.#marks,
+          };
+    return { shards: this.#shards, accepted: this.#accepted, remarks };
   }
 
   #countMark(kind: MarkKind, cause: string): void {

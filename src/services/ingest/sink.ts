@@ -2,28 +2,27 @@
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import { withAnySignal } from '../../lib/async/abort.js';
-import { jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
-import { sleep } from '../../lib/base/ports/clock.js';
-import { Codec } from '../../lib/base/ports/compressor.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { shardName } from '../../lib/base/shards.js';
 import { freeBytes, hasOwnMemory } from '../../lib/platform/free-bytes.js';
 import { validateStreamName } from '../../core/streams/index.js';
-import { bodyTooLarge, notConfirmed } from './errors.js';
+import { bodyTooLarge } from './errors.js';
 import { IngestMetrics } from './ingest-metrics.js';
-import { TopicDirectory } from './topic-directory.js';
+import { retrying, type RetryParts } from './retrying.js';
+import { TopicDirectory, type Topic } from './topic-directory.js';
+import { WriteQueues } from './write-queues.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { Decoded, DecodeJob } from './decode-task.js';
+import type { DecodedRequest } from './decode-task.js';
 import type { Format } from './format.js';
 import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { TimeSetting } from './record-times.js';
-import type { Mark, Problem, RecordWriter, Routing, WrittenRecords } from './record-writer.js';
+import type { Mark, Problem, RecordWriter } from './record-writer.js';
+import type { Body, IngestProducer, Write } from './write.js';
 
 export interface SinkParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
@@ -38,13 +37,6 @@ export interface SinkParts {
   readonly waitMs: number;
 }
 
-export interface IngestProducer {
-  readonly id: string;
-  readonly epoch: number;
-  /** Of the first record that is accepted. Rejected records take no number. */
-  readonly firstRecordNumber: number;
-}
-
 export interface IngestRequest<Options, Report = unknown> {
   /** The label of metrics. */
   readonly protocol: string;
@@ -52,7 +44,7 @@ export interface IngestRequest<Options, Report = unknown> {
   readonly format: Format<Options, RecordWriter, Report>;
   readonly options: Options;
   readonly body: Uint8Array;
-  /** The caller needs the body no more, nor anything else in its memory. Otherwise it is copied, and can be written again. */
+  /** The caller needs the body no more, nor anything else in its memory. Otherwise it must stay as it is until the write has ended. */
   readonly givesBody?: boolean;
   /** As in Content-Encoding. */
   readonly encodings?: readonly string[] | undefined;
@@ -79,18 +71,17 @@ export interface IngestResult<Report = unknown> {
   readonly report: Report;
 }
 
-const retryBackoff = { minMs: 20, maxMs: 1000 };
-
 export class Sink {
   readonly limits: IngestLimits;
   readonly #parts: SinkParts;
   readonly #topics: TopicDirectory;
   readonly #metrics: IngestMetrics;
   readonly #budget: Semaphore;
-  readonly #growth: Semaphore;
-  readonly #turns: Semaphore;
-  readonly #writes = new Set<Promise<unknown>>();
+  readonly #retry: RetryParts;
+  readonly #queues: WriteQueues;
   readonly #stop = new AbortController();
+  readonly #onIdle: (() => void)[] = [];
+  #writeCount = 0;
   #isClosed = false;
 
   constructor(parts: SinkParts) {
@@ -100,8 +91,8 @@ export class Sink {
     this.#metrics = new IngestMetrics(parts.environment);
     // Those who wait are bounded by the listeners' limits on connections.
     this.#budget = new Semaphore(parts.inFlightBytes);
-    this.#growth = new Semaphore(parts.inFlightBytes);
-    this.#turns = new Semaphore(parts.workerThreads);
+    this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
+    this.#queues = new WriteQueues({ ...parts, ...this.#retry });
     setMaxListeners(0, this.#stop.signal);
   }
 
@@ -145,7 +136,7 @@ export class Sink {
   }
 
   /**
-   * Creates a missing topic, and waits through elections. After a failure some of the records may be stored; `isTransient`
+   * Creates a missing topic, and waits through elections. Concurrent writes without a producer may share batches. After a failure some of the records may be stored; `isTransient`
    * says whether the sender is to send them again. Failures are counted here.
    *
    * @throws LogboomError
@@ -154,27 +145,33 @@ export class Sink {
     request: IngestRequest<Options, Report>,
     context: RequestContext,
   ): Promise<IngestResult<Report>> {
-    const write = this.#until([context.signal], (signal) => this.#write(request, { ...context, signal }));
-    this.#writes.add(write);
+    const body = { bytes: request.body, isOwned: request.givesBody === true && hasOwnMemory(request.body) };
+    this.#writeCount += 1;
     try {
-      return (await write) as IngestResult<Report>;
+      if (this.#isClosed) throw shuttingDown();
+      this.authorize(request.topic, context);
+      if (request.body.length > this.limits.bodyBytes) throw bodyTooLarge(this.limits.bodyBytes);
+      try {
+        return await this.#store(request, body, context);
+      } catch (error) {
+        if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+        // The topic was deleted since it was looked up, and with it whatever this write had stored.
+        this.#topics.forget(request.topic);
+        return await this.#store(request, body, context);
+      }
     } catch (error) {
       this.#metrics.refused(request.protocol, error);
       throw error;
     } finally {
-      this.#writes.delete(write);
+      if (body.isOwned) freeBytes(body.bytes);
+      this.#writeCount -= 1;
+      if (this.#writeCount === 0) for (const resolve of this.#onIdle.splice(0)) resolve();
     }
   }
 
   /** Counts records that a listener has appended by itself, because its senders choose their shards. */
   stored(request: StoredRequest, accepted: number): void {
-    this.#metrics.stored(request, {
-      accepted,
-      rejectedByReason: new Map(),
-      problems: [],
-      markedByKind: new Map(),
-      marks: [],
-    });
+    this.#metrics.stored(request, accepted);
   }
 
   /** Counts and logs a request or connection that a listener refuses before it comes to `write`. */
@@ -190,7 +187,7 @@ export class Sink {
   /** Refuses further writes; resolves when those in progress have ended. */
   async drain(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled(this.#writes);
+    if (this.#writeCount > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
   }
 
   /** Ends what is in progress with SHUTTING_DOWN. */
@@ -199,142 +196,86 @@ export class Sink {
     this.#stop.abort(shuttingDown());
   }
 
-  async #write<Options>(request: IngestRequest<Options>, context: WriteContext): Promise<IngestResult> {
-    if (this.#isClosed) throw shuttingDown();
-    this.authorize(request.topic, context);
-    if (request.body.length > this.limits.bodyBytes) throw bodyTooLarge(this.limits.bodyBytes);
-    const { body, givesBody = false } = request;
-    const own = { ...request, body: givesBody && hasOwnMemory(body) ? body : new Uint8Array(body) };
-    try {
-      return await this.#store(own, context);
-    } catch (error) {
-      if (!isLogboomError(error) || error.reason !== 'STREAM_NOT_FOUND') throw error;
-      // The topic was deleted since it was looked up, and with it whatever this write had stored.
-      this.#topics.forget(request.topic);
-      return await this.#store(own, context);
-    } finally {
-      freeBytes(own.body);
-    }
-  }
-
-  async #store<Options>(
-    request: IngestRequest<Options> & { body: Uint8Array },
-    context: WriteContext,
-  ): Promise<IngestResult> {
-    const { protocol, topic, format, options, encodings = [] } = request;
+  async #store<Options, Report>(
+    request: IngestRequest<Options, Report>,
+    body: Body,
+    context: RequestContext,
+  ): Promise<IngestResult<Report>> {
+    const { protocol, topic, producer } = request;
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
-    const { routing, time } = await this.#retrying(context, (attempt) => this.#route(request, attempt));
-    const { body } = request;
-    const timing = {
-      mode: request.time?.mode ?? time.mode,
-      zone: request.time?.zone ?? time.zone,
-      nowMs: clock.wallMs(),
-    };
-    const job: DecodeJob = { format: format.name, options, body, encodings, limits: this.limits, routing, timing };
-    const { written, release } = await this.#decode(job, context.signal);
-    request.body = written.body;
-    const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
-    const outcomes = await Promise.allSettled(
-      written.shards.map((shard) => this.#append(shard, codec, request, context)),
-    );
-    release?.();
-    let repeated = 0;
-    for (const outcome of outcomes) {
-      if (outcome.status === 'rejected') throw outcome.reason;
-      repeated += outcome.value;
-    }
+    const known = producer === undefined ? this.#topics.known(topic) : undefined;
+    const destination = known ?? (await this.#lookUp(topic, producer, context));
+    const { decoded, repeated } = await this.#queue(request, body, destination, context);
+    const { accepted, remarks } = decoded;
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
-    this.#metrics.stored({ protocol, topic, bodyBytes: request.body.length, seconds }, written);
-    const { accepted, rejectedByReason, problems, markedByKind, marks, report } = written;
+    this.#metrics.stored({ protocol, topic, bodyBytes: body.bytes.length, seconds }, accepted, remarks);
     return {
       accepted,
-      rejected: sumOf(rejectedByReason),
-      problems,
+      rejected: sumOf(remarks?.rejectedByReason),
+      problems: remarks?.problems ?? [],
       repeated,
-      marked: sumOf(markedByKind),
-      marks,
-      report,
+      marked: sumOf(remarks?.markedByKind),
+      marks: remarks?.marks ?? [],
+      report: decoded.report as Report,
     };
   }
 
-  /**
-   * A body that was compressed better than its batches are needs more memory than it has reserved. It keeps its turn until it has
-   * that, so that no further bodies are decoded meanwhile. `release` gives it back.
-   */
-  async #decode(job: DecodeJob, signal: AbortSignal): Promise<{ written: Decoded; release: (() => void) | undefined }> {
-    const endTurn = await this.#turns.acquire(1, signal);
-    try {
-      // Awaited even when the sender has left: the body counts against its reservation until a worker has taken it.
-      const written = await this.#parts.workers.run<DecodeJob, Decoded>({ name: 'decode' }, job, [
-        job.body.buffer as ArrayBuffer,
-      ]);
-      const batches = written.shards.flatMap((shard) => shard.batches);
-      const growth = batches.reduce((sum, { compressed }) => sum + compressed.length, -written.body.length);
-      return { written, release: growth > 0 ? await this.#growth.acquire(growth, signal) : undefined };
-    } finally {
-      endTurn();
-    }
+  #lookUp(topic: string, producer: IngestProducer | undefined, context: RequestContext): Promise<Destination> {
+    const find = async (attempt: RequestContext): Promise<Destination> => {
+      if (producer === undefined) return this.#topics.describe(topic, attempt);
+      const { shard, time } = await this.#topics.shardOfProducer(topic, producer.id, attempt);
+      return { shardCount: shard + 1, pinnedShard: shard, time };
+    };
+    return this.#until([context.signal], (signal) => retrying(this.#retry, { ...context, signal }, find));
   }
 
-  async #route(
-    { topic, producer, shardChoice }: Destination,
+  #queue<Options, Report>(
+    { topic, format, options, encodings, producer, shardChoice, time: given }: IngestRequest<Options, Report>,
+    body: Body,
+    { shardCount, pinnedShard, time }: Destination,
     context: RequestContext,
-  ): Promise<{ routing: Routing; time: TimeSetting }> {
-    const hasLabelCodec = this.#parts.featureLevel() >= secondFeatureLevel;
-    if (producer !== undefined) {
-      const { shard, time } = await this.#topics.shardOfProducer(topic, producer.id, context);
-      return { routing: { shardCount: shard + 1, defaultShard: shard, isPinned: true, hasLabelCodec }, time };
-    }
-    const { shardCount, time } = await this.#topics.describe(topic, context);
-    // By chance: a counter that all topics share would give senders that take turns the same shards every time.
-    const defaultShard = (shardChoice ?? this.#parts.environment.random.nextUint32()) % shardCount;
-    return { routing: { shardCount, defaultShard, isPinned: false, hasLabelCodec }, time };
-  }
-
-  /** One batch after another, so that a retry cannot change their order. Answers how many records were stored before. */
-  async #append(
-    { shard, batches }: WrittenRecords['shards'][number],
-    codec: Codec,
-    { topic, producer: first }: Destination,
-    context: RequestContext,
-  ): Promise<number> {
-    const stream = shardName(topic, shard);
-    let producer = first;
-    let repeated = 0;
-    for (const batch of batches) {
-      const { buffer, byteOffset, length } = batch.compressed;
-      const request = {
-        stream,
-        batch: { ...batch, codec, compressed: Buffer.from(buffer, byteOffset, length) },
-        producer,
+  ): Promise<{ decoded: DecodedRequest; repeated: number }> {
+    const { environment, featureLevel } = this.#parts;
+    const { signal } = context;
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const onAbort = (): void => write.onLeft?.();
+      const end = (): void => {
+        signal?.removeEventListener('abort', onAbort);
+        write.onAnswered?.();
+        write.onAnswered = undefined;
       };
-      const stored = await this.#retrying(context, (attempt) => this.#parts.api.call('Append', request, attempt));
-      if (stored.repeated) repeated += batch.recordCount;
-      producer &&= { ...producer, firstRecordNumber: producer.firstRecordNumber + batch.recordCount };
-    }
-    return repeated;
-  }
-
-  /** Senders retry little or not at all, so a late answer is better than an error. A full disk does not pass by waiting. */
-  async #retrying<Result>(
-    context: RequestContext,
-    call: (attempt: RequestContext) => Promise<Result>,
-  ): Promise<Result> {
-    const { clock, random } = this.#parts.environment;
-    const deadlineUnixMs = Math.min(context.deadlineUnixMs ?? Infinity, clock.wallMs() + this.#parts.waitMs);
-    for (let failures = 1; ; failures += 1) {
-      try {
-        return await call({ ...context, deadlineUnixMs });
-      } catch (error) {
-        if (this.#stop.signal.aborted) throw shuttingDown();
-        if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
-        const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
-        if (clock.wallMs() + delayMs >= deadlineUnixMs)
-          throw error.reason === 'DEADLINE_EXCEEDED' ? notConfirmed(error) : error;
-        await sleep(clock, delayMs, context.signal);
-      }
-    }
+      const write: Write = {
+        topic,
+        format: format.name,
+        options,
+        body,
+        encodings: encodings?.length === 0 ? undefined : encodings,
+        producer,
+        routing: {
+          shardCount,
+          isPinned: pinnedShard !== undefined,
+          hasLabelCodec: featureLevel() >= secondFeatureLevel,
+        },
+        defaultShard: pinnedShard ?? (shardChoice === undefined ? undefined : shardChoice % shardCount),
+        timing: { mode: given?.mode ?? time.mode, zone: given?.zone ?? time.zone, nowMs: environment.clock.wallMs() },
+        context,
+        onlyShards: undefined,
+        onLeft: undefined,
+        onAnswered: undefined,
+        resolve: (decoded, repeated) => {
+          end();
+          resolve({ decoded, repeated });
+        },
+        reject: (error) => {
+          end();
+          reject(error as Error);
+        },
+      };
+      signal?.addEventListener('abort', onAbort);
+      this.#queues.add(write);
+    });
   }
 
   #until<Value>(
@@ -342,18 +283,20 @@ export class Sink {
     work: (signal: AbortSignal) => Promise<Value>,
   ): Promise<Value> {
     return withAnySignal([this.#stop.signal, ...signals.filter((signal) => signal !== undefined)], (signal) => {
-      // The appends to all shards of a topic listen to it.
+      // The calls to all shards of a topic listen to it.
       setMaxListeners(0, signal);
       return work(signal);
     });
   }
 }
 
-type WriteContext = RequestContext & { readonly signal: AbortSignal };
-type Destination = Pick<IngestRequest<unknown>, 'topic' | 'producer' | 'shardChoice'>;
+interface Destination extends Topic {
+  /** The shard of the producer. */
+  readonly pinnedShard?: number;
+}
 
-const sumOf = (counts: ReadonlyMap<string, number>): number =>
-  [...counts.values()].reduce((sum, count) => sum + count, 0);
+const sumOf = (counts: ReadonlyMap<string, number> | undefined): number =>
+  counts === undefined ? 0 : [...counts.values()].reduce((sum, count) => sum + count, 0);
 
 function noMemory(inFlightBytes: number): LogboomError {
   return new LogboomError(

@@ -6,14 +6,15 @@ import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { TimeSetting } from './record-times.js';
 
-interface Topic {
+export interface Topic {
   readonly shardCount: number;
   readonly time: TimeSetting;
 }
 
 interface Known extends Topic {
   checkedMs: number;
-  checked?: Promise<void>;
+  /** It is set while writes wait for a check. */
+  checked?: Promise<void> | undefined;
 }
 
 /** A change of a topic takes effect after about this long. */
@@ -30,6 +31,13 @@ export class TopicDirectory {
   constructor(api: Api, clock: Clock) {
     this.#api = api;
     this.#clock = clock;
+  }
+
+  /** As `describe`; undefined where that would have to ask or to wait. */
+  known(topic: string): Topic | undefined {
+    const known = this.#known.get(topic);
+    if (known === undefined || known.checked !== undefined) return undefined;
+    return this.#clock.monotonicMs() - known.checkedMs < freshMs ? known : undefined;
   }
 
   /** Creates a missing topic. A write waits only briefly for the check of an old entry, so that an election in one shard holds up no other. */
@@ -51,6 +59,7 @@ export class TopicDirectory {
       });
     }
     await known.checked;
+    known.checked = undefined;
     return this.#known.get(topic) ?? known;
   }
 

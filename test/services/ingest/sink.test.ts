@@ -1,6 +1,8 @@
 // The sink against a real node, with faults put between the two and the workers' part run in this thread.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { RequestInit } from '../../../src/lib/proto/methods.js';
+import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import type { Api } from '../../../src/server/api/api.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
@@ -14,7 +16,8 @@ import type { DecodeJob } from '../../../src/services/ingest/decode-task.js';
 import { isTransient } from '../../../src/services/ingest/errors.js';
 import type { Format } from '../../../src/services/ingest/format.js';
 import { Sink } from '../../../src/services/ingest/sink.js';
-import type { IngestProducer, SinkParts } from '../../../src/services/ingest/sink.js';
+import type { SinkParts } from '../../../src/services/ingest/sink.js';
+import type { IngestProducer } from '../../../src/services/ingest/write.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { testLimits } from '../../support/ingest.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -124,6 +127,27 @@ test('writes reach a real node through faults', async () => {
   await client.close();
 });
 
+test('only the sink is trusted with a batch, and only by its own node', async () => {
+  const { node, call } = await startTestNode();
+  const decompress = vi.spyOn(ServerZstd.prototype, 'decompress');
+  onTestFinished(() => decompress.mockRestore());
+  const appends: RequestInit<'Append'>[] = [];
+  const watched: Api['call'] = (name, request, context) => {
+    if (name === 'Append') appends.push(request as RequestInit<'Append'>);
+    return node.api.call(name, request, context);
+  };
+  await sinkOn({ call: watched } as Api).write('own', 'a b', { id: 'p', epoch: 0, firstRecordNumber: 0 });
+  expect([appends.length, decompress.mock.calls.length]).toEqual([1, 0]);
+
+  // The same bytes from a client are unpacked, and have the checksum that the sink has stated.
+  const [own] = appends as [RequestInit<'Append'>];
+  expect(await call('append', own)).toMatchObject({ repeated: true });
+  expect(decompress).toHaveBeenCalledOnce();
+  const untrue = { stream: 'own', batch: { ...own.batch, recordCount: 1 } };
+  await expect(call('append', untrue)).rejects.toThrow('record_count says 1');
+  await expect(node.api.call('Append', untrue, {})).rejects.toThrow('record_count says 1');
+});
+
 test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {
   const appends: (() => void)[] = [];
   const call = (name: string) =>
@@ -139,7 +163,8 @@ test('no body is decoded while the batches of others exceed the budget, or after
   });
   const sender = new AbortController();
   const request = { protocol: 'test', topic: 't', format: words, options: undefined, body: Buffer.from('gone') };
-  const writes = [write('t', 'a'), write('t', 'b')];
+  // Writes to different topics are decoded one by one.
+  const writes = [write('first', 'a'), write('second', 'b')];
   const abandoned = failureOf(sink.write(request, { signal: sender.signal }));
   writes.push(write('t', 'c'));
   await nextTurn();

@@ -126,6 +126,17 @@ export async function verifyBatch(batch: RecordBatch, tools: BatchTools): Promis
   return verifyRecordSet(stored, await decompress(stored, tools.compressor), tools);
 }
 
+/**
+ * For a batch whose records this process has checked as `verifyBatch` does, before it compressed them itself.
+ *
+ * @throws LogboomError BATCH_TOO_LARGE
+ */
+export function acceptOwnBatch(batch: RecordBatch, contentCrc: number, limits: StreamsLimits): VerifiedBatch {
+  const { codec, recordCount, uncompressedBytes, payload } = batch;
+  requireBytes(Math.max(payload.length, uncompressedBytes), limits);
+  return { codec, recordCount, uncompressedBytes, contentCrc, payload };
+}
+
 function verifyRecordSet(batch: RecordBatch, recordSet: Uint8Array, { limits, crc32 }: BatchTools): VerifiedBatch {
   if (batch.uncompressedBytes !== 0 && batch.uncompressedBytes !== recordSet.length) {
     throw malformed(`uncompressed_bytes says ${batch.uncompressedBytes}, there are ${recordSet.length}`);

@@ -7,7 +7,10 @@ import type { CallContext } from './context.js';
 import type { ErrorReporter } from './error-reporter.js';
 
 /** A call as its adapter sees it. */
-export interface IncomingCall extends Pick<CallContext, 'authorization' | 'isForwarded' | 'deadlineUnixMs'> {
+export interface IncomingCall extends Pick<
+  CallContext,
+  'authorization' | 'isForwarded' | 'deadlineUnixMs' | 'ownBatch'
+> {
   /** Calls back once, when the answer has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
   onEnded(callback: (reason: LogboomError) => void): void;
   /** Cuts off a caller that does not take its answer. */
@@ -72,11 +75,20 @@ export class Calls {
     let caller: CallContext['caller'] | undefined;
     try {
       if (this.#closed) throw shuttingDown();
-      const { authorization, isForwarded, deadlineUnixMs } = call;
+      const { authorization, isForwarded, deadlineUnixMs, ownBatch } = call;
       caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
       const { signal } = controller;
       const limitSending = (): (() => void) => this.#limitSending(call);
-      return await method({ signal, onFinished, limitSending, caller, authorization, isForwarded, deadlineUnixMs });
+      return await method({
+        signal,
+        onFinished,
+        limitSending,
+        caller,
+        authorization,
+        isForwarded,
+        deadlineUnixMs,
+        ownBatch,
+      });
     } catch (error) {
       throw this.#parts.errors.publicError(error, name);
     } finally {

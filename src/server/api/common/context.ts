@@ -1,6 +1,15 @@
 /** The context of a call, and the shapes of methods. */
 import type { Caller } from '../../auth/authenticator.js';
 
+/**
+ * Says that this node has itself made the batch of an append, and has checked its records before it compressed them. It is in no
+ * message and in no header, so that no client can claim it.
+ */
+export interface OwnBatch {
+  /** Of the uncompressed records. */
+  readonly contentCrc: number;
+}
+
 export interface CallContext {
   /** Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. Also after the call ended. */
   readonly signal: AbortSignal;
@@ -17,6 +26,7 @@ export interface CallContext {
   readonly authorization: string | undefined;
   /** Another node sent the call: it is not forwarded again. */
   readonly isForwarded: boolean;
+  readonly ownBatch?: OwnBatch | undefined;
   /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
   readonly caller: Caller;
 }

@@ -4,6 +4,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
 import {
+  acceptOwnBatch,
   appendCommand,
   encodeCommand,
   expectResult,
@@ -27,8 +28,10 @@ import type {
   StreamsResult,
   StreamView,
   UpdateProducerCommand,
+  VerifiedBatch,
 } from '../../../core/streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
+import type { OwnBatch } from '../common/context.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
 import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -96,13 +99,18 @@ export class Appender {
    * @param bytes not changed as long as the append is in flight
    * @throws LogboomError
    */
-  async append(bytes: Uint8Array, signal: AbortSignal, turn?: AppendTurn): Promise<AppendedResult> {
+  async append(
+    bytes: Uint8Array,
+    signal: AbortSignal,
+    turn?: AppendTurn,
+    ownBatch?: OwnBatch,
+  ): Promise<AppendedResult> {
     const { clock } = this.#environment;
     const startedMs = clock.monotonicMs();
     let release: (() => void) | undefined;
     try {
       release = this.#admission.admit(bytes.length);
-      const { recordCount, payloadBytes, result } = await this.#append(bytes, signal, turn);
+      const { recordCount, payloadBytes, result } = await this.#append(bytes, signal, turn, ownBatch);
       this.#records.add(result.repeated ? 0 : recordCount);
       this.#bytes.add(result.repeated ? 0 : payloadBytes);
       this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
@@ -117,8 +125,8 @@ export class Appender {
   }
 
   /** The same as a unary call. The append goes on when its caller is gone, and gives back its share when it ends. */
-  async appendUnary(bytes: Uint8Array, signal: AbortSignal): Promise<Buffer> {
-    return encodeAppendResponse(await orAborted(this.append(bytes, signal), signal));
+  async appendUnary(bytes: Uint8Array, signal: AbortSignal, ownBatch?: OwnBatch): Promise<Buffer> {
+    return encodeAppendResponse(await orAborted(this.append(bytes, signal, undefined, ownBatch), signal));
   }
 
   async fenceProducer(
@@ -138,13 +146,14 @@ export class Appender {
     bytes: Uint8Array,
     signal: AbortSignal,
     turn: AppendTurn | undefined,
+    ownBatch: OwnBatch | undefined,
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const request = decodeAppendRequest(bytes);
-    const { compressor, crc32 } = this.#environment;
+    const { crc32 } = this.#environment;
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
     if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
-    const batch = request.batch && (await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits }));
+    const batch = request.batch && (await this.#verify(request.batch, limits, ownBatch));
     const payloadBytes = batch?.payload.length ?? 0;
     if (request.checkpoint !== undefined) await this.#turnToVerify(request.checkpoint.length);
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
@@ -158,6 +167,18 @@ export class Appender {
       payloadBytes,
       result: batch ? expectResult(result, 'appended') : withoutRecords(result),
     };
+  }
+
+  #verify(
+    bytes: Uint8Array,
+    limits: StreamsLimits,
+    ownBatch: OwnBatch | undefined,
+  ): Promise<VerifiedBatch> | VerifiedBatch {
+    const { compressor, crc32 } = this.#environment;
+    const batch = parseRecordBatch(bytes);
+    return ownBatch
+      ? acceptOwnBatch(batch, ownBatch.contentCrc, limits)
+      : verifyBatch(batch, { compressor, crc32, limits });
   }
 
   /** A session delivers hundreds of changes at once, and to verify them in one go would keep the leader from its heartbeats. */

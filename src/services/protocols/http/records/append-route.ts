@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import { zoneNamed, type TimeSetting } from '../../../ingest/record-times.js';
-import type { IngestProducer } from '../../../ingest/sink.js';
+import type { IngestProducer } from '../../../ingest/write.js';
 import { timeChoices } from '../../../../lib/parsers/event-time/finder.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { BodyStart } from '../server/body.js';

@@ -23,12 +23,12 @@ import { decompress, zstdCodec } from './codecs.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 import { reserved, reservedOf, trueText } from './reserved-names.js';
 import type { IngestLimits } from '../../../ingest/limits.js';
-import type { EncodedBatch } from '../../../ingest/shard-batches.js';
+import type { EncodedBatch } from '../../../ingest/batch-maker.js';
 import type { BatchHeader, Sequence } from './batch-header.js';
 
 type Limits = IngestLimits['records'];
 
-export interface ProducedBatch extends EncodedBatch {
+export interface ProducedBatch extends Omit<EncodedBatch, 'contentCrc'> {
   readonly codec: Codec;
   readonly sequence: Sequence | undefined;
 }

@@ -1,0 +1,38 @@
+/** Repeats the sink's calls through elections. */
+import { shuttingDown } from '../../server/api/common/admission.js';
+import { jitteredBackoffMs } from '../../lib/async/backoff.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { sleep } from '../../lib/base/ports/clock.js';
+import { notConfirmed } from './errors.js';
+import type { RequestContext } from '../../server/api/api.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+
+export interface RetryParts {
+  readonly environment: Pick<Environment, 'clock' | 'random'>;
+  readonly waitMs: number;
+  /** Aborts when the sink stops. */
+  readonly stop: AbortSignal;
+}
+
+const retryBackoff = { minMs: 20, maxMs: 1000 };
+
+/** Senders retry little or not at all, so a late answer is better than an error. A full disk does not pass by waiting. */
+export async function retrying<Result>(
+  { environment: { clock, random }, waitMs, stop }: RetryParts,
+  context: RequestContext,
+  call: (attempt: RequestContext) => Promise<Result>,
+): Promise<Result> {
+  const deadlineUnixMs = Math.min(context.deadlineUnixMs ?? Infinity, clock.wallMs() + waitMs);
+  for (let failures = 1; ; failures += 1) {
+    try {
+      return await call({ ...context, deadlineUnixMs });
+    } catch (error) {
+      if (stop.aborted) throw shuttingDown();
+      if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
+      const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
+      if (clock.wallMs() + delayMs >= deadlineUnixMs)
+        throw error.reason === 'DEADLINE_EXCEEDED' ? notConfirmed(error) : error;
+      await sleep(clock, delayMs, context.signal);
+    }
+  }
+}

@@ -1,0 +1,235 @@
+/** Stores writes to one topic together: one task parses them, and they share batches. Each is still answered by itself. */
+import { setMaxListeners } from 'node:events';
+import { linkAbort } from '../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import { asBuffer } from '../../lib/base/byte-buffer.js';
+import { shardName } from '../../lib/base/shards.js';
+import { freeBytes } from '../../lib/platform/free-bytes.js';
+import { isTransient } from './errors.js';
+import { retrying, type RetryParts } from './retrying.js';
+import type { Api, RequestContext } from '../../server/api/api.js';
+import type { Semaphore } from '../../lib/async/semaphore.js';
+import type { Workers } from '../../lib/platform/worker-pool.js';
+import type { Decoded, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
+import type { BatchesOfShard, GroupBatch } from './group-batches.js';
+import type { IngestLimits } from './limits.js';
+import type { IngestProducer, Write } from './write.js';
+
+export interface GroupParts extends RetryParts {
+  readonly api: Api;
+  readonly workers: Workers;
+  readonly limits: IngestLimits;
+  /** The memory for batches that are larger than their bodies. */
+  readonly growth: Semaphore;
+  /** Takes writes that this group gives up, to send them as another. */
+  readonly sendAgain: (writes: readonly Write[]) => void;
+}
+
+/** A write that is decoded, and waits for its batches. */
+interface Member {
+  readonly write: Write;
+  readonly decoded: DecodedRequest;
+  batchesLeft: number;
+  repeated: number;
+  failure?: { readonly error: unknown } | undefined;
+  /** The shards that have refused a batch that it shared, so that the fault may be another's. */
+  doubtfulShards?: Set<number>;
+}
+
+/** A group takes milliseconds. One that takes this long has a request that stalls the worker, and the others are not to wait for it. */
+const patienceMs = 3000;
+
+export class WriteGroup {
+  readonly #parts: GroupParts;
+  readonly #writes: Write[] = [];
+  /** Aborts when the sink stops, or when all senders have left. */
+  readonly #ended = new AbortController();
+  readonly #members: (Member | undefined)[] = [];
+
+  /** @param writes with the same topic, token and routing */
+  constructor(parts: GroupParts, writes: readonly Write[]) {
+    this.#parts = parts;
+    const onLeft = (): void => {
+      const signals = this.#writes.map(({ context }) => context.signal);
+      if (signals.every((signal) => signal?.aborted)) this.#ended.abort(signals[0]?.reason);
+    };
+    for (const write of writes) {
+      const { signal } = write.context;
+      if (signal?.aborted) write.reject(signal.reason);
+      else this.#writes.push(write);
+      write.onLeft = onLeft;
+    }
+    // The appends to all shards of a topic listen to it.
+    setMaxListeners(0, this.#ended.signal);
+  }
+
+  /**
+   * Resolves when every write is answered or passed on, and never rejects.
+   *
+   * @param endTurn is called when the worker is free, and the batches have their memory
+   */
+  async run(endTurn: () => void): Promise<void> {
+    const [first] = this.#writes;
+    if (first === undefined) return endTurn();
+    const unlink = linkAbort(this.#ended, this.#parts.stop);
+    let release: (() => void) | undefined;
+    try {
+      let shards: readonly BatchesOfShard[];
+      try {
+        shards = await this.#decode(first);
+        release = await this.#reserveGrowth(shards);
+      } finally {
+        endTurn();
+      }
+      await Promise.all(shards.map((shard) => this.#appendAll(first, shard)));
+    } catch (error) {
+      for (const write of this.#writes) write.reject(error);
+    } finally {
+      release?.();
+      unlink();
+    }
+  }
+
+  /** Answers the writes that need no append, passes on those that were not decoded, and makes members of the others. */
+  async #decode(first: Write): Promise<readonly BatchesOfShard[]> {
+    const { sendAgain } = this.#parts;
+    const writes = this.#writes;
+    let decoded: Decoded;
+    try {
+      decoded = await this.#runTask(first);
+    } catch (error) {
+      if (writes.length === 1 || this.#ended.signal.aborted) throw error;
+      // Only the one that has killed or stalled the worker will do so again.
+      for (const write of writes.splice(0)) sendAgain([write]);
+      return [];
+    }
+    const { outcomes } = decoded;
+    if (outcomes.length < writes.length) sendAgain(writes.splice(outcomes.length));
+    const shards = decoded.shards.filter(({ shard }) => first.onlyShards?.has(shard) ?? true);
+    outcomes.forEach((outcome, place) => {
+      const write = writes[place] as Write;
+      if ('refusal' in outcome) {
+        const { reason, message, facts } = outcome.refusal;
+        return write.reject(new LogboomError(reason, message, { facts }));
+      }
+      this.#members[place] = { write, decoded: outcome, batchesLeft: 0, repeated: 0 };
+    });
+    for (const { batches } of shards)
+      for (const batch of batches) for (const member of this.#membersOf(batch)) member.batchesLeft += 1;
+    for (const member of this.#members) if (member?.batchesLeft === 0) this.#answer(member);
+    return shards;
+  }
+
+  /** It is awaited even when the senders have left: a body counts against its reservation until a worker has taken it. */
+  async #runTask(first: Write): Promise<Decoded> {
+    const { workers, limits, environment } = this.#parts;
+    const writes = this.#writes;
+    const { routing } = first;
+    // By chance: a counter that all topics share would give senders that take turns the same shards every time.
+    const drawnShard = environment.random.nextUint32() % routing.shardCount;
+    const requests = writes.map((write) => jobOf(write, (write.defaultShard ??= drawnShard)));
+    const isMoved = writes.length === 1 && first.body.isOwned;
+    const body = isMoved ? first.body.bytes : joined(writes);
+    const late = writes.length > 1 ? new AbortController() : undefined;
+    const timer = late && environment.clock.setTimer(patienceMs, () => late.abort());
+    const job = { body, requests, limits, routing };
+    const decoded = await workers
+      .run<DecodeJob, Decoded>({ name: 'decode' }, job, [body.buffer as ArrayBuffer], late?.signal)
+      .finally(() => timer?.cancel());
+    if (isMoved) first.body.bytes = decoded.body;
+    else freeBytes(decoded.body);
+    return decoded;
+  }
+
+  /**
+   * Bodies that were compressed better than their batches are need more memory than they have reserved. The group keeps its turn
+   * until it has that, so that no further bodies are decoded meanwhile.
+   */
+  #reserveGrowth(shards: readonly BatchesOfShard[]): Promise<() => void> | undefined {
+    let bytes = 0;
+    for (const { batches } of shards) for (const { compressed } of batches) bytes += compressed.length;
+    for (const member of this.#members) bytes -= member?.batchesLeft ? member.write.body.bytes.length : 0;
+    return bytes > 0 ? this.#parts.growth.acquire(bytes, this.#ended.signal) : undefined;
+  }
+
+  /** One batch after another, so that a retry cannot change their order. */
+  async #appendAll(first: Write, { shard, batches }: BatchesOfShard): Promise<void> {
+    let { producer } = first;
+    let failed: { readonly error: unknown; readonly batch: GroupBatch } | undefined;
+    for (const batch of batches) {
+      // After a fault of the node nothing more is tried. After a refusal, only the rest of that request is left out.
+      if (failed !== undefined && !isTransient(failed.error) && failed.batch.requests[0] !== batch.requests[0])
+        failed = undefined;
+      let isRepeated = false;
+      try {
+        if (failed === undefined) isRepeated = await this.#append(first, shard, batch, producer);
+      } catch (error) {
+        failed = { error, batch };
+      }
+      producer &&= { ...producer, firstRecordNumber: producer.firstRecordNumber + batch.recordCount };
+      const isDoubtful = failed !== undefined && batch.requests.length > 1 && mayBlameOne(failed.error);
+      for (const member of this.#membersOf(batch)) {
+        if (isDoubtful) (member.doubtfulShards ??= new Set()).add(shard);
+        else member.failure ??= failed;
+        if (isRepeated) member.repeated += batch.recordCount;
+        member.batchesLeft -= 1;
+        if (member.batchesLeft === 0) this.#answer(member);
+      }
+    }
+  }
+
+  /** Answers whether the producer had stored the batch before. */
+  async #append(
+    { topic, routing, context: { authorization } }: Write,
+    shard: number,
+    { recordCount, uncompressedBytes, compressed, contentCrc }: GroupBatch,
+    producer: IngestProducer | undefined,
+  ): Promise<boolean> {
+    const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
+    const batch = { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
+    const request = { stream: shardName(topic, shard), batch, producer };
+    const deadlineUnixMs = this.#writes.reduce(
+      (last, { context }) => Math.max(last, context.deadlineUnixMs ?? Infinity),
+      0,
+    );
+    const context: RequestContext = {
+      authorization,
+      signal: this.#ended.signal,
+      deadlineUnixMs,
+      ownBatch: { contentCrc },
+    };
+    const stored = await retrying(this.#parts, context, (attempt) => this.#parts.api.call('Append', request, attempt));
+    return stored.repeated;
+  }
+
+  #membersOf({ requests }: GroupBatch): Member[] {
+    return requests.map((place) => this.#members[place] as Member);
+  }
+
+  #answer({ write, decoded, repeated, failure, doubtfulShards }: Member): void {
+    if (failure !== undefined) return write.reject(failure.error);
+    if (doubtfulShards === undefined) return write.resolve(decoded, repeated);
+    write.onlyShards = doubtfulShards;
+    this.#parts.sendAgain([write]);
+  }
+}
+
+/** A leader with lower limits than this node's refuses a whole batch for one record, or for its size. */
+const mayBlameOne = (error: unknown): boolean => !isTransient(error) && !isLogboomError(error, 'STREAM_NOT_FOUND');
+
+function jobOf({ format, options, body, encodings, timing }: Write, defaultShard: number): RequestJob {
+  const { mode, zone, nowMs } = timing;
+  return { format, options, bodyBytes: body.bytes.length, encodings, defaultShard, mode, zone, nowMs };
+}
+
+/** The writes keep their bodies, which they need again if the worker fails. */
+function joined(writes: readonly Write[]): Uint8Array {
+  const all = new Uint8Array(writes.reduce((sum, { body }) => sum + body.bytes.length, 0));
+  let at = 0;
+  for (const { body } of writes) {
+    all.set(body.bytes, at);
+    at += body.bytes.length;
+  }
+  return all;
+}

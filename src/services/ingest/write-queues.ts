@@ -1,0 +1,140 @@
+/**
+ * Gathers concurrent writes into groups. A write that finds nothing under way leaves at once. Those that come meanwhile are the next
+ * group, so groups grow with the load, and an idle node adds no wait.
+ */
+import { withAnySignal } from '../../lib/async/abort.js';
+import { Semaphore } from '../../lib/async/semaphore.js';
+import { WriteGroup, type GroupParts } from './write-group.js';
+import type { Timer } from '../../lib/base/ports/clock.js';
+import type { Write } from './write.js';
+
+export interface QueuesParts extends Omit<GroupParts, 'growth' | 'sendAgain'> {
+  readonly workerThreads: number;
+  readonly inFlightBytes: number;
+}
+
+/** The writes that may share batches. */
+interface Queue {
+  readonly writes: Write[];
+  bytes: number;
+  /** The writes that are not answered, those under way included, and the most of them since the last group left. */
+  open: number;
+  openMax: number;
+  /** So many writes end the wait for more. */
+  expected: number;
+  wake: (() => void) | undefined;
+}
+
+/** The records of so many bytes of bodies usually fit into one batch. A larger body has nothing to gain from others. */
+const groupBytes = 2 ** 20;
+const groupWritesMax = 1024;
+/** The longest that a group waits for the one before it, which an election in one of its shards may hold up. */
+const gatherMsMax = 50;
+/**
+ * An append costs about as much as ten small requests do. So while several senders are at work, groups keep this distance, unless
+ * all of them are waiting.
+ */
+const groupEveryMs = 20;
+
+const isReady = ({ writes, bytes, expected }: Queue): boolean => bytes >= groupBytes || writes.length >= expected;
+
+export class WriteQueues {
+  readonly #parts: GroupParts;
+  readonly #turns: Semaphore;
+  readonly #queues = new Map<string, Queue>();
+
+  constructor(parts: QueuesParts) {
+    this.#parts = {
+      ...parts,
+      growth: new Semaphore(parts.inFlightBytes),
+      sendAgain: (writes) => void this.#send(writes),
+    };
+    this.#turns = new Semaphore(parts.workerThreads);
+    parts.stop.addEventListener('abort', () => this.#queues.forEach((queue) => queue.wake?.()));
+  }
+
+  add(write: Write): void {
+    const { topic, routing, context, body } = write;
+    // A batch has one producer, and a repeated request is recognized by batches that are the same as before.
+    if (write.producer !== undefined || body.bytes.length >= groupBytes) return void this.#send([write]);
+    // An append is made with one token, which the leader checks, and whose withdrawal ends it.
+    const key = `${topic} ${routing.shardCount} ${routing.hasLabelCodec} ${context.authorization ?? ''}`;
+    const known = this.#queues.get(key);
+    const queue = known ?? { writes: [], bytes: 0, open: 0, openMax: 0, expected: groupWritesMax, wake: undefined };
+    queue.writes.push(write);
+    queue.bytes += body.bytes.length;
+    queue.open += 1;
+    queue.openMax = Math.max(queue.openMax, queue.open);
+    write.onAnswered = () => (queue.open -= 1);
+    write.onLeft = () => {
+      queue.writes.splice(queue.writes.indexOf(write), 1);
+      queue.bytes -= body.bytes.length;
+      write.reject(context.signal?.reason);
+    };
+    if (known === undefined) void this.#serve(key, queue);
+    else if (isReady(queue)) queue.wake?.();
+  }
+
+  async #serve(key: string, queue: Queue): Promise<void> {
+    const { stop } = this.#parts;
+    this.#queues.set(key, queue);
+    try {
+      while (queue.writes.length > 0) {
+        stop.throwIfAborted();
+        const endTurn = this.#turns.tryAcquire(1) ?? (await this.#turns.acquire(1, stop));
+        await this.#gather(queue, new WriteGroup(this.#parts, takeGroup(queue)).run(endTurn));
+      }
+    } catch (error) {
+      for (const write of queue.writes) write.reject(error);
+    } finally {
+      this.#queues.delete(key);
+    }
+  }
+
+  /** Resolves when the next group is to leave, after one has just left. */
+  async #gather(queue: Queue, ended: Promise<void>): Promise<void> {
+    const { clock } = this.#parts.environment;
+    const nextMs = clock.monotonicMs() + groupEveryMs;
+    queue.openMax = queue.open;
+    queue.expected = groupWritesMax;
+    await this.#wait(queue, gatherMsMax, ended);
+    // A single sender is all there is to expect, so it never waits.
+    queue.expected = Math.min(groupWritesMax, queue.openMax);
+    if (queue.expected > 1) await this.#wait(queue, nextMs - clock.monotonicMs());
+  }
+
+  async #wait(queue: Queue, ms: number, ended?: Promise<void>): Promise<void> {
+    if (ms <= 0 || isReady(queue) || this.#parts.stop.aborted) return;
+    let timer: Timer | undefined;
+    await new Promise<void>((resolve) => {
+      queue.wake = resolve;
+      timer = this.#parts.environment.clock.setTimer(ms, resolve);
+      void ended?.then(resolve);
+    });
+    timer?.cancel();
+  }
+
+  /** Sends these writes as a group that no others join. */
+  async #send(writes: readonly Write[]): Promise<void> {
+    const { stop } = this.#parts;
+    for (const write of writes) write.onLeft = undefined;
+    const signal = writes.length === 1 ? writes[0]?.context.signal : undefined;
+    try {
+      const endTurn = await withAnySignal(signal ? [stop, signal] : [stop], (any) => this.#turns.acquire(1, any));
+      await new WriteGroup(this.#parts, writes).run(endTurn);
+    } catch (error) {
+      for (const write of writes) write.reject(error);
+    }
+  }
+}
+
+function takeGroup(queue: Queue): Write[] {
+  let [count, bytes] = [0, 0];
+  for (const { body } of queue.writes) {
+    if (count === groupWritesMax || bytes + body.bytes.length > groupBytes) break;
+    count += 1;
+    bytes += body.bytes.length;
+  }
+  queue.bytes -= bytes;
+  return queue.writes.splice(0, count);
+}
