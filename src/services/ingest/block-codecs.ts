@@ -72,15 +72,30 @@ const lz4WindowBytes = 64 * 1024;
 /** No byte of a block stands for more. */
 const lz4RatioMax = 255;
 
-/**
- * The library's decoder of frames has no limit, so this hands it one block at a time. The frame's checksums are passed over,
- * because a Kafka batch's CRC covers the same bytes, and a plain body has none either.
- */
-export function unlz4(bytes: Buffer, bytesMax: number): Buffer | undefined {
+/** For a Kafka batch, whose CRC covers the same bytes as the frame's checksums do. */
+export const unlz4 = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz4Frames(bytes, bytesMax, false);
+
+export const unlz4Checked = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz4Frames(bytes, bytesMax, true);
+
+function lz4Frames(bytes: Buffer, bytesMax: number, checks: boolean): Buffer | undefined {
+  const content = new Pieces();
+  let rest = bytes;
+  do {
+    const frame = lz4Frame(rest, bytesMax, content);
+    if (frame === undefined) return undefined;
+    // Only the library's decoder of frames knows the checksums. It has no limit, but the frame's size is known by now.
+    if (checks && frame.readUInt8(4) & (lz4Flags.blockChecksum | lz4Flags.contentChecksum))
+      (lz4Library as typeof Lz4).decompressFrameSync(frame);
+    rest = rest.subarray(frame.length);
+  } while (rest.length > 0);
+  return content.joined();
+}
+
+/** Adds the content of the first frame, block by block, and answers the frame. */
+function lz4Frame(bytes: Buffer, bytesMax: number, content: Pieces): Buffer | undefined {
   const flags = bytes.readUInt8(4);
   if (bytes.readUInt32LE(0) !== lz4Magic || (flags & lz4Fixed.mask) !== lz4Fixed.value) throw new Error('no LZ4 frame');
   const blockBytesMax = 2 ** (8 + 2 * ((bytes.readUInt8(5) >> 4) & 7));
-  const content = new Pieces();
   let window: Buffer | undefined;
   let at = flags & lz4Flags.contentSize ? 15 : 7;
   for (let head = bytes.readInt32LE(at); head !== 0; head = bytes.readInt32LE(at)) {
@@ -94,8 +109,7 @@ export function unlz4(bytes: Buffer, bytesMax: number): Buffer | undefined {
     }
     at += 4 + block.length + (flags & lz4Flags.blockChecksum ? 4 : 0);
   }
-  if (at + (flags & lz4Flags.contentChecksum ? 8 : 4) !== bytes.length) throw new Error('the frame has a wrong end');
-  return content.joined();
+  return take(bytes, 0, at + (flags & lz4Flags.contentChecksum ? 8 : 4));
 }
 
 function lz4Block(block: Buffer, bytesMax: number, window: Buffer | undefined): Buffer {

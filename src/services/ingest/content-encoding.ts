@@ -3,7 +3,7 @@ import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { decompressZstd } from '../../lib/zstd/sync.js';
-import { loadCodec, unlz4, unsnappy } from './block-codecs.js';
+import { loadCodec, unlz4Checked, unsnappy } from './block-codecs.js';
 import { bodyTooLarge } from './errors.js';
 
 /** Answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */
@@ -47,7 +47,7 @@ const decompressors = new Map<string, Decompress>([
   ['zstd', decompressZstd],
   ['snappy', snappy],
   ['x-snappy-framed', snappy],
-  ['lz4', (bytes, bytesMax) => unlz4(asBuffer(bytes), bytesMax)],
+  ['lz4', (bytes, bytesMax) => unlz4Checked(asBuffer(bytes), bytesMax)],
 ]);
 
 /** Each takes time and memory up to the limit of a body. */

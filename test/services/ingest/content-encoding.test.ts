@@ -30,17 +30,26 @@ const framed = Buffer.concat([
   identifier,
   dataChunk(text.subarray(120_000), true),
 ]);
+const checksums = { contentChecksum: true, blockChecksums: true };
+
 const bodies = [
   ['snappy', compressSync(text)],
   ['snappy', framed],
   ['x-snappy-framed', framed],
   ['lz4', compressFrameSync(text)],
+  ['lz4', Buffer.concat([text.subarray(0, 999), text.subarray(999)].map((part) => compressFrameSync(part, checksums)))],
 ] as const;
 
 test.each(bodies)('%s gives the content up to the limit, and refuses a body that is cut short', (name, body) => {
   expect(decompressBody(body, [name], text.length).equals(text)).toBe(true);
   expect(() => decompressBody(body, [name], text.length - 1)).toThrow('ingest.bodyBytes');
   expect(() => decompressBody(body.subarray(0, -5), [name], text.length)).toThrow('cannot be decompressed');
+});
+
+test.each(Object.keys(checksums))('LZ4 with a changed byte is refused by its %s', (name) => {
+  const changed = compressFrameSync(text, { [name]: true });
+  changed.write('A', changed.indexOf('sent'));
+  expect(() => decompressBody(changed, ['lz4'], text.length)).toThrow('cannot be decompressed');
 });
 
 test('framed snappy with a changed byte, or a chunk that may not be skipped, is refused', () => {
