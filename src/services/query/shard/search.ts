@@ -102,9 +102,14 @@ export class Search {
     const { search } = this.#subject;
     this.#work.recordsTotal = Math.max(0, recordsIn(range));
     this.#range = this.#retained(range);
-    this.#frontier.add(partsOf(this.#range));
-    if (search.type !== 'samples') this.#skip((part) => !touches(part, search.time));
-    if (search.type === 'hits') this.#skip((part) => isBehind(part, search));
+    // Most of a long history is of other times, and is not put in order.
+    const wanted: Part[] = [];
+    for (const part of partsOf(this.#range)) {
+      const isOfOtherTime = search.type !== 'samples' && !touches(part, search.time);
+      if (isOfOtherTime || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
+      else wanted.push(part);
+    }
+    this.#frontier.add(wanted);
 
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
@@ -256,11 +261,13 @@ export class Search {
   /** Answers the parts that it skipped. */
   #skip(isUnwanted: (part: Part) => boolean): Part[] {
     const parts = this.#frontier.remove(isUnwanted);
-    for (const part of parts) {
-      this.#work.blocksSkipped += part.blockCount;
-      this.#work.recordsDone += part.records;
-    }
+    for (const part of parts) this.#countSkipped(part);
     return parts;
+  }
+
+  #countSkipped({ blockCount, records }: Part): void {
+    this.#work.blocksSkipped += blockCount;
+    this.#work.recordsDone += records;
   }
 
   #report(): void {
