@@ -18,8 +18,8 @@ export interface Segment extends Span {
   readonly hasText: boolean;
 }
 
-/** A segment has the weight of so many blocks of `query.blockBytes`. */
-export const segmentBlocks = 32;
+/** The weight of a whole segment is that of 32 blocks. Large blocks do not raise it further, because a build holds all of it in memory. */
+export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blockBytes, 2 ** 20);
 
 /** Loading a batch, and each record's place in the columns, cost about as much as so many bytes of text do. */
 const weights = { batch: 256, record: 16 };

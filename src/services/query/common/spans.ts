@@ -15,4 +15,6 @@ export function overlap(a: SeqRange, b: SeqRange): SeqRange {
   return { fromSeq, toSeq: Math.max(fromSeq, Math.min(a.toSeq, b.toSeq)) };
 }
 
+export const overlaps = (a: SeqRange, b: SeqRange): boolean => a.fromSeq < b.toSeq && b.fromSeq < a.toSeq;
+
 export const recordsIn = (range: SeqRange): number => range.toSeq - range.fromSeq;

@@ -1,6 +1,7 @@
 /** Which records get a segment next, and which segments become one. */
 import type { SeqRange } from '../common/records.js';
 import type { Segment } from '../common/segments.js';
+import { overlaps } from '../common/spans.js';
 
 /** Of the weight of a whole segment. A segment that has reached it is never merged. */
 export const finalShare = 1 / 2;
@@ -19,10 +20,11 @@ export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[
   return fromSeq < range.toSeq ? [...gaps, { fromSeq, toSeq: range.toSeq }] : gaps;
 }
 
-/** Small segments that follow each other; none when no merge is worth its work. */
-export function toBeMerged(segments: readonly Segment[], weightMax: number): Segment[] {
+/** Small segments that follow each other, outside of the `taken` ranges; none when no merge is worth its work. */
+export function toBeMerged(segments: readonly Segment[], taken: readonly SeqRange[], weightMax: number): Segment[] {
   const runs: Segment[][] = [];
   for (const segment of segments.filter(({ weight }) => weight < finalShare * weightMax)) {
+    if (taken.some((range) => overlaps(range, segment))) continue;
     const run = runs.at(-1);
     if (run?.at(-1)?.toSeq === segment.fromSeq) run.push(segment);
     else runs.push([segment]);

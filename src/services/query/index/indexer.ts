@@ -83,7 +83,7 @@ export class Indexer implements SegmentIndex {
   #surveyAtMs = 0;
   #sweepAtMs = 0;
   readonly #underWay = new Semaphore(1);
-  #isStopped = false;
+  readonly #stop = new AbortController();
 
   constructor(parts: IndexerParts) {
     const { environment, configuration, workers, dataDirectory } = parts;
@@ -99,6 +99,8 @@ export class Indexer implements SegmentIndex {
       blockBytes,
       graceMs: intervals.grace * indexIntervalMs,
       trimmedMs: intervals.trimmed * indexIntervalMs,
+      putOffMs: intervals.retryMax * indexIntervalMs,
+      signal: this.#stop.signal,
       requireSpace: () => this.#requireSpace(),
       onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
       onDiscarded: ({ path }) => {
@@ -115,7 +117,7 @@ export class Indexer implements SegmentIndex {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#stop.abort();
     await this.#rounds.stop();
     await this.#underWay.drained();
   }
@@ -144,6 +146,10 @@ export class Indexer implements SegmentIndex {
     const owner = ownerOf(basename(dirname(segment.path)));
     const followed = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
     if (followed?.index.discard(segment) === true) this.#unsettled.add(followed);
+  }
+
+  get #isStopped(): boolean {
+    return this.#stop.signal.aborted;
   }
 
   #inTurn(looksAtAll: boolean): Promise<void> {
@@ -301,10 +307,13 @@ export class Indexer implements SegmentIndex {
   }
 
   #enqueueIfDue(followed: Followed, nowMs: number): void {
-    const { settled, index, retryAtMs } = followed;
+    const { settled, index } = followed;
     const isDue = unlessUnavailable(() => {
       const stream = indexedStream(followed);
-      if (stream === undefined || retryAtMs > nowMs) return false;
+      if (stream === undefined) return false;
+      // A full disk is the usual failure, and it needs the space of that file now.
+      if (index.hasTrimmedFile(stream)) followed.retryAtMs = 0;
+      if (followed.retryAtMs > nowMs) return false;
       if (stream.firstSeq !== settled?.firstSeq) return true;
       return stream.storedBytes - settled.storedBytes >= this.#growthBytes || index.needsCare(stream, nowMs);
     });

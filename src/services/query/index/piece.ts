@@ -22,19 +22,30 @@ export async function loadPiece(
   stream: StreamView,
   gap: SeqRange,
   weightMax: number,
+  signal: AbortSignal,
 ): Promise<Piece | DamagedBatches> {
   const loads: Uint8Array[] = [];
   let [fromSeq, weight] = [gap.toSeq, 0];
+  /** Retention may raise it between two loads. */
+  let lowSeq = gap.fromSeq;
   const isComplete = (): boolean => {
-    const whole = (weight * (gap.toSeq - gap.fromSeq)) / (gap.toSeq - fromSeq);
-    return fromSeq <= gap.fromSeq || (weight > 0 && weight >= whole / Math.ceil(whole / weightMax));
+    const whole = (weight * (gap.toSeq - lowSeq)) / (gap.toSeq - fromSeq);
+    return fromSeq <= lowSeq || (weight > 0 && weight >= whole / Math.ceil(whole / weightMax));
   };
   for (let storedBytesMax = loadBytes; !isComplete();) {
+    signal.throwIfAborted();
     let loaded: LoadedBatch[];
     try {
-      const wanted = { fromSeq: gap.fromSeq, toSeq: fromSeq, storedBytesMax };
+      const wanted = { fromSeq: lowSeq, toSeq: fromSeq, storedBytesMax };
       loaded = await readBatchesBackward(replica.machine, replica.reader, stream.id, wanted);
     } catch (error) {
+      const firstSeq = isLogboomError(error, 'RECORD_TRIMMED')
+        ? replica.machine.streamById(stream.id)?.firstSeq
+        : undefined;
+      if (firstSeq !== undefined && firstSeq > lowSeq && firstSeq < gap.toSeq) {
+        lowSeq = firstSeq;
+        continue;
+      }
       if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
       if (storedBytesMax > 1) {
         // It goes on with one batch at a time, to find the damaged one.

@@ -1,5 +1,7 @@
 /** The index of one stream in one replica: which files are true of its records, and what is to be done next. */
 import { basename } from 'node:path';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
@@ -8,8 +10,8 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { batchHolding, type StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
-import { segmentBlocks, type Segment } from '../common/segments.js';
-import { overlap, recordsIn } from '../common/spans.js';
+import { segmentWeightOf, type Segment } from '../common/segments.js';
+import { overlaps } from '../common/spans.js';
 import { gapsOf, toBeMerged } from './build-choice.js';
 import { loadPiece } from './piece.js';
 import { parseSegmentName, segmentName } from './segment-name.js';
@@ -21,8 +23,12 @@ export interface StreamIndexParts {
   readonly blockBytes: number;
   /** A file that was merged into another stays for so long, for the searches that were told of it. */
   readonly graceMs: number;
-  /** A file of which retention has deleted some records is written anew without them after so long. */
+  /** A file of which retention has deleted some records is built anew without them after so long. */
   readonly trimmedMs: number;
+  /** A build that is likely to fail again is put off for so long, and the others go on. */
+  readonly putOffMs: number;
+  /** Aborts when the indexer stops. */
+  readonly signal: AbortSignal;
   /** @throws when the disk has too little space */
   readonly requireSpace: () => Promise<void>;
   readonly onDamagedBatch: (stream: string, problem: string) => void;
@@ -49,8 +55,15 @@ export interface Build {
   run(): Promise<void>;
 }
 
+interface PutOff extends SeqRange {
+  readonly isMerge: boolean;
+  readonly untilMs: number;
+}
+
 /** The end of a stream waits until it has this share of a block. Less costs a search little, and would make many tiny files. */
 const endShareMin = 1 / 8;
+/** Each takes a read of the store and a call to the disk, and appends wait for the same threads. */
+const verifiedAtOnce = 16;
 
 export class StreamIndex {
   readonly folder: string;
@@ -64,10 +77,11 @@ export class StreamIndex {
   /** Until when, by path. */
   readonly #spared = new Map<string, number>();
   #tidyAtMs = Infinity;
-  /** When the first segment is to be written without what retention has deleted of it. */
+  /** When the first segment is to be built again without what retention has deleted of it. */
   #rewrite: { readonly path: string; readonly atMs: number } | undefined;
   /** The ranges of the files that are being written. */
   readonly #building = new Set<SeqRange>();
+  #putOff: readonly PutOff[] = [];
   /** `nextBuild` was not to index the end of the stream, and has not looked whether there is enough. */
   hasEndLeft = false;
 
@@ -88,7 +102,13 @@ export class StreamIndex {
 
   /** Whether `nextBuild` has work, apart from new or trimmed records. */
   needsCare(stream: StreamView, nowMs: number): boolean {
-    return Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity) <= nowMs || this.#checkedFor(stream) === undefined;
+    const dueMs = Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity, this.#putOff[0]?.untilMs ?? Infinity);
+    return dueMs <= nowMs || this.#checkedFor(stream) === undefined;
+  }
+
+  /** Whether retention has deleted all records of a file, which `nextBuild` then deletes. */
+  hasTrimmedFile({ firstSeq }: StreamView): boolean {
+    return (this.#segments[0]?.toSeq ?? Infinity) <= firstSeq;
   }
 
   /** @param stream as it is now */
@@ -124,46 +144,58 @@ export class StreamIndex {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#dropTrimmed(stream, nowMs);
     if (this.#tidyAtMs <= nowMs) await this.#tidy(checked);
-    const { blockBytes } = this.#parts;
-    const weightMax = segmentBlocks * blockBytes;
+    this.#putOff = this.#putOff.filter(({ untilMs }) => untilMs > nowMs);
+    const { blockBytes, signal } = this.#parts;
+    const weightMax = segmentWeightOf(blockBytes);
     this.hasEndLeft = false;
     for (let gaps = this.#gaps(checked, stream), gap = gaps.pop(); gap !== undefined; gap = gaps.pop()) {
       const isOfEnd = gap.toSeq === stream.nextSeq;
       this.hasEndLeft ||= isOfEnd && !mayIndexEnd;
       if (isOfEnd && !mayIndexEnd) continue;
-      const piece = await loadPiece(this.#replica, stream, gap, weightMax);
+      const piece = await loadPiece(this.#replica, stream, gap, weightMax, signal);
       if ('damage' in piece) {
         this.#noteDamage(checked, stream, [piece]);
         gaps = this.#gaps(checked, stream);
       } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= endShareMin * blockBytes)
         return this.#prepare(checked, stream, piece, { isOfEnd, loads: piece.loads, merged: [] });
     }
-    const free = this.#segments.filter((segment) => !this.#isReserved(segment));
-    const isDue = free[0] !== undefined && free[0].path === this.#rewrite?.path && this.#rewrite.atMs <= nowMs;
-    const merged = isDue ? free.slice(0, 1) : toBeMerged(free, weightMax);
+    const taken = [...this.#building, ...this.#putOff];
+    const merged = toBeMerged(this.#segments, taken, weightMax);
     const range = { fromSeq: merged[0]?.fromSeq ?? 0, toSeq: merged.at(-1)?.toSeq ?? 0 };
     return merged.length === 0
       ? undefined
       : this.#prepare(checked, stream, range, { isOfEnd: false, loads: [], merged });
   }
 
-  #dropTrimmed({ firstSeq }: StreamView, nowMs: number): void {
-    if ((this.#segments[0]?.toSeq ?? Infinity) <= firstSeq) {
-      this.#segments = this.#segments.filter((segment) => segment.toSeq > firstSeq);
+  #dropTrimmed(stream: StreamView, nowMs: number): void {
+    if (this.hasTrimmedFile(stream)) {
+      this.#segments = this.#segments.filter((segment) => segment.toSeq > stream.firstSeq);
       this.#tidyAtMs = 0;
     }
     const [first] = this.#segments;
-    if (first === undefined || first.fromSeq >= firstSeq || !first.hasText) this.#rewrite = undefined;
+    if (first === undefined || first.fromSeq >= stream.firstSeq) this.#rewrite = undefined;
     else if (this.#rewrite?.path !== first.path)
       this.#rewrite = { path: first.path, atMs: nowMs + this.#parts.trimmedMs };
+    else if (this.#rewrite.atMs <= nowMs && !this.#isReserved(first)) {
+      // What is left of its records is a gap now.
+      this.#segments = this.#segments.slice(1);
+      this.#rewrite = undefined;
+      this.#tidyAtMs = 0;
+    }
   }
 
   #gaps({ damaged }: Checked, { firstSeq, nextSeq }: StreamView): SeqRange[] {
-    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...this.#segments, ...this.#building, ...damaged]);
+    const putOff = this.#putOff.filter(({ isMerge }) => !isMerge);
+    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...this.#segments, ...this.#building, ...damaged, ...putOff]);
   }
 
   #isReserved(range: SeqRange): boolean {
-    return [...this.#building].some((building) => recordsIn(overlap(building, range)) > 0);
+    return [...this.#building].some((building) => overlaps(building, range));
+  }
+
+  #putOffBuild({ fromSeq, toSeq }: SeqRange, isMerge: boolean): void {
+    const untilMs = this.#parts.environment.clock.monotonicMs() + this.#parts.putOffMs;
+    this.#putOff = [...this.#putOff, { fromSeq, toSeq, isMerge, untilMs }];
   }
 
   #noteDamage(checked: Checked, stream: StreamView, batches: readonly DamagedBatches[]): void {
@@ -212,7 +244,9 @@ export class StreamIndex {
       // From the end, and a merged file before those that it has replaced.
       .sort((a, b) => b.toSeq - a.toSeq || a.fromSeq - b.fromSeq);
     const found: FiledSegment[] = [];
-    const verified = await Promise.all(claimed.map((segment) => this.#verify(reader, stream, segment)));
+    const verified = await inParallel(claimed, { width: verifiedAtOnce }, (segment) =>
+      this.#verify(reader, stream, segment),
+    );
     for (const segment of verified) {
       if (segment !== undefined && segment.toSeq <= (found.at(-1)?.fromSeq ?? Infinity)) found.push(segment);
     }
@@ -277,28 +311,54 @@ export class StreamIndex {
     };
     const range = { fromSeq, toSeq };
     this.#building.add(range);
-    return { isOfEnd, run: () => this.#write(checked, stream, order).finally(() => this.#building.delete(range)) };
+    const run = (): Promise<void> =>
+      this.#write(checked, stream, order)
+        .catch((error: unknown) => {
+          if (isLogboomError(error, 'WORKER_FAILED') || isLogboomError(error, 'DEADLINE_EXCEEDED'))
+            this.#putOffBuild(range, order.merged.length > 0);
+          throw error;
+        })
+        .finally(() => this.#building.delete(range));
+    return { isOfEnd, run };
   }
 
   async #write(checked: Checked, stream: StreamView, order: SegmentOrder): Promise<void> {
-    const { environment, workers, graceMs } = this.#parts;
+    const { workers, signal } = this.#parts;
     const moved = order.loads.map(({ buffer }) => buffer as ArrayBuffer);
-    const outcome = await workers.run<SegmentOrder, SegmentOutcome>({ name: writeSegmentName }, order, moved);
+    const outcome = await workers.run<SegmentOrder, SegmentOutcome>({ name: writeSegmentName }, order, moved, signal);
     if (outcome.type === 'unwritable') throw new Error(outcome.problem);
-    if (outcome.type === 'unreadable') this.discard(outcome.segment);
-    else if (outcome.type === 'damaged') this.#noteDamage(checked, stream, outcome.batches);
-    else if (checked !== this.#checked) this.forget();
-    else {
-      const replaced = new Set(order.merged.map(({ path }) => path));
-      const written = { ...outcome.segment, fileBytes: outcome.fileBytes };
-      const kept = this.#segments.filter(({ path }) => !replaced.has(path));
-      this.#segments = [...kept, written].sort((a, b) => a.fromSeq - b.fromSeq);
-      this.#discarded.delete(written.path);
-      if (replaced.has(this.#rewrite?.path ?? '')) this.#rewrite = undefined;
-      const untilMs = environment.clock.monotonicMs() + graceMs;
-      for (const path of replaced) this.#spared.set(path, untilMs);
-      if (replaced.size > 0) this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
+    if (outcome.type === 'unreadable') {
+      this.discard(outcome.segment);
+      // The file that is built in its place may be no better, and building and merging would then never end.
+      this.#putOffBuild(outcome.segment, true);
+    } else if (outcome.type === 'damaged') this.#noteDamage(checked, stream, outcome.batches);
+    else if (checked === this.#checked || (await this.#passesNewCheck(outcome.segment)))
+      this.#use({ ...outcome.segment, fileBytes: outcome.fileBytes });
+    else this.#tidyAtMs = 0;
+  }
+
+  /** For a file that was written while the folder was looked at anew. One more look would do the same to the next build. */
+  async #passesNewCheck(segment: Segment): Promise<boolean> {
+    this.#discarded.delete(segment.path);
+    const checked = this.#checked;
+    if (checked === undefined) return false;
+    await checked.ready;
+    return (await this.#verify(checked.reader, checked.stream, segment)) !== undefined && checked === this.#checked;
+  }
+
+  #use(written: FiledSegment): void {
+    const { environment, graceMs } = this.#parts;
+    const untilMs = environment.clock.monotonicMs() + graceMs;
+    const kept: FiledSegment[] = [];
+    for (const segment of this.#segments) {
+      if (!overlaps(segment, written)) kept.push(segment);
+      else if (segment.path !== written.path) {
+        this.#spared.set(segment.path, untilMs);
+        this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
+      }
     }
+    this.#segments = [...kept, written].sort((a, b) => a.fromSeq - b.fromSeq);
+    this.#discarded.delete(written.path);
   }
 }
 

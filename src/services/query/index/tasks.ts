@@ -6,7 +6,7 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { corruptBatch } from '../../../lib/records/reader.js';
 import { recordSetOf } from '../../../lib/zstd/sync.js';
-import { segmentBlocks } from '../common/segments.js';
+import { segmentWeightOf } from '../common/segments.js';
 import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeBatches } from '../segment/decode.js';
 import { encodeSegment } from '../segment/encode.js';
@@ -67,7 +67,7 @@ function write(batches: readonly WholeBatch[], { folder, topic, origin, blockByt
       topic,
       blockBytes,
       // Only a final segment can do without its text, since a merge reads it.
-      textlessWeightMin: finalShare * segmentBlocks * blockBytes,
+      textlessWeightMin: finalShare * segmentWeightOf(blockBytes),
       nameOf: (facts) => segmentName(facts, origin),
     });
   } catch (error) {

@@ -89,7 +89,7 @@ export class TestPartition {
 
   async append(
     name: string,
-    texts: readonly string[],
+    texts: readonly (string | Buffer)[],
     conditions: AppendConditions = {},
     codec: Codec = Codec.none,
   ): Promise<StreamsResult> {
@@ -98,7 +98,7 @@ export class TestPartition {
 
   async appendCommand(
     name: string,
-    texts: readonly string[],
+    texts: readonly (string | Buffer)[],
     conditions: AppendConditions = {},
     codec: Codec = Codec.none,
   ): Promise<AppendCommand> {

@@ -41,7 +41,7 @@ export interface TestRecord {
   readonly attributes?: readonly (readonly [string, string])[];
 }
 
-export const textRecord = (text: string): TestRecord => ({ value: Buffer.from(text) });
+export const textRecord = (text: string | Buffer): TestRecord => ({ value: Buffer.from(text) });
 
 export function encodeRecordSet(records: readonly TestRecord[]): Uint8Array {
   const writer = new ProtobufWriter();
@@ -106,7 +106,7 @@ export async function batchOf(records: readonly TestRecord[], codec: Codec = Cod
   };
 }
 
-export const textBatch = (texts: readonly string[], codec: Codec = Codec.none): Promise<VerifiedBatch> =>
+export const textBatch = (texts: readonly (string | Buffer)[], codec: Codec = Codec.none): Promise<VerifiedBatch> =>
   batchOf(texts.map(textRecord), codec);
 
 /** The values of the records in a slice's window, ascending. */

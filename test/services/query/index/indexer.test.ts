@@ -1,7 +1,10 @@
+import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { orAborted } from '../../../../src/lib/async/abort.js';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
@@ -9,11 +12,12 @@ import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
-import type { Segment } from '../../../../src/services/query/common/segments.js';
+import { segmentWeightOf, type Segment } from '../../../../src/services/query/common/segments.js';
 import { localShard } from '../../../../src/services/query/common/local-shard.js';
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
 import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
+import { unpackStored } from '../../../../src/services/query/segment/batch-facts.js';
 import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
 import { SegmentUnreadable } from '../../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
@@ -50,7 +54,9 @@ class Bench {
   threads = 1;
   blockBytes = 1024;
   /** Runs while a task is under way. */
-  duringTask: (() => unknown) | undefined;
+  duringTask: ((order: SegmentOrder) => unknown) | undefined;
+  /** How often a stream's folder was listed. */
+  listings = 0;
   readonly clock = new ManualClock();
   readonly root: string;
   readonly warnings: string[] = [];
@@ -84,16 +90,23 @@ class Bench {
   restart(): Indexer {
     const inline = inlineWorkers([writeSegmentTask]);
     const workers: Workers = {
-      run: async (task, input) => {
+      run: async (task, input, _, signal) => {
         this.tasks.push((input as SegmentOrder).topic);
-        await this.duringTask?.();
+        await orAborted(Promise.resolve(this.duringTask?.(input as SegmentOrder)), signal);
         return inline.run(task, input);
       },
     };
     this.indexer = new Indexer({
       environment: {
         clock: this.clock,
-        disk: { ...nodeEnvironmentParts.disk, freeBytes: () => Promise.resolve(this.freeBytes) },
+        disk: {
+          ...nodeEnvironmentParts.disk,
+          freeBytes: () => Promise.resolve(this.freeBytes),
+          list: (path) => {
+            if (path !== this.root) this.listings += 1;
+            return nodeEnvironmentParts.disk.list(path);
+          },
+        },
         logger: { ...noLogger, warn: (message) => this.warnings.push(message) },
         metrics: { ...noMetrics, gauge: (name) => ({ set: (value) => this.gauges.set(name, value) }) },
       },
@@ -217,6 +230,60 @@ describe('the indexer', () => {
     expect([bench.tasks.length, await bench.indexed('web')]).toEqual([5, 280]);
   });
 
+  it('looks at the folder once for a file that is lost while several are built', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.threads = 2;
+    bench.restart();
+    await bench.append('web', 400);
+    const waiting: (() => void)[] = [];
+    bench.duringTask = () => new Promise<void>((resolve) => waiting.push(resolve));
+    const caughtUp = bench.indexer.catchUp();
+    // Each build ends while the next one is under way.
+    for (let ended = 0; ended < 10; ended += 1) {
+      await expect.poll(() => waiting.length, { interval: 2, timeout: 20_000 }).toBe(ended + 2);
+      if (ended === 1) {
+        bench.indexer.discard((await bench.segments('web'))[0]!);
+        bench.listings = 0;
+      }
+      waiting[ended]!();
+    }
+    expect(bench.listings).toBeLessThanOrEqual(3);
+    bench.duringTask = undefined;
+    for (const resolve of waiting) resolve();
+    await caughtUp;
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(800);
+  });
+
+  it('stops without waiting for a build, and begins no other', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 70);
+    bench.duringTask = () => new Promise(() => undefined);
+    void bench.indexer.catchUp();
+    await expect.poll(() => bench.tasks.length).toBe(1);
+    await bench.indexer.stop();
+    expect([bench.tasks.length, bench.warnings]).toEqual([1, []]);
+  });
+
+  it('gets on while retention deletes older records all the time', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 2 ** 16;
+    bench.restart();
+    // A segment of these takes three loads.
+    for (const [batches, digits] of [
+      [20, 10],
+      [12, 60_000],
+    ] as const)
+      await bench.append('web', batches, digits);
+    bench.partition.store.beforeRead = () => bench.trim('web', Math.min(40, bench.partition.view('web').firstSeq + 2));
+    await bench.indexer.catchUp();
+    expect((await bench.segments('web')).at(-1)?.toSeq).toBe(64);
+  });
+
+  it('makes segments no larger for the largest blocks, since a build holds one in memory', () => {
+    expect([896 * 2 ** 10, 16 * 2 ** 20].map(segmentWeightOf)).toEqual([28 * 2 ** 20, 32 * 2 ** 20]);
+  });
+
   it('keeps a slow stream in few files, and builds each record a few times at most', async () => {
     const bench = new Bench(await temporaryDirectory());
     bench.blockBytes = 2048;
@@ -308,6 +375,17 @@ describe('the indexer', () => {
     bench.restart();
     await bench.settle();
     expect([bench.files(), bench.warnings]).toEqual([[], []]);
+  });
+
+  it('keeps no columns of deleted records in a file without text', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.partition.create('web');
+    for (let batch = 0; batch < 6; batch += 1) await bench.partition.append('web', [randomBytes(4096)], {}, Codec.none);
+    await bench.settle();
+    expect(await bench.segments('web')).toMatchObject([{ fromSeq: 0, hasText: false }]);
+    bench.trim('web', 1);
+    await bench.settle();
+    expect([await bench.segments('web'), bench.files().length]).toMatchObject([[{ fromSeq: 1, toSeq: 6 }], 1]);
   });
 
   it('deletes the index of a stream that is switched off, gone from the node, or deleted', async () => {
@@ -468,6 +546,47 @@ describe('trouble costs only speed:', () => {
     bench.freeBytes = 1e9;
     await bench.settle();
     expect(await bench.indexed('three')).toBe(4);
+  });
+
+  it('on a full disk, files go as soon as retention has deleted their records', async () => {
+    const bench = await indexedBench(70);
+    bench.freeBytes = 0;
+    await bench.append('web', 2);
+    for (let times = 0; times < 5; times += 1) await bench.settle();
+    bench.trim('web', 92);
+    await bench.indexer.catchUp();
+    expect(bench.files()).toHaveLength(1);
+  });
+
+  it('records on which the worker dies hold up no others, and are tried again later', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 70);
+    bench.duringTask = ({ loads }) => {
+      if (loads.flatMap(unpackStored).some(({ facts }) => facts.firstSeq === 70))
+        throw new LogboomError('WORKER_FAILED', 'out of memory');
+    };
+    for (let second = 0; second < 20; second += 1) {
+      await bench.indexer.catchUp();
+      bench.clock.nowMs += 1000;
+    }
+    expect([bench.tasks.length, await bench.indexed('web')]).toEqual([3, 94]);
+    bench.duringTask = undefined;
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(140);
+  });
+
+  it('a file that no merge can read is not built and merged without end', async () => {
+    const bench = await indexedBench(14);
+    await bench.append('web', 13);
+    bench.tasks.length = 0;
+    bench.duringTask = ({ merged }) => {
+      if (merged[0] !== undefined && bench.tasks.length < 20) truncateSync(merged[0].path, 10);
+    };
+    await bench.indexer.catchUp();
+    expect([bench.tasks.length, await bench.indexed('web')]).toEqual([3, 54]);
+    bench.duringTask = undefined;
+    await bench.settle();
+    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
   });
 
   it('a folder that cannot be written is tried less and less often', async () => {
