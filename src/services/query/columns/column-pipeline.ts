@@ -8,7 +8,7 @@ import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { errorLabel, isErrorLabel, type Compilation, type Place } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
-import { compileCondition, compileVerdict, fails, leaveUnknown, type Step } from './conditions.js';
+import { compileComparison, compileCondition, compileVerdict, fails, leaveUnknown, type Step } from './conditions.js';
 import { LineTest } from './line-test.js';
 import { namesAfterDrop, namesAfterParser, storedNames, type Names } from './names.js';
 import type { Period } from './period.js';
@@ -34,7 +34,7 @@ export class ColumnPipeline {
     this.#rulesOut = selector.map(({ position, ...matcher }) => {
       const filter = { type: 'text', ...matcher } as const;
       const verdictOf = compileVerdict(filter, this.#placeOf({ position }));
-      this.#steps.push(compileCondition(filter, this.#placeOf({ position }), stored));
+      this.#steps.push(compileComparison(filter, verdictOf, stored));
       return ({ labels }) => {
         const value = isErrorLabel(filter.name) ? '' : labels.get(filter.name);
         return value !== undefined && fails(verdictOf(value));

@@ -20,7 +20,7 @@ export function compileCondition(filter: LabelFilter, place: Place, names: Names
   let spareState = unsure;
   /** Of the rows in state `open`, those for which the filter does not hold get the state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): Step => {
-    if (!('left' in part)) return compileComparison(part, place, names, open, failed);
+    if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), names, open, failed);
     const leftFailed = part.type === 'and' ? failed : ++spareState;
     const left = compile(part.left, open, leftFailed);
     const right = compile(part.right, part.type === 'and' ? open : leftFailed, failed);
@@ -61,8 +61,13 @@ export function compileVerdict(filter: Comparison, place: Place): (text: string)
 
 export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
 
-function compileComparison(filter: Comparison, place: Place, names: Names, open: number, failed: number): Step {
-  const verdictOf = compileVerdict(filter, place);
+export function compileComparison(
+  filter: Comparison,
+  verdictOf: (text: string) => Verdict,
+  names: Names,
+  open = passed,
+  failed = rejected,
+): Step {
   const known = new WeakMap<Values, Uint8Array>();
   const decide = (values: Values, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;

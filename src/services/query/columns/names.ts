@@ -91,9 +91,8 @@ function firstOf(first: Column, second: Column): Column {
 function join(first: Values, second: Column): Values {
   const { size } = first;
   if (typeof second !== 'object') {
-    const other = second === undefined ? unknownCode : size;
     return {
-      codes: first.codes.map((code) => (code === noCode ? other : code)),
+      codes: second === undefined ? filledWith(first, unknownCode) : filledWithText(first),
       size: size + 1,
       hasUnknown: first.hasUnknown || second === undefined,
       text: (code) => (code < size ? first.text(code) : (second ?? '')),
@@ -108,4 +107,16 @@ function join(first: Values, second: Column): Values {
     text: (code) => (code < size ? first.text(code) : second.text(code - size)),
     plainNumber: (code) => (code < size ? first.plainNumber(code) : second.plainNumber(code - size)),
   };
+}
+
+const filledWith = ({ codes }: Values, other: number): Uint16Array =>
+  codes.map((code) => (code === noCode ? other : code));
+
+/** Each of a group's thousands of sources may imply another text, so those share their codes. */
+const filled = new WeakMap<Values, Uint16Array>();
+
+function filledWithText(values: Values): Uint16Array {
+  const codes = filled.get(values) ?? filledWith(values, values.size);
+  filled.set(values, codes);
+  return codes;
 }

@@ -15,6 +15,8 @@ import { otherFields, type FieldList, type ListedColumn } from './field-list.js'
 const columnsMax = 256;
 const keysMax = 4 * columnsMax;
 const nameLengthMax = 256;
+/** Times the length of a line. The key of an object is a part of each key below it, so a short line can have a megabyte of them. */
+const keyBytesFactor = 8;
 
 const json = jsonParser({ text: '' });
 const logfmt = logfmtPairsParser(false);
@@ -47,7 +49,7 @@ export class FieldColumns {
     this.#level.set(row, level.bytes, level.start, level.end);
 
     const failure = json.read(record);
-    if (failure === undefined) this.#json.setParsed(row, json);
+    if (failure === undefined && !hasLongKeys(json, record)) this.#json.setParsed(row, json);
     else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
     else this.#jsonError.setUnknown(row);
 
@@ -63,6 +65,17 @@ export class FieldColumns {
       logfmt: this.#logfmt.finish(store),
     };
   }
+}
+
+function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
+  // A shorter line cannot have many.
+  if (end - start < 512) return false;
+  let left = keyBytesFactor * (end - start);
+  for (let index = 0, count = parser.count(); index < count && left >= 0; index += 1) {
+    parser.showKey(index, field);
+    left -= field.end - field.start;
+  }
+  return left < 0;
 }
 
 /** Any line can be read as logfmt. To read those that nobody would ask of would double the time of a build. */

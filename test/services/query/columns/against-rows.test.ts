@@ -2,13 +2,18 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
+import { storedNames } from '../../../../src/services/query/columns/names.js';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
 import { allTime, type Batch } from '../../../../src/services/query/common/records.js';
 import type { Segment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch, Work } from '../../../../src/services/query/common/shard-search.js';
+import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
 import { scanBatches } from '../../../../src/services/query/scan/batch-scan.js';
 import { packBatches, type PackedHits } from '../../../../src/services/query/scan/packing.js';
+import { SegmentBlocks } from '../../../../src/services/query/scan/segment-blocks.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
+import type { Values } from '../../../../src/services/query/segment/values.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -231,6 +236,44 @@ it('any query gives the same on columns as on records', async () => {
   });
   await fc.assert(property, { numRuns, seed: testSeed() });
   expect(counted).toBeGreaterThan(numRuns);
+});
+
+it('takes as many regular expressions as a search of records does', async () => {
+  const batches = [batchOf(0, [{ value: 'line', timeNanos: 0n, labels: { app: 'web' } }])];
+  const query = `{${times(60, (at) => `app!~"${at}x{1000}"`).join()}}`;
+  const page = { direction: 'forward', limit: 9, bytesMax: 1e9 } as const;
+  await compare(writeBatches(folder, batches).segment, batches, { type: 'hits', query, time: allTime, ...page });
+});
+
+it('keeps one array of codes for the services that many sources imply', async () => {
+  const lines = times(200, (at) => ({
+    value: 'line',
+    timeNanos: 500_000_000n,
+    labels: { app: `app-${at % 100}` },
+    attributes: at % 3 === 0 ? { service_name: 'own' } : {},
+  }));
+  const batches = [batchOf(0, lines)];
+  const { segment } = writeBatches(folder, batches);
+  const query = inLokiMode('sum by (service_name) (count_over_time({service_name!="app-7"} [1s]))');
+  expect((await compare(segment, batches, samplesOf(query)))?.blocksScanned).toBe(0);
+  withSegmentFile(segment, (file) => {
+    const { group, runs } = new SegmentBlocks(file, 'web').rowsOf(0);
+    const names = storedNames(impliedNamesOf(query));
+    const arrays = runs.map((run) => (names(group, run, 'service_name') as Values).codes);
+    expect([arrays.length, new Set(arrays).size]).toEqual([100, 1]);
+  });
+});
+
+it('leaves a line to the parser whose nested keys are far longer than itself', async () => {
+  const nested = (key: string): string => `{"n":1,"${key}":{${times(100, (at) => `"k${at}":1`).join()}}}`;
+  const search = samplesOf('sum by (n) (count_over_time({} | json [1s]))');
+  for (const [length, blocksScanned] of [
+    [20, 0],
+    [500, 1],
+  ] as const) {
+    const batches = [batchOf(0, [{ value: nested('x'.repeat(length)), timeNanos: 500_000_000n }])];
+    expect(await compare(writeBatches(folder, batches).segment, batches, search)).toMatchObject({ blocksScanned });
+  }
 });
 
 describe('a query reads no text', () => {
