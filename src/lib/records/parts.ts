@@ -13,6 +13,9 @@ import { beginValue, writeTimestamp } from './writer.js';
 
 const hole = { value: 1, timestamp: 2, number: 3 } as const;
 const holesMax = 3;
+/** A label set that no record has may be two bytes, and is an object in a frame. So a frame takes one for so many bytes only. */
+const bytesPerUnusedSet = 64;
+const unusedSetsFree = 4;
 
 /** What a RecordSet has around its records. */
 export interface Frame {
@@ -72,12 +75,17 @@ export class RecordSetSplitter {
     return true;
   }
 
-  /** After the last record. Undefined if the parts would not give the same bytes: padded varints, or fields between records. */
+  /**
+   * After the last record. Undefined if the parts would not give the same bytes (padded varints, or fields between records), and for
+   * little but label sets that no record has.
+   */
   frame(): Frame | undefined {
     if (!this.#isExact) return undefined;
     const { reader } = this;
     const isUsed = new Array<boolean>(this.#recordsBefore.length + 1).fill(false);
     for (let at = 0; at < this.#numbers.length; at += 2) isUsed[this.#numbers[at] as number] = true;
+    const unused = isUsed.reduce((count, is, number) => count + Number(!is && number > 0), 0);
+    if (unused > unusedSetsFree + this.#bytes.length / bytesPerUnusedSet) return undefined;
     const labelSets = this.#recordsBefore.map((recordsBefore, at) => ({
       recordsBefore,
       labels: isUsed[at + 1] ? undefined : this.#bytes.subarray(reader.labelsStart(at + 1), reader.labelsEnd(at + 1)),

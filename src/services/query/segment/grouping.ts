@@ -18,7 +18,7 @@ export interface Grouping {
 }
 
 /** More sources stay in the order in which they came: their labels would take too much memory, and each has few records. */
-const sortedSourcesMax = 2 ** 14;
+const sortedMax = { sources: 2 ** 14, labelBytes: 2 ** 22 };
 /** A query for one source reads little else if blocks end between sources, which they do from this share of their size on. */
 const endsBetweenSources = 1 / 4;
 const groupBlocksMax = 16;
@@ -38,7 +38,7 @@ export function groupRows(rows: Rows, blockBytes: number): Grouping {
 /** The sources in their order. Labels with few values decide first, so a namespace comes together, and in it an application. */
 function rankSources({ labelSets }: Rows): number[] {
   const sources = Array.from({ length: labelSets.size }, (_, source) => source);
-  if (sources.length > sortedSourcesMax) return sources;
+  if (sources.length > sortedMax.sources || labelSets.content.length > sortedMax.labelBytes) return sources;
   const { bytes } = labelSets.content;
   const all = sources.map((source) => readLabels('', bytes, labelSets.start(source), labelSets.end(source)));
   const ranks = rankNames(all);

@@ -120,6 +120,27 @@ it('needs no second copy of a batch in any order of fields and label sets', () =
   fc.assert(property, { numRuns: rounds(200, 10_000) });
 });
 
+it('keeps a batch of little but unused label sets as it is, and makes no object for each', () => {
+  const content = Buffer.concat([Buffer.alloc(20_000, field(0x12, Buffer.alloc(0))), field(0x0a, Buffer.alloc(0))]);
+  const splitter = new RecordSetSplitter();
+  for (splitter.open(content, true, 1); splitter.next(););
+  expect(splitter.frame()).toBeUndefined();
+  const stored = [storedOf(batchOfBytes(0, 1, content, Codec.zstdLabels))];
+  expectSame(writeStored(folder, stored).segment, stored);
+});
+
+it('does not decode and sort megabytes of labels at once', () => {
+  const firstSeqOf = (sources: number): number | undefined => {
+    const lines = Array.from({ length: sources }, (_, at) => ({
+      value: '',
+      labels: { id: `${999 - at}`.padEnd(60_000, 'x') },
+    }));
+    const { segment } = writeStored(folder, [storedOf(batchOf(0, lines))], { blockBytes: 1024 });
+    return withSegmentFile(segment, (file) => file.directory.groups[0]?.blocks[0]?.fromSeq);
+  };
+  expect([firstSeqOf(3), firstSeqOf(71)]).toEqual([2, 0]);
+});
+
 it('holds more records, sources and shapes than a group does', () => {
   const lines = (from: number): Batch =>
     batchOf(
