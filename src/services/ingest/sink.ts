@@ -130,6 +130,11 @@ export class Sink {
     }
   }
 
+  /** As `reserve`; undefined where that would wait or fail. */
+  tryReserve(bytes: number): (() => void) | undefined {
+    return this.#isClosed ? undefined : this.#budget.tryAcquire(bytes);
+  }
+
   /** Whether a call of `reserve` is waiting. */
   get isMemoryAwaited(): boolean {
     return this.#budget.isAwaited;

@@ -49,6 +49,7 @@ export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[])
     authenticator,
     routes: [...apiRoutes(parts), ...consoleRoutes(), ...otherRoutes],
     reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    tryReserve: (bytes) => sink.tryReserve(bytes),
     isMemoryAwaited: () => sink.isMemoryAwaited,
     onRefused: (protocol, error) => sink.refused(protocol, error),
   });

@@ -54,6 +54,7 @@ class Exports {
       bodyBytesMax: sink.limits.bodyBytes,
       receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
       reserve: (bytes, signal) => sink.reserve(bytes, signal),
+      tryReserve: (bytes) => sink.tryReserve(bytes),
       isMemoryAwaited: () => sink.isMemoryAwaited,
     });
   }

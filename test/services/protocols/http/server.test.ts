@@ -1,5 +1,5 @@
 /** The HTTP server by itself, with one route that echoes and a budget that counts. */
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { Socket } from 'node:net';
@@ -53,6 +53,7 @@ async function start(parts: Partial<HttpServerParts> = {}) {
     authenticator: openAuthenticator,
     routes,
     onRefused: (protocol, { reason }) => seen.refusals.push(`${protocol} ${reason}`),
+    tryReserve: () => undefined,
     reserve: (bytes) => {
       seen.reservedBytes += bytes;
       return Promise.resolve(() => (seen.reservedBytes -= bytes));
@@ -149,9 +150,32 @@ describe('bodies', () => {
     await expect.poll(() => seen).toEqual({ reservedBytes: 0, refusals: ['echo CANCELLED'] });
   });
 
+  it('share the signal of their connection, and leave no listener on it', async () => {
+    const signals: AbortSignal[] = [];
+    const handle: Route['handle'] = (exchange) => {
+      signals.push(exchange.signal);
+      return echo.handle(exchange);
+    };
+    const { open } = await start({ routes: [{ ...echo, handle }] });
+    const sender = open();
+    const answer = await sender.ask(post('/echo', 'small'), /small"}/);
+    expect(answer).toMatch(/x-content-type-options: nosniff.*same-origin.*cache-control: no-store/s);
+    await sender.ask(post('/echo', `${'x'.repeat(100_000)}large`), /large"}/);
+    const [signal] = signals as [AbortSignal];
+    expect([signal.aborted, getEventListeners(signal, 'abort')]).toEqual([false, []]);
+    await sender.ask(head('POST /echo', 'Content-Length: 9', 'Expect: 100-continue'), /100 Continue/);
+    sender.socket.destroy();
+    await expect.poll(() => signals.map(({ aborted }) => aborted)).toEqual([true, true, true]);
+    expect(await open().ask(post('/echo', 'next'), /}\n/)).toContain('"body":"next"');
+  });
+
   it('that fill the budget while half read do not wait for each other', async () => {
     const budget = new Semaphore(2 * 2 ** 20);
-    const { port } = await start({ bodyBytesMax: 2 ** 23, reserve: (bytes, signal) => budget.acquire(bytes, signal) });
+    const { port } = await start({
+      bodyBytesMax: 2 ** 23,
+      reserve: (bytes, signal) => budget.acquire(bytes, signal),
+      tryReserve: (bytes) => budget.tryAcquire(bytes),
+    });
     const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(3_000_000));
     const echoed = async (body: string) =>
       (await fetch(`http://127.0.0.1:${port}/echo`, { method: 'POST', body })).text();
@@ -165,6 +189,7 @@ describe('bodies', () => {
     const { open, clock, seen } = await start({
       bodyBytesMax: 2 ** 23,
       reserve: (bytes, signal) => budget.acquire(bytes, signal),
+      tryReserve: (bytes) => budget.tryAcquire(bytes),
       isMemoryAwaited: () => budget.isAwaited,
     });
     const stalled = open();

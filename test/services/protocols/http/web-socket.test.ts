@@ -34,6 +34,7 @@ async function start(serve: (exchange: Exchange) => Promise<void> = greet, parts
     ],
     onRefused: () => {},
     reserve: () => Promise.resolve(() => {}),
+    tryReserve: () => undefined,
     isMemoryAwaited: () => false,
     ...parts,
   });

@@ -70,3 +70,40 @@ test('pushes are stored and answered as Loki senders expect', async () => {
   const streams = Array.from({ length: 3000 }, (_, id) => ({ labels: `{request="${id}"}`, entries: [{ line: 'x' }] }));
   expect(await push(snappyPush(...streams))).toEqual(success);
 });
+
+test('concurrent pushes share appends, and each keeps its rights, its answer and its order', async () => {
+  const reader = 'token-of-a-reader-0123456789';
+  const { node, metrics } = await startSecuredNode(
+    {
+      sender: { token, grants: [{ streams: 'logs', rights: ['admin', 'append'] }] },
+      reader: { token: reader, grants: [{ streams: 'logs', rights: ['read'] }] },
+    },
+    ['--api-enabled=true'],
+  );
+  const push = async (body: Buffer | string, bearer = token, more: Record<string, string> = json): Promise<number> => {
+    const headers = { authorization: `Bearer ${bearer}`, ...more };
+    const response = await fetch(`${node.addresses.api}/loki/api/v1/push`, { method: 'POST', body, headers });
+    await response.arrayBuffer();
+    return response.status;
+  };
+  const entry = (line: string): string[] => ['1700000000', line];
+  const send = async (pod: number): Promise<number[]> => [
+    await push(inJson(entry(`${pod} a`), entry(`${pod} b`))),
+    await push(inJson(entry(`${pod} is cut off`), entry('here')).slice(0, -8)),
+    await push(inJson(entry(`${pod} has no right`)), reader),
+    await push(inProtobuf(`${pod} c`), token, {}),
+    // A body of this size has its own memory, which goes to the worker if the push is alone.
+    await push(inJson(entry(`${pod} d`)).padEnd(20_000)),
+  ];
+  const pods = Array.from({ length: 20 }, (_, pod) => pod);
+  expect(await Promise.all(pods.map(send))).toEqual(pods.map(() => [204, 400, 403, 204, 204]));
+
+  const client = new LogboomClient({ address: node.addresses.grpc, token: reader });
+  const lines = (await readStream(client, 'logs').finally(() => client.close())).values.map(String);
+  expect(lines).toHaveLength(4 * pods.length);
+  for (const pod of pods) {
+    expect(lines.filter((line) => line.startsWith(`${pod} `))).toEqual([...'abcd'].map((end) => `${pod} ${end}`));
+    expect(lines[lines.indexOf(`${pod} a`) + 1]).toBe(`${pod} b`);
+  }
+  expect(Number(/^logboom_append_seconds_count (\d+)/m.exec(await metrics())?.[1])).toBeLessThan(3 * pods.length);
+});

@@ -16,6 +16,8 @@ export interface BodyReaderParts {
   readonly receiveTimeoutMs: number;
   /** Takes bytes of the node's budget, and answers the function that gives them back. */
   readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
+  /** The same if the bytes are free now. */
+  readonly tryReserve: (bytes: number) => (() => void) | undefined;
   /** Whether somebody waits for that budget. */
   readonly isMemoryAwaited: () => boolean;
 }
@@ -86,7 +88,7 @@ export class BodyReader {
       signal.throwIfAborted();
       if (request.complete && request.readableLength === expected) {
         const body = request.read(expected) as Buffer;
-        asked.releases.push(await this.#parts.reserve(expected, signal));
+        asked.releases.push(this.#parts.tryReserve(expected) ?? (await this.#parts.reserve(expected, signal)));
         return body;
       }
     }
@@ -132,6 +134,11 @@ export class BodyReader {
 
   /** False when it got the overdraft in place of the bytes. */
   async #reserveMore(bytes: number, mayOverdraw: boolean, { signal, releases }: BodyRequest): Promise<boolean> {
+    const free = this.#parts.tryReserve(bytes);
+    if (free !== undefined) {
+      releases.push(free);
+      return true;
+    }
     const settled = new AbortController();
     return withAnySignal([signal, settled.signal], async (either) => {
       const keep = (isReserved: boolean) => (release: () => void) => {
