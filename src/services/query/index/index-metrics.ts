@@ -57,6 +57,11 @@ export class IndexMetrics {
     };
   }
 
+  /** Of all files in use. */
+  get bytes(): number {
+    return this.#total.bytes;
+  }
+
   replace(before: Share, after: Share): void {
     for (const field of ['bytes', 'blocks', 'records'] as const) this.#total[field] += after[field] - before[field];
   }

@@ -60,6 +60,8 @@ const compressionMax = 32;
 const intervals = { grace: 5, sweep: 60, retryMax: 600, trimmed: 3600 };
 /** Without a pause, a look at a hundred thousand would hold up consensus. */
 const streamsPerTurn = 4096;
+/** Of its own size. The index can be larger than the records, whose WAL and garbage need room to swell. */
+const leftFreeShare = 1 / 8;
 const logEveryMs = 60_000;
 const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
 
@@ -377,8 +379,12 @@ export class Indexer implements SegmentIndex {
     const { environment, configuration, dataDirectory } = this.#parts;
     const freeBytes = await environment.disk.freeBytes(dataDirectory);
     // The mark at which appends are taken again: the index does not use up the space that they wait for.
-    if (freeBytes >= resumeMarkBytes(configuration.disk.lowWaterMarkBytes)) return;
-    throw new Error(`the disk has ${freeBytes} bytes free, which is close to or below disk.lowWaterMarkBytes`);
+    const markBytes = resumeMarkBytes(configuration.disk.lowWaterMarkBytes);
+    const leftFreeBytes = Math.ceil(markBytes + leftFreeShare * this.#metrics.bytes);
+    if (freeBytes >= leftFreeBytes) return;
+    throw new Error(
+      `the disk has ${freeBytes} bytes free, and the index leaves ${leftFreeBytes} to appends; enlarge the disk, or switch the index of a topic off`,
+    );
   }
 
   #report(): void {

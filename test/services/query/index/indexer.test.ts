@@ -548,6 +548,18 @@ describe('trouble costs only speed:', () => {
     expect(await bench.indexed('three')).toBe(4);
   });
 
+  it('a large index leaves more of the disk to appends than a small one', async () => {
+    const bench = await indexedBench(70);
+    const indexBytes = bench.gauges.get('logboom_index_bytes')!;
+    await bench.append('web', 2);
+    bench.freeBytes = 1250 + indexBytes / 9;
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(140);
+    bench.freeBytes = 1250 + indexBytes / 7;
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(144);
+  });
+
   it('on a full disk, files go as soon as retention has deleted their records', async () => {
     const bench = await indexedBench(70);
     bench.freeBytes = 0;
