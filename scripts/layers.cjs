@@ -210,6 +210,7 @@ const areas = {
       'api/diagnosis',
       'query/common/records.ts',
       'query/common/searched-text.ts',
+      'query/common/segments.ts',
       'query/common/syntax.ts',
       'config',
       'auth',

@@ -115,6 +115,8 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
     expect(peaks.get(part), part).toBeLessThanOrEqual(bytes);
     expect(peaks.get(part), part).toBeGreaterThan(bytes / 2);
   }
+  // These lines take less than the planned share, and the two shards seldom have their spare segments at once.
+  expect(peaks.get('search-index')).toBeLessThanOrEqual(index);
   // Nodes log too little to fill their files; test/lib/own-logs does that.
   expect(peaks.get('logs')).toBeLessThanOrEqual(all.logs);
 });

@@ -1,6 +1,8 @@
 /** The command. test/integration/own-logs/plan.long.test.ts holds its results against a real cluster. */
 import { expect, test } from 'vitest';
 import { runHere } from '../../cli/command-runner.js';
+import { batchOf, randomHex, writeBatches } from '../../services/query/segment/support.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 type Plan = Record<'data' | 'logs' | 'shared_logs' | 'snapshots', Volume>;
 interface Volume {
@@ -27,10 +29,23 @@ test('every node of three holds all records, and the repository one copy', async
 });
 
 test('the search index of a short retention has room for segments that are partly deleted', async () => {
-  // The workload of the long test, in which the index has taken 10.6 MB.
+  // The workload of the long test. Each of its two shards has a whole segment more than its records, and one that was merged.
   const { parts } = (await plan('--rate 2MB/s --retention 1min --compression 6.7 --partitions 2')).data;
-  expect(parts['search_index']).toBeGreaterThan(10.6e6);
-  expect(parts['search_index']).toBeLessThan(2 * 10.6e6);
+  const { records = 0, search_index: index } = parts;
+  expect(index).toBeGreaterThan(records + (2 * 2 * 28 * 2 ** 20) / 6.7);
+  expect(index).toBeLessThan(4 * records);
+});
+
+test('the search index is planned somewhat larger than segments of ordinary lines are', async () => {
+  const hex = randomHex(1);
+  const lines = Array.from({ length: 5000 }, () => ({
+    value: JSON.stringify({ msg: 'done', route: `/${hex(1)}`, bytes: parseInt(hex(4), 16), trace: hex(32) }),
+  }));
+  const batch = batchOf(0, lines);
+  const share = writeBatches(await temporaryDirectory(), [batch]).fileBytes / batch.payload.length;
+  const planned = ((await plan()).data.parts['search_index'] ?? 0) / kept;
+  expect(planned / share).toBeGreaterThan(1);
+  expect(planned / share).toBeLessThan(1.5);
 });
 
 test.each([

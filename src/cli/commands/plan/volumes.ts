@@ -1,5 +1,6 @@
 /** How large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
 import type { Configuration } from '../../../server/config/index.js';
+import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
 export interface Workload {
   /** Before compression, to the whole cluster. */
@@ -36,10 +37,10 @@ export interface Volumes {
 const mib = 2 ** 20;
 const gib = 2 ** 30;
 const minuteMs = 60_000;
-/** The limit of its filters. Typical logs take a quarter. */
-const searchIndexShare = 0.35;
+/** Segments have the records once more, with columns and filters. Plain text takes 1.2, and lines of many fields 1.5. */
+const searchIndexShare = 1.5;
 /** Of each shard: the oldest segment stays until its last record is deleted, and merged ones stay for searches that read them. */
-const spareIndexBlocks = 2 * 32;
+const spareSegments = 2;
 /** Blob files are compacted when a quarter of them is garbage. */
 const garbageShare = 1 / 3;
 /** A state store carries out deletions when they have this size or age. */
@@ -66,7 +67,8 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const keptMs = workload.retentionMs + configuration.retention.checkIntervalMs;
   const records = nodeRate * keptMs;
   const shardsPerNode = (shards * nodeRate) / clusterRate;
-  const spareIndexed = (shardsPerNode * spareIndexBlocks * configuration.query.blockBytes) / workload.compression;
+  const spareIndexed =
+    (shardsPerNode * spareSegments * segmentWeightOf(configuration.query.blockBytes)) / workload.compression;
 
   const snapshotEveryMs =
     scheduleJitter * Math.min((snapshots.logBytes * partitions) / clusterRate, snapshots.maxAgeMs);
