@@ -178,7 +178,7 @@ class Conversation {
       case 'list':
         return listTables(this.#parts, this.#context);
       case 'open':
-        return this.#scans.open(this.#tables.scan(question.value.table, question.value.filter));
+        return this.#scans.open(this.#tables.scan(question.value));
       case 'next':
         return this.#scans.next(question.value);
     }

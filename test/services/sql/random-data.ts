@@ -121,7 +121,11 @@ export function randomStatement(random: SeededRandom, [first, second]: readonly 
       () => `(${t}attributes->>'service_name') ${random.pick(['=', '=', '<>'])} ${value(random.pick(apps))}`,
       () => `(${t}attributes->>'service_name') IN (${value(random.pick(apps))}, ${value(random.pick(apps))})`,
       () => `json_extract_string(${t}attributes, '$.level') = ${value(random.pick(levels))}`,
-      () => `(${t}attributes->>'code') ${random.pick(['IS NULL', "= '404'", "NOT IN ('200')"])}`,
+      () => `(${t}attributes->>'code') ${random.pick(['IS NULL', 'IS NOT NULL', "= '404'", "NOT IN ('200')"])}`,
+      () =>
+        `(${t}attributes->>'service_name') ${random.pick(['LIKE', 'ILIKE', 'NOT LIKE'])} ${value(random.pick(['a%', 'A_I', 'a.%', '_端', '%', '%"x"']))}`,
+      () =>
+        `${random.pick(['contains', 'starts_with', 'ends_with'])}(${t}attributes->>'level', ${value(random.pick(['r', 'in', 'n', '']))})`,
     );
   const condition = (tables: readonly string[] = [''], depth = 2): string => {
     const part = (): string => condition(tables, depth - 1);

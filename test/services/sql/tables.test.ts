@@ -57,7 +57,6 @@ async function columnsAndNames(node: TestNode): Promise<void> {
 async function pushdown(node: TestNode): Promise<void> {
   const client = clientOf(node);
   await client.topics.create('web');
-  // Each batch is a block.
   for (let batch = 0; batch < 10; batch++) {
     const records = Array.from({ length: 20 }, (_, at) => ({
       value: `GET /orders/${String(batch).repeat(24)} took ${at} ms and was answered by the cache`,
@@ -67,12 +66,12 @@ async function pushdown(node: TestNode): Promise<void> {
   }
   await indexCaughtUp(node);
   const cases: [condition: string, count: number, scanned: number][] = [
-    ["time BETWEEN '2023-11-14 22:14:20Z' AND TIMESTAMP '2023-11-14 22:14:20' + INTERVAL 4 SECOND", 5, 20],
+    ["time BETWEEN '2023-11-14 22:14:20Z' AND TIMESTAMP '2023-11-14 22:14:20' + INTERVAL 4 SECOND", 5, 5],
     ["time > current_timestamp - INTERVAL '1 hour'", 0, 0],
     ["attributes->>'pod' IN ('pod-2', $1)", 40, 40],
     [`line LIKE '%${'3'.repeat(24)}%' OR contains(line, '${'4'.repeat(24)}')`, 40, 40],
     [`line ILIKE 'get /ORDERS/${'3'.repeat(24)}%' AND seq >= 70`, 10, 10],
-    [`regexp_matches(line, '${'5'.repeat(24)} took 1\\d ')`, 10, 20],
+    [`regexp_matches(line, '${'5'.repeat(24)} took 1\\d ')`, 10, 11],
     // A constant that cannot be computed is the statement's business, and this one never needs it.
     ["CASE WHEN seq < 0 THEN seq = 'x'::INTEGER ELSE seq < 3 END", 3, 200],
   ];

@@ -6,6 +6,7 @@ import type { Query } from '../common/syntax.js';
 import { filterBatches, scanBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
+import { readRows, type RowsInput, type RowsOutput } from './segment-rows.js';
 import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
 import { selectSeqs, type SeqsInput } from './seq-selection.js';
 import { mergeSources } from './source-counts.js';
@@ -41,6 +42,7 @@ export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
 
 /** For SQL. */
 export const selectSeqsTask: Task<SeqsInput, SeqRange[] | undefined> = { name: 'select-seqs', run: selectSeqs };
+export const readRowsTask: Task<RowsInput, RowsOutput> = { name: 'read-rows', run: readRows };
 
 export const scanTask: Task<ScanInput, ScanOutput> = {
   name: 'scan-batches',
@@ -62,4 +64,12 @@ export const mergeSourcesTask: Task<{ readonly partials: readonly Uint8Array[]; 
     run: ({ partials, limit }) => mergeSources(partials, limit),
   };
 
-export const scanTasks = [planTask, searchSegmentsTask, selectSeqsTask, scanTask, filterTask, mergeSourcesTask];
+export const scanTasks = [
+  planTask,
+  searchSegmentsTask,
+  selectSeqsTask,
+  readRowsTask,
+  scanTask,
+  filterTask,
+  mergeSourcesTask,
+];

@@ -6,6 +6,7 @@ import type * as scan from '../scan/tasks.js';
 export const planTask: TaskName<typeof scan.planTask> = { name: 'plan-query' };
 export const searchSegmentsTask: TaskName<typeof scan.searchSegmentsTask> = { name: 'search-segments' };
 export const selectSeqsTask: TaskName<typeof scan.selectSeqsTask> = { name: 'select-seqs' };
+export const readRowsTask: TaskName<typeof scan.readRowsTask> = { name: 'read-rows' };
 export const scanTask: TaskName<typeof scan.scanTask> = { name: 'scan-batches' };
 export const filterTask: TaskName<typeof scan.filterTask> = { name: 'filter-batches' };
 export const mergeSourcesTask: TaskName<typeof scan.mergeSourcesTask> = { name: 'merge-sources' };

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import duckdb from '@duckdb/node-bindings';
 import type { Labels } from '../../query/common/records.js';
-import { topicLabel } from '../../query/common/records.js';
+import { beginningOf, endAfter, type WantedColumns } from '../../query/scan/row-columns.js';
 
 export const chunkRows = duckdb.vector_size();
 
@@ -36,6 +36,15 @@ export class TextColumn {
     this.#reserve(length);
     this.#text.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, length), this.size);
     this.#close(row, length);
+  }
+
+  /** Adds to the value that was set last. */
+  extend(row: number, bytes: Uint8Array, start: number, end: number): void {
+    const [first, length] = [this.#starts[row] ?? 0, this.#lengths[row] ?? 0];
+    this.size = first + length;
+    this.set(row, bytes, start, end);
+    this.#starts[row] = first;
+    this.#lengths[row] = length + end - start;
   }
 
   setText(row: number, text: string): void {
@@ -107,17 +116,14 @@ export class AttributesColumn {
   readonly text = new TextColumn();
   readonly #rows = new Map<Labels, Map<Labels, number>>();
 
-  set(row: number, labels: Labels, attributes: Labels): void {
+  set(row: number, labels: Labels, attributes: Labels, names: WantedColumns['attributeNames']): void {
     let rows = this.#rows.get(labels);
     if (rows === undefined) this.#rows.set(labels, (rows = new Map<Labels, number>()));
     const earlier = rows.get(attributes);
     if (earlier !== undefined) return this.text.repeat(row, earlier);
     rows.set(attributes, row);
-    let json = '';
-    // LogQL's names need no escapes.
-    for (const [name, value] of labels) if (name !== topicLabel) json += `,"${name}":${JSON.stringify(value)}`;
-    for (const [name, value] of attributes) json += `,"${name}":${JSON.stringify(value)}`;
-    this.text.setText(row, `{${json.slice(1)}}`);
+    const beginning = beginningOf(labels, names);
+    this.text.setText(row, beginning + endAfter(beginning, attributes, names));
   }
 
   put(vector: duckdb.Vector, rows: number): void {

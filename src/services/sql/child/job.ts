@@ -5,23 +5,24 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { oidType } from '../catalog/columns.js';
 import { tokenize } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';
-import type { ChildOptions, Filter, Job, Outcome } from '../common/messages.js';
+import type { ChildOptions, Job, Outcome } from '../common/messages.js';
 import { tableColumns } from '../common/sql.js';
 import type { Description, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
 import { respelled } from '../dialect/spelling.js';
 import { definitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
 import { encoderOf } from '../encoding/encoders.js';
+import { attributeNamesOf } from '../syntax/attributes.js';
 import { either, filterOf, unbounded } from '../syntax/bounds.js';
 import { constantsOf, selectionOf, type Constant } from '../syntax/constants.js';
 import { isShowTables, requireReadOnly } from '../syntax/guard.js';
 import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
-import { boundsOfTables } from '../syntax/pushdown.js';
+import { boundsOfTables, hasPlainLimit } from '../syntax/pushdown.js';
 import { tablesOf, type TableUse } from '../syntax/tables.js';
 import { nodesOf, type Node } from '../syntax/tree.js';
 import { ask } from './channel.js';
 import { explained, type Database } from './database.js';
 import { isFraction, withExactFractions } from './fractions.js';
-import { scanFunction, scanFunctionName } from './scan.js';
+import { scanFunction, scanFunctionName, type Pushdown } from './scan.js';
 
 /** A client's gRPC takes 4 MiB unless it is told otherwise, and ours takes more. The node holds a piece in memory. */
 const pieceBytesMax = 32 * 2 ** 20;
@@ -66,7 +67,7 @@ class Run {
   #uses: readonly TableUse[] = [];
   /** For each of `#uses`, the node's number of the table. */
   readonly #tables: number[] = [];
-  #filters: readonly Filter[] = [];
+  #pushdowns: readonly Pushdown[] = [];
 
   constructor(database: Database, { text, parameters, session }: Statement) {
     this.#database = database;
@@ -98,7 +99,7 @@ class Run {
     this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
     const definitions = isOfPostgres ? definitionsOf(this.#root, session, () => ask('list', undefined)) : [];
     const scan = scanFunction(
-      (table) => this.#filters[table] ?? filterOf(unbounded),
+      (table) => this.#pushdowns[table],
       (error) => (this.scanFailure ??= error),
     );
     database.connection.registerTableFunction(scan);
@@ -205,13 +206,14 @@ class Run {
   /** A table that is named several times gets one filter that lets pass what any of them needs. */
   async #pushDown(): Promise<void> {
     const bounds = boundsOfTables(this.#root, await this.#evaluate(constantsOf(this.#root, this.#parameters)));
-    const filters: Filter[] = [];
+    const attributeNames = attributeNamesOf(this.#root);
+    const mayEndEarly = hasPlainLimit(this.#root);
+    const pushdowns: Pushdown[] = [];
     this.#uses.forEach(({ references }, index) => {
-      filters[this.#tables[index] ?? 0] = filterOf(
-        references.map((node) => bounds.get(node) ?? unbounded).reduce(either),
-      );
+      const filter = filterOf(references.map((node) => bounds.get(node) ?? unbounded).reduce(either));
+      pushdowns[this.#tables[index] ?? 0] = { filter, attributeNames, mayEndEarly };
     });
-    this.#filters = filters;
+    this.#pushdowns = pushdowns;
   }
 
   /** In the statement's transaction, so that `now()` is the same. */

@@ -7,6 +7,7 @@ import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
 import type { WatchOptions } from '../../../lib/platform/watched-child.js';
 import type { SqlColumn } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { SeqRange, TimeRange } from '../../query/common/records.js';
+import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
 import type { Description, Execution, Statement, TableName } from './sql.js';
 
 /** Not standard output, to which a native library may print. */
@@ -30,11 +31,28 @@ export interface Filter {
 }
 
 /** Stored batches of one shard, of which the records in the range count. */
-export interface Page extends SeqRange {
+export interface BatchesPage extends SeqRange {
   readonly shard: number;
   /** Of `encodeBatches`. */
   readonly batches: Uint8Array;
   readonly uncompressedBytes: number;
+}
+
+/** The rows of a range of one shard that may meet the filter, from a segment. */
+export interface ColumnsPage extends SeqRange {
+  readonly shard: number;
+  readonly rows: readonly RowColumns[];
+}
+
+export type Page = BatchesPage | ColumnsPage;
+
+export interface ScanRequest {
+  readonly table: number;
+  readonly filter: Filter;
+  /** Without it, segments are not read. */
+  readonly wanted: WantedColumns | undefined;
+  /** The statement may need only the first rows. */
+  readonly mayEndEarly: boolean;
 }
 
 export interface Questions {
@@ -42,7 +60,7 @@ export interface Questions {
   resolve(names: readonly TableName[]): number[];
   list(nothing: undefined): TableName[];
   /** Answers the number of the scan. */
-  open(scan: { readonly table: number; readonly filter: Filter }): number;
+  open(scan: ScanRequest): number;
   /** Undefined at the end. */
   next(scan: number): Page | undefined;
   columns(columns: readonly SqlColumn[]): void;

@@ -17,6 +17,7 @@ import { overlap, recordsIn, touches } from '../../query/common/spans.js';
 import { partsOf } from '../../query/shard/frontier.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { encodeBatches } from '../common/batches.js';
+import { SegmentFeed } from './segment-feed.js';
 
 /** Stored bytes of one load. */
 export const loadBytes = 2 ** 20;
@@ -30,6 +31,11 @@ export class LocalShards {
   constructor(parts: QueryParts, index: SegmentIndex) {
     this.#parts = parts;
     this.#index = index;
+  }
+
+  /** For one statement. */
+  segmentFeed(signal: AbortSignal): SegmentFeed {
+    return new SegmentFeed(this.#parts, this.#index, signal);
   }
 
   async select(request: SelectShardRangesRequest, signal: AbortSignal): Promise<SelectShardRangesResponse> {

@@ -39,7 +39,8 @@ export class Scans {
       this.#scans.delete(id);
       return undefined;
     }
-    scan.keptBytes = result.value.batches.length;
+    // SegmentFeed has its own limits for pages of columns.
+    scan.keptBytes = 'batches' in result.value ? result.value.batches.length : 0;
     this.#keptBytes += scan.keptBytes;
     if (this.#keptBytes > keptBytesMax) {
       const message = `The statement has left so many scans unfinished, as a LIMIT does, that they keep over ${keptBytesMax} bytes. Split it.`;

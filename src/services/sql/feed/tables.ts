@@ -13,9 +13,10 @@ import { boundsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
 import { overlap, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
-import type { Filter, Page } from '../common/messages.js';
+import type { Filter, Page, ScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
+import { bytesOf, countOf, type SegmentFeed, type Stretch } from './segment-feed.js';
 
 export interface TableParts extends QueryParts {
   readonly archives: () => Archives;
@@ -29,6 +30,7 @@ export class Tables {
   readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, bytesScanned: 0 };
   readonly #parts: TableParts;
   readonly #local: LocalShards;
+  readonly #segments: SegmentFeed;
   readonly #context: CallContext;
   readonly #tables: Table[] = [];
   readonly #numbers = new Map<string, number>();
@@ -38,6 +40,7 @@ export class Tables {
   constructor(parts: TableParts, local: LocalShards, context: CallContext) {
     this.#parts = parts;
     this.#local = local;
+    this.#segments = local.segmentFeed(context.signal);
     this.#context = context;
   }
 
@@ -61,14 +64,14 @@ export class Tables {
     }
   }
 
-  async *scan(number: number, filter: Filter): AsyncGenerator<Page, void, void> {
-    const table = this.#tables[number];
-    if (table === undefined) throw new Error(`there is no table ${number}`);
+  async *scan(request: ScanRequest): AsyncGenerator<Page, void, void> {
+    const table = this.#tables[request.table];
+    if (table === undefined) throw new Error(`there is no table ${request.table}`);
     const pages =
-      'archive' in table ? this.#archivePages(table.archive, filter) : this.#topicPages(table.shards, filter);
+      'archive' in table ? this.#archivePages(table.archive, request.filter) : this.#topicPages(table.shards, request);
     for await (const page of pages) {
-      this.work.recordsScanned += recordsIn(page);
-      this.work.bytesScanned += page.uncompressedBytes;
+      this.work.recordsScanned += 'rows' in page ? countOf(page.rows) : recordsIn(page);
+      this.work.bytesScanned += 'rows' in page ? bytesOf(page.rows).decoded : page.uncompressedBytes;
       yield page;
     }
   }
@@ -121,19 +124,34 @@ export class Tables {
     }
   }
 
-  async *#topicPages(shards: readonly PinnedShard[], filter: Filter): AsyncGenerator<Page, void, void> {
+  async *#topicPages(
+    shards: readonly PinnedShard[],
+    { filter, wanted, mayEndEarly }: ScanRequest,
+  ): AsyncGenerator<Page, void, void> {
     for (const shard of shards) {
       const whole = this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, filter);
-      for await (const { fromSeq, toSeq } of this.#select(shard, whole, filter)) {
-        for (let seq = fromSeq; seq < toSeq;) {
-          const page = await this.#load(shard, { fromSeq: seq, toSeq });
-          if (page.fromSeq > seq) {
-            const message = `Retention deleted the records from seq ${seq} to ${page.fromSeq - 1} after the statement began.`;
-            this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq }, { reason: 'RECORD_TRIMMED', message });
-          }
-          seq = page.toSeq;
-          yield { ...page, shard: shard.index };
+      if (recordsIn(whole) === 0) continue;
+      const stretches: Iterable<Stretch> | AsyncIterable<Stretch> =
+        wanted === undefined ? [whole] : this.#segments.stretches(whole, { shard, filter, wanted, mayEndEarly });
+      for await (const { rows, ...range } of stretches) {
+        if (rows === undefined) {
+          yield* this.#batchPages(shard, range, filter);
+          continue;
         }
+        this.#context.caller.require(readRight, shard.topic);
+        this.work.recordsSkipped += recordsIn(range) - countOf(rows);
+        if (rows.length > 0) yield { ...range, shard: shard.index, rows };
+      }
+    }
+  }
+
+  async *#batchPages(shard: PinnedShard, range: SeqRange, filter: Filter): AsyncGenerator<Page, void, void> {
+    for await (const { fromSeq, toSeq } of this.#select(shard, range, filter)) {
+      for (let seq = fromSeq; seq < toSeq;) {
+        const page = await this.#load(shard, { fromSeq: seq, toSeq });
+        if (page.fromSeq > seq) this.#loseTrimmed(shard, { fromSeq: seq, toSeq: page.fromSeq });
+        seq = page.toSeq;
+        yield { ...page, shard: shard.index };
       }
     }
   }
@@ -185,6 +203,20 @@ export class Tables {
     return atLeader().catch((error: unknown) => {
       throw isUnreachable(error) ? unreadable(gapOf(shard, error)) : error;
     });
+  }
+
+  /** Deleted records that follow each other are one gap, whatever segments they were in. */
+  #loseTrimmed(shard: PinnedShard, range: SeqRange): void {
+    const reason = 'RECORD_TRIMMED';
+    let { fromSeq } = range;
+    for (const [key, gap] of this.#gaps) {
+      const isOfShard = gap.topic === shard.topic && gap.shard === shard.index;
+      if (!isOfShard || gap.reason !== reason || gap.toSeq !== range.fromSeq) continue;
+      fromSeq = Math.min(fromSeq, gap.fromSeq);
+      this.#gaps.delete(key);
+    }
+    const message = `Retention deleted the records from seq ${fromSeq} to ${range.toSeq - 1} after the statement began.`;
+    this.#lose(shard, { fromSeq, toSeq: range.toSeq }, { reason, message });
   }
 
   #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): void {

@@ -7,14 +7,21 @@ import type { Filter } from '../common/messages.js';
 /** Both ends count. */
 export type Interval = readonly [low: bigint, high: bigint];
 
+/** The attribute has one of the values or matches one of the regular expressions as a whole, and it is not `other`. */
+interface FieldBounds {
+  readonly name: string;
+  readonly values: readonly string[];
+  readonly patterns: readonly string[];
+  readonly other?: string;
+}
+
 export interface Bounds {
   /** In nanoseconds. */
   readonly time: Interval;
   readonly seq: Interval;
   readonly shard: Interval;
-  /** The attribute has one of the values. */
-  readonly fields: readonly { readonly name: string; readonly values: readonly string[] }[];
-  /** Regular expressions. The line matches one of each group. */
+  readonly fields: readonly FieldBounds[];
+  /** Regular expressions for literals. The line has one of each group. */
   readonly lines: readonly (readonly string[])[];
 }
 
@@ -50,9 +57,11 @@ export const either = (a: Bounds, b: Bounds): Bounds => ({
   time: hull(a.time, b.time),
   seq: hull(a.seq, b.seq),
   shard: hull(a.shard, b.shard),
-  fields: a.fields.flatMap(({ name, values }) => {
+  fields: a.fields.flatMap(({ name, values, patterns }) => {
     const other = b.fields.find((field) => field.name === name);
-    return other === undefined ? [] : [{ name, values: union(values, other.values) }];
+    return other === undefined
+      ? []
+      : [{ name, values: union(values, other.values), patterns: union(patterns, other.patterns) }];
   }),
   lines: a.lines.slice(0, b.lines.length).map((group, index) => union(group, b.lines[index] ?? [])),
 });
@@ -73,10 +82,53 @@ export function containing(pieces: readonly string[], { ignoresCase = false } = 
   return both(unbounded, { ...unbounded, lines });
 }
 
+/**
+ * The line matches DuckDB's regular expression. Only the literals that it needs count, because the two engines need not agree on
+ * the rest, and DuckDB's is quicker.
+ */
+export function matching(regexp: string): Bounds {
+  const query = `{} |~ ${stringOf(regexp)}`;
+  const groups = isValid(query) ? pipelineOf(query).requirements.literals : [];
+  return groups
+    .filter((group) => group.length > 0)
+    .map((group) =>
+      group
+        .map(({ bytes, ignoresCase }) => containing([Buffer.from(bytes).toString()], { ignoresCase }))
+        .reduce(either),
+    )
+    .reduce(both, unbounded);
+}
+
+const anyText = '(?s:.*)';
+/** No attribute is empty. */
+const someText = '(?s:.+)';
+
+const withField = (field: FieldBounds): Bounds => ({ ...unbounded, fields: [field] });
+
+/** The attribute is there, and consists of the pieces, with anything between them. */
+export function fieldOf(name: string, pieces: readonly string[] = []): Bounds {
+  const text = pieces.join('');
+  const isPlain = text !== '' && !text.includes('\uFFFD');
+  if (isPlain && pieces.length === 1) return withField({ name, values: pieces, patterns: [] });
+  const isShort = pieces.length <= groupsMax && text.length <= literalCharactersMax;
+  return withField({ name, values: [], patterns: [isPlain && isShort ? pieces.map(quoted).join(anyText) : someText] });
+}
+
+/** The attribute is there, and is not the text. */
+export const fieldOtherThan = (name: string, other: string): Bounds =>
+  other.includes('\uFFFD') ? fieldOf(name) : withField({ name, values: [], patterns: [someText], other });
+
+function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
+  const [only, ...more] = values;
+  if (only !== undefined && more.length + patterns.length === 0) return [`${name}=${stringOf(only)}`];
+  const matcher = patterns.includes(someText)
+    ? `${name}!=""`
+    : `${name}=~${stringOf([...values.map(quoted), ...patterns].join('|'))}`;
+  return other === undefined ? [matcher] : [matcher, `${name}!=${stringOf(other)}`];
+}
+
 export function filterOf({ time, seq, shard, fields, lines }: Bounds): Filter {
-  const matchers = fields.map(({ name, values: [first = '', ...more] }) =>
-    more.length === 0 ? `${name}=${stringOf(first)}` : `${name}=~${stringOf([first, ...more].map(quoted).join('|'))}`,
-  );
+  const matchers = fields.flatMap(matchersOf);
   const stages = lines
     .filter((group) => group.length <= alternativesMax)
     .map((group) => ` |~ ${group.map(stringOf).join(' or ')}`);

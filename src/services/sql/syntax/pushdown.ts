@@ -2,7 +2,9 @@
  * Finds what WHERE clauses demand of each table that their SELECT names. DuckDB still applies every condition, so all that matters
  * is that no row is left out which could change the answer. What is not understood demands nothing.
  */
-import { both, containing, either, unbounded, type Bounds, type Interval } from './bounds.js';
+import { extractionOf } from './attributes.js';
+import { both, containing, either, fieldOf, fieldOtherThan, matching, unbounded } from './bounds.js';
+import type { Bounds, Interval } from './bounds.js';
 import type { Constant } from './constants.js';
 import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
 
@@ -19,6 +21,13 @@ export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant
   }
   return bounds;
 }
+
+/** Whether it has a LIMIT that waits for no order or groups. It is a guess, on which only speed depends. */
+export const hasPlainLimit = (root: Node): boolean =>
+  nodesOf(root).some(
+    ({ modifiers = [], group_expressions: groups = [], aggregate_handling: handling }) =>
+      modifiers[0]?.type === 'LIMIT_MODIFIER' && groups.length === 0 && handling !== 'FORCE_AGGREGATES',
+  );
 
 /**
  * Outer joins count too. Without a row of the table they may make rows with NULL in its place, but NULL meets none of the conditions
@@ -47,7 +56,15 @@ const relations: Readonly<Record<string, readonly [Relation, Relation]>> = {
 };
 
 const timeTypes = new Set(['VARCHAR', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']);
-const substringFunctions = new Set(['contains', 'starts_with', 'prefix', '^@', 'ends_with', 'suffix']);
+
+/** The pieces that a text consists of when the function holds, with anything between them. */
+const piecesByFunction = new Map<string, (argument: string) => string[]>([
+  ['contains', (text) => ['', text, '']],
+  ...['starts_with', 'prefix', '^@'].map((name) => [name, (text: string) => [text, '']] as const),
+  ...['ends_with', 'suffix'].map((name) => [name, (text: string) => ['', text]] as const),
+  // Whether a backslash escapes or not, the pieces around it are there.
+  ...['~~', '~~*'].map((name) => [name, (text: string) => text.split(/[%_\\]/)] as const),
+]);
 
 /** `LIKE ... ESCAPE '\'` as a plain LIKE, from which `#match` takes only what holds for both. */
 function withoutBackslashEscape(node: Node): Node {
@@ -83,6 +100,14 @@ class Conditions {
         return others.length === 0
           ? unbounded
           : others.map((each) => this.#compare(first, 'equal', each)).reduce(either);
+      case 'OPERATOR_NOT': {
+        const [subject, ...list] = first?.type === 'COMPARE_IN' ? (first.children ?? []) : [];
+        return list.map((each) => this.#differ(subject, each)).reduce(both, unbounded);
+      }
+      case 'COMPARE_NOTEQUAL':
+        return both(this.#differ(node.left, node.right), this.#differ(node.right, node.left));
+      case 'OPERATOR_IS_NOT_NULL':
+        return this.#differ(first, undefined);
       case 'COMPARE_BETWEEN':
         return both(this.#compare(node.input, 'atLeast', node.lower), this.#compare(node.input, 'atMost', node.upper));
       case 'FUNCTION':
@@ -120,38 +145,38 @@ class Conditions {
     if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
     if (column === 'line') return containing([text]);
     const name = this.#attributeOf(subject);
-    return name === undefined || /^$|\uFFFD/.test(text)
-      ? unbounded
-      : { ...unbounded, fields: [{ name, values: [text] }] };
+    return name === undefined ? unbounded : fieldOf(name, [text]);
   }
 
+  /** The subject is not NULL, and is not the other. */
+  #differ(subject: Node | undefined, other: Node | undefined): Bounds {
+    const name = subject && this.#attributeOf(subject);
+    if (name === undefined) return unbounded;
+    const constant = other && this.#constants.get(other);
+    return constant?.type === 'VARCHAR' ? fieldOtherThan(name, constant.text) : fieldOf(name);
+  }
+
+  /** Of `NAME(subject, 'TEXT')`. */
   #match(node: Node): Bounds {
-    const { name, text } = this.#callOn('line', withoutBackslashEscape(node)) ?? { name: '', text: '' };
-    if (substringFunctions.has(name)) return containing([text]);
-    // Whether a backslash escapes or not, the pieces around it are there.
-    if (name === '~~' || name === '~~*') return containing(text.split(/[%_\\]/), { ignoresCase: name === '~~*' });
+    const { name = '', operands: [subject, argument, ...more] = [] } = plainCallOf(withoutBackslashEscape(node)) ?? {};
+    const constant = argument && this.#constants.get(argument);
+    if (subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0) return unbounded;
+    const { text } = constant;
+    const pieces = piecesByFunction.get(name)?.(text);
+    const ignoresCase = name === '~~*';
+    const attribute = this.#attributeOf(subject);
+    if (attribute !== undefined && pieces !== undefined) return fieldOf(attribute, ignoresCase ? [] : pieces);
+    if (this.#columnOf(subject) !== 'line') return unbounded;
+    if (pieces !== undefined) return containing(pieces, { ignoresCase });
     // An escape could name U+FFFD or a single byte.
     const isRegexp = (name === 'regexp_matches' || name === 'regexp_full_match') && !/\uFFFD|\\[xC0-7]/.test(text);
-    return isRegexp ? { ...unbounded, lines: [[text]] } : unbounded;
+    return isRegexp ? matching(text) : unbounded;
   }
 
   /** Of `attributes->>'name'`. */
   #attributeOf(node: Node): string | undefined {
-    const call = this.#callOn('attributes', node);
-    if (call?.name !== '->>' && call?.name !== 'json_extract_string') return undefined;
-    const name = /^(?:\$\.)?([a-zA-Z_]\w*)$/.exec(call.text)?.[1];
-    // LogQL computes these itself.
-    return name === 'detected_level' || name?.startsWith('__') ? undefined : name;
-  }
-
-  /** Of `NAME(column, 'TEXT')`. */
-  #callOn(column: string, node: Node): { readonly name: string; readonly text: string } | undefined {
-    const call = plainCallOf(node);
-    const [subject, argument, ...more] = call?.operands ?? [];
-    const constant = argument && this.#constants.get(argument);
-    if (call === undefined || subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0)
-      return undefined;
-    return this.#columnOf(subject) === column ? { name: call.name, text: constant.text } : undefined;
+    const extraction = extractionOf(node, this.#constants);
+    return extraction && this.#columnOf(extraction.subject) === 'attributes' ? extraction.name : undefined;
   }
 
   /** A bare name is the table's, or else ambiguous and an error, unless a join merges columns. */

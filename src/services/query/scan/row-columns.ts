@@ -1,0 +1,68 @@
+/** Rows of a segment as typed arrays, for SQL. A worker makes them, and a process that runs a statement reads them. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { decompressZstdInto } from '../../../lib/zstd/sync.js';
+import { topicLabel, type Labels } from '../common/records.js';
+
+export interface WantedColumns {
+  readonly time: boolean;
+  readonly appendTime: boolean;
+  readonly line: boolean;
+  readonly attributes: boolean;
+  /** When it is set, `attributes` needs no other names. */
+  readonly attributeNames?: readonly string[] | undefined;
+}
+
+/** Some rows of one block, in no order, with the columns that were wanted. */
+export interface RowColumns {
+  /** Less the `fromSeq` of the range that was asked for. */
+  readonly seqs: Uint32Array;
+  /** Microseconds in 64 bits: two words for each row, the lower one first. */
+  readonly times: Int32Array | undefined;
+  readonly appendTimes: Int32Array | undefined;
+  readonly lines: Lines | undefined;
+  readonly attributes: Attributes | undefined;
+}
+
+export interface Lines {
+  /** They are compressed unless they have `size` bytes. */
+  readonly stored: Uint8Array;
+  readonly size: number;
+  /** Where each row's line starts and ends. */
+  readonly bounds: Uint32Array;
+}
+
+/** A row's JSON object is two texts, because many rows that differ in their attributes have the same labels. */
+export interface Attributes {
+  /** Text N is from `bounds[N]` up to `bounds[N + 1]`. */
+  readonly texts: Uint8Array;
+  readonly bounds: Uint32Array;
+  /** By row: the text with which its object ends. */
+  readonly ends: Uint32Array;
+  /** By such a text: the one that comes before it. */
+  readonly beginnings: Uint32Array;
+}
+
+/** In memory of its own if it was compressed. */
+export function textOf({ stored, size }: Lines): Buffer {
+  if (stored.length === size) return asBuffer(stored);
+  const text = Buffer.allocUnsafeSlow(size);
+  decompressZstdInto(stored, text);
+  return text;
+}
+
+/** The JSON object of a record's labels and attributes, up to the attributes. */
+export const beginningOf = (labels: Labels, names: WantedColumns['attributeNames']): string =>
+  `{${membersOf(labels, names).slice(1)}`;
+
+export const endAfter = (beginning: string, attributes: Labels, names: WantedColumns['attributeNames']): string =>
+  `${membersOf(attributes, names).slice(beginning === '{' ? 1 : 0)}}`;
+
+/** Each has a comma before it. LogQL's names need no escapes. */
+function membersOf(fields: Labels, names: WantedColumns['attributeNames']): string {
+  let json = '';
+  for (const name of names ?? fields.keys()) {
+    const value = name === topicLabel ? undefined : fields.get(name);
+    if (value !== undefined) json += `,"${name}":${JSON.stringify(value)}`;
+  }
+  return json;
+}

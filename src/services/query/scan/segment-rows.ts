@@ -1,0 +1,169 @@
+/** Reads columns of the rows of a segment that may match a log query, for as long as a task may take. */
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { rejected, TextMissing, type BlockRows } from '../columns/block-rows.js';
+import { Period } from '../columns/period.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
+import { recordsIn } from '../common/spans.js';
+import type { BatchFacts } from '../segment/batch-facts.js';
+import { readListed } from '../segment/batch-list.js';
+import { groupRowsMax } from '../segment/directory.js';
+import { SegmentUnreadable } from '../segment/part.js';
+import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
+import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
+import { attributesOf } from './row-attributes.js';
+import type { Lines, RowColumns, WantedColumns } from './row-columns.js';
+import { SegmentBlocks } from './segment-blocks.js';
+import type { SegmentWork } from './segment-search.js';
+
+export interface RowsInput extends SegmentWork {
+  readonly query: string;
+  readonly topic: string;
+  /** Within the segment. */
+  readonly range: SeqRange;
+  readonly time: TimeRange;
+  readonly wanted: WantedColumns;
+  /** After this time, the task ends with the block that it is at. */
+  readonly budgetMs: number;
+}
+
+export type RowsOutput =
+  | { readonly type: 'read'; readonly rows: readonly RowColumns[]; readonly left: readonly number[] }
+  | { readonly type: 'unreadable' | 'textless' };
+
+/** From this share of a block's text on, it is cheaper to pass all of it on compressed than to pass on the lines alone. */
+const wholeTextShare = 1 / 4;
+
+const chosenRoom = new Uint16Array(groupRowsMax);
+
+export function readRows(input: RowsInput): RowsOutput {
+  try {
+    return withSegmentFile(input.segment, (file) => new RowsReader(file, input).read());
+  } catch (error) {
+    if (error instanceof TextMissing) return { type: 'textless' };
+    if (error instanceof SegmentUnreadable) return { type: 'unreadable' };
+    throw error;
+  }
+}
+
+class RowsReader {
+  readonly #file: SegmentFile;
+  readonly #input: RowsInput;
+  /** By seq, less the first of the range. */
+  #appendTimesMs: Float64Array | undefined;
+
+  constructor(file: SegmentFile, input: RowsInput) {
+    this.#file = file;
+    this.#input = input;
+  }
+
+  read(): RowsOutput {
+    const { query, topic, range, time, budgetMs } = this.#input;
+    const untilMs = performance.now() + budgetMs;
+    const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
+    const period = new Period(time);
+    const blocks = new SegmentBlocks(this.#file, topic);
+    const numbers = this.#input.blocks ?? blocks.select(pipelineOf(query), range, period);
+    const found: RowColumns[] = [];
+    let at = 0;
+    while (at < numbers.length && (at === 0 || performance.now() < untilMs)) {
+      const rows = blocks.rowsOf(numbers[at++] as number);
+      columns.select(rows, range, period);
+      columns.filterLines(rows);
+      if (rows.runs.length > 0) found.push(this.#columnsOf(rows));
+    }
+    blocks.close();
+    return { type: 'read', rows: found, left: numbers.slice(at) };
+  }
+
+  #columnsOf(rows: BlockRows): RowColumns {
+    const { wanted, range } = this.#input;
+    const { group } = rows;
+    const chosen = notRejected(rows);
+    const seqs = new Uint32Array(chosen.length);
+    const all = group.seqs;
+    for (let at = 0; at < seqs.length; at += 1) seqs[at] = (all[chosen[at] as number] as number) - range.fromSeq;
+    return {
+      seqs,
+      times: wanted.time ? timesOf(rows, chosen) : undefined,
+      appendTimes: wanted.appendTime ? this.#appendTimesOf(seqs) : undefined,
+      lines: wanted.line ? this.#linesOf(rows, chosen) : undefined,
+      attributes: wanted.attributes ? attributesOf(group, rows.runs, chosen, wanted.attributeNames) : undefined,
+    };
+  }
+
+  #appendTimesOf(seqs: Uint32Array): Int32Array {
+    const timesMs = (this.#appendTimesMs ??= this.#readAppendTimes());
+    const words = new Int32Array(2 * seqs.length);
+    for (let at = 0; at < seqs.length; at += 1) setMicros(words, at, timesMs[seqs[at] as number] as number, 0);
+    return words;
+  }
+
+  #readAppendTimes(): Float64Array {
+    const { range } = this.#input;
+    const timesMs = new Float64Array(recordsIn(range));
+    const input = this.#file.read(this.#file.directory.batches);
+    let facts: BatchFacts | undefined;
+    for (let end = 0; end < timesMs.length;) {
+      ({ facts } = readListed(input, facts));
+      const start = end;
+      end = Math.max(0, facts.firstSeq + facts.recordCount - range.fromSeq);
+      timesMs.fill(facts.appendTimeMs, start, end);
+    }
+    return timesMs;
+  }
+
+  #linesOf(rows: BlockRows, chosen: Uint16Array): Lines {
+    if (!this.#file.directory.hasText) throw new TextMissing();
+    const { textStart, block, group } = rows;
+    const all = group.bounds;
+    const bounds = new Uint32Array(2 * chosen.length);
+    let size = 0;
+    for (let at = 0; at < chosen.length; at += 1) {
+      const start = all[chosen[at] as number] as number;
+      const end = all[(chosen[at] as number) + 1] as number;
+      bounds[2 * at] = start - textStart;
+      bounds[2 * at + 1] = end - textStart;
+      size += end - start;
+    }
+    if (size >= Math.max(block.text.length, wholeTextShare * block.text.size)) {
+      // A part whose size is its length is checked, and left as it is stored.
+      return { stored: this.#file.bytesOf({ ...block.text, size: block.text.length }), size: block.text.size, bounds };
+    }
+    const { text } = rows;
+    const lines = new ByteBuffer(size);
+    for (let at = 0; at < bounds.length; at += 2) {
+      const start = lines.length;
+      lines.copy(text, bounds[at] as number, bounds[at + 1] as number);
+      bounds[at] = start;
+      bounds[at + 1] = lines.length;
+    }
+    return { stored: lines.written, size, bounds };
+  }
+}
+
+/** Rows that the columns cannot decide are among them. The array lasts until the next call. */
+function notRejected({ runs, states }: BlockRows): Uint16Array {
+  let count = 0;
+  for (const { from, to } of runs)
+    for (let row = from; row < to; row += 1) if (states[row] !== rejected) chosenRoom[count++] = row;
+  return chosenRoom.subarray(0, count);
+}
+
+function timesOf({ group }: BlockRows, chosen: Uint16Array): Int32Array {
+  const { times } = group;
+  const words = new Int32Array(2 * chosen.length);
+  for (let at = 0; at < chosen.length; at += 1) {
+    const row = chosen[at] as number;
+    setMicros(words, at, times[row] as number, Math.floor(group.nanosAt(row) / 1000));
+  }
+  return words;
+}
+
+/** The sum may exceed 2^53, but the product is exact because 8 divides it. */
+function setMicros(words: Int32Array, at: number, ms: number, micros: number): void {
+  const whole = 1000 * ms;
+  const high = Math.floor(whole / 2 ** 32);
+  const low = whole - high * 2 ** 32 + micros;
+  words[2 * at] = low;
+  words[2 * at + 1] = low < 2 ** 32 ? high : high + 1;
+}

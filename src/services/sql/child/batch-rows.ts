@@ -1,0 +1,78 @@
+/** Decodes the rows of a page of batches. */
+import type { Batch } from '../../query/common/records.js';
+import { Candidates } from '../../query/scan/candidates.js';
+import { pipelineOf } from '../../query/scan/compiled.js';
+import type { WantedColumns } from '../../query/scan/row-columns.js';
+import { decodeBatches } from '../common/batches.js';
+import type { BatchesPage } from '../common/messages.js';
+import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
+import { chunkRows } from './columns.js';
+
+/** The candidates whose batch is in the thread's room for decompression. */
+let roomOwner: Candidates | undefined;
+
+export class BatchRows implements PageRows {
+  readonly #wanted: WantedColumns;
+  /** What is left of the page. `#candidates` reads it. */
+  readonly #range: { fromSeq: number; readonly toSeq: number };
+  readonly #candidates: Candidates;
+  /** The next one is the last. */
+  readonly #batches: Batch[];
+
+  constructor({ fromSeq, toSeq, batches }: BatchesPage, query: string, wanted: WantedColumns) {
+    this.#wanted = wanted;
+    this.#range = { fromSeq, toSeq };
+    this.#candidates = new Candidates('', pipelineOf(query).requirements, this.#range);
+    this.#batches = decodeBatches(batches).reverse();
+  }
+
+  fill(): number {
+    const wanted = this.#wanted;
+    // The headers of batches have all other columns.
+    const needsRecords = wanted.time || wanted.line || wanted.attributes;
+    let rows = 0;
+    for (let batch = this.#batches.at(-1); batch !== undefined && hasRoomAfter(rows); batch = this.#batches.at(-1)) {
+      const from = rows;
+      rows = needsRecords ? this.#decode(batch, rows) : this.#count(batch, rows);
+      appendTimes.fill(BigInt(batch.appendTimeMs) * 1000n, from, rows);
+    }
+    return rows;
+  }
+
+  /** This and the next add rows from `first` on, and answer how many the chunk has then. */
+  #count({ firstSeq, recordCount }: Batch, first: number): number {
+    const end = Math.min(this.#range.toSeq, firstSeq + recordCount);
+    let seq = Math.max(this.#range.fromSeq, firstSeq);
+    let row = first;
+    while (seq < end && row < chunkRows) setSeq(row++, seq++);
+    this.#range.fromSeq = seq;
+    if (seq >= end) this.#batches.pop();
+    return row;
+  }
+
+  #decode(batch: Batch, first: number): number {
+    const candidates = this.#candidates;
+    const { reader } = candidates;
+    if (roomOwner !== candidates) candidates.open(batch);
+    roomOwner = candidates;
+    const wanted = this.#wanted;
+    let row = first;
+    for (; hasRoomAfter(row); row++) {
+      if (!candidates.next()) {
+        this.#batches.pop();
+        roomOwner = undefined;
+        return row;
+      }
+      setSeq(row, reader.seq);
+      if (wanted.time) times[row] = microsOf(reader.timeNanos());
+      if (wanted.line) lines.set(row, reader.bytes, reader.start, reader.end);
+      if (wanted.attributes) attributes.set(row, reader.labels, reader.attributes(), wanted.attributeNames);
+    }
+    // Where to go on if another scan takes the room meanwhile.
+    this.#range.fromSeq = reader.seq + 1;
+    return row;
+  }
+}
+
+/** Rounded down, also before 1970. */
+const microsOf = (nanos: bigint): bigint => (nanos < 0n ? nanos - 999n : nanos) / 1000n;

@@ -1,0 +1,27 @@
+/** The rows that DuckDB gets next. It calls back on the main thread, one call at a time, so all scans share these. */
+import { AttributesColumn, chunkRows, TextColumn } from './columns.js';
+
+/** A chunk of long lines ends early. */
+const chunkTextBytes = 2 ** 20;
+
+export const seqs = new BigInt64Array(chunkRows);
+export const appendTimes = new BigInt64Array(chunkRows);
+export const times = new BigInt64Array(chunkRows);
+export const lines = new TextColumn();
+export const attributes = new AttributesColumn();
+
+const seqWords = new Uint32Array(seqs.buffer);
+
+export const hasRoomAfter = (rows: number): boolean =>
+  rows < chunkRows && lines.size + attributes.text.size < chunkTextBytes;
+
+export function setSeq(row: number, seq: number): void {
+  seqWords[2 * row] = seq;
+  seqWords[2 * row + 1] = seq / 2 ** 32;
+}
+
+/** What is left of a page. */
+export interface PageRows {
+  /** Puts the next rows into the chunk, and answers how many; 0 at the end. */
+  fill(): number;
+}

@@ -1,0 +1,92 @@
+/** Puts the rows of a page of columns back into the order of their seqs. A segment has them by source. */
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
+import { recordsIn } from '../../query/common/spans.js';
+import { textOf, type Attributes, type Lines, type RowColumns } from '../../query/scan/row-columns.js';
+import type { ColumnsPage } from '../common/messages.js';
+import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
+
+const timeWords = new Int32Array(times.buffer);
+const appendTimeWords = new Int32Array(appendTimes.buffer);
+
+export class ColumnRows implements PageRows {
+  readonly #fromSeq: number;
+  readonly #blocks: readonly BlockReader[];
+  /** By seq, less the first of the page: the number of its block from 1, or 0 when it was ruled out; and its place there. */
+  readonly #numbers: Uint32Array;
+  readonly #places: Uint16Array;
+  #next = 0;
+  #given = 0;
+
+  constructor(page: ColumnsPage) {
+    this.#fromSeq = page.fromSeq;
+    this.#blocks = page.rows.map((columns) => new BlockReader(columns));
+    const numbers = (this.#numbers = new Uint32Array(recordsIn(page)));
+    const places = (this.#places = new Uint16Array(recordsIn(page)));
+    page.rows.forEach(({ seqs }, index) => {
+      for (let at = 0; at < seqs.length; at += 1) {
+        numbers[seqs[at] as number] = index + 1;
+        places[seqs[at] as number] = at;
+      }
+    });
+  }
+
+  fill(): number {
+    const numbers = this.#numbers;
+    let row = 0;
+    let next = this.#next;
+    for (; next < numbers.length && hasRoomAfter(row); next += 1) {
+      const number = numbers[next] as number;
+      if (number === 0) continue;
+      setSeq(row, this.#fromSeq + next);
+      (this.#blocks[number - 1] as BlockReader).set(row++, this.#places[next] as number, this.#given);
+    }
+    this.#next = next;
+    this.#given += row;
+    return row;
+  }
+}
+
+class BlockReader {
+  readonly #columns: RowColumns;
+  /** It is decompressed for the first line, and freed after the last. */
+  #text: Buffer | undefined;
+  #linesLeft: number;
+  /** By the text with which attributes end: the row of the page that had it written last. */
+  readonly #written: Int32Array;
+
+  constructor(columns: RowColumns) {
+    this.#columns = columns;
+    this.#linesLeft = columns.seqs.length;
+    this.#written = new Int32Array(columns.attributes?.beginnings.length ?? 0).fill(-1);
+  }
+
+  /** @param given how many rows of the page were in earlier chunks */
+  set(row: number, at: number, given: number): void {
+    const columns = this.#columns;
+    if (columns.times !== undefined) copyWords(columns.times, at, timeWords, row);
+    if (columns.appendTimes !== undefined) copyWords(columns.appendTimes, at, appendTimeWords, row);
+    if (columns.lines !== undefined) this.#setLine(columns.lines, row, at);
+    if (columns.attributes !== undefined) this.#setAttributes(columns.attributes, row, at, given);
+  }
+
+  #setLine(column: Lines, row: number, at: number): void {
+    const text = (this.#text ??= textOf(column));
+    lines.set(row, text, column.bounds[2 * at] as number, column.bounds[2 * at + 1] as number);
+    if (--this.#linesLeft === 0 && text.buffer !== column.stored.buffer) freeBytes(text);
+  }
+
+  #setAttributes({ texts, bounds, ends, beginnings }: Attributes, row: number, at: number, given: number): void {
+    const end = ends[at] as number;
+    const earlier = (this.#written[end] as number) - given;
+    if (earlier >= 0) return attributes.text.repeat(row, earlier);
+    this.#written[end] = given + row;
+    const beginning = beginnings[end] as number;
+    attributes.text.set(row, texts, bounds[beginning] as number, bounds[beginning + 1] as number);
+    attributes.text.extend(row, texts, bounds[end] as number, bounds[end + 1] as number);
+  }
+}
+
+function copyWords(source: Int32Array, at: number, target: Int32Array, row: number): void {
+  target[2 * row] = source[2 * at] as number;
+  target[2 * row + 1] = source[2 * at + 1] as number;
+}

@@ -1,0 +1,55 @@
+/** Which attributes a statement reads. DuckDB parses the JSON of each row, so it pays to leave out the others. */
+import type { Constant } from './constants.js';
+import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
+
+const column = 'attributes';
+const namesMax = 32;
+
+/** Of `SUBJECT->>'name'`, when the name is one that LogQL does not compute itself. */
+export function extractionOf(
+  node: Node,
+  constants?: ReadonlyMap<Node, Constant>,
+): { readonly subject: Node; readonly name: string } | undefined {
+  const call = plainCallOf(node);
+  if (call?.name !== '->>' && call?.name !== 'json_extract_string') return undefined;
+  const [subject, path, ...more] = call.operands;
+  if (subject === undefined || path === undefined || more.length > 0) return undefined;
+  const constant = constants?.get(path);
+  const written = path.class === 'CONSTANT' && path.literal?.kind === 'STRING' ? path.literal.text : undefined;
+  const name = /^(?:\$\.)?([a-zA-Z_]\w*)$/.exec(written ?? (constant?.type === 'VARCHAR' ? constant.text : ''))?.[1];
+  return name === undefined || name === 'detected_level' || name.startsWith('__') ? undefined : { subject, name };
+}
+
+/** Undefined unless it is certain that the statement sees the column only as `attributes->>'name'`. */
+export function attributeNamesOf(root: Node): string[] | undefined {
+  const nodes = nodesOf(root);
+  const names = new Set<string>();
+  const subjects = new Set<Node>();
+  // The name of a table stands for its whole row.
+  const wholes = new Set([column]);
+  for (const node of nodes) {
+    if (hasUnnamedColumns(node)) return undefined;
+    if (node.type === 'BASE_TABLE') wholes.add(folded(node.alias || (node.table_name ?? '')));
+    if (node.type === 'JOIN' && node.alias) wholes.add(folded(node.alias));
+    const { subject, name = '' } = extractionOf(node) ?? {};
+    const path = (subject?.column_names ?? []).map(folded);
+    if (subject?.class !== 'COLUMN_REF' || path.indexOf(column) !== path.length - 1) continue;
+    names.add(name);
+    subjects.add(subject);
+  }
+  const seesMore = (node: Node): boolean => {
+    // What stands before the name of a function may be its first argument.
+    const called = node.class === undefined ? undefined : node.qualified_name?.path.slice(0, -1);
+    const path = node.column_names ?? called ?? [];
+    return !subjects.has(node) && (path.map(folded).includes(column) || wholes.has(folded(path.at(-1) ?? '')));
+  };
+  return names.size > namesMax || nodes.some(seesMore) ? undefined : [...names];
+}
+
+/** Whether it takes columns without naming them in an expression, or gives them other names. */
+const hasUnnamedColumns = (node: Node): boolean =>
+  ['STAR', 'POSITIONAL_REFERENCE'].includes(node.class ?? '') ||
+  ['PIVOT', 'SHOW_REF'].includes(node.type ?? '') ||
+  node.ref_type === 'NATURAL' ||
+  (node.using_columns ?? []).map(folded).includes(column) ||
+  (['BASE_TABLE', 'JOIN'].includes(node.type ?? '') && (node.column_name_alias?.length ?? 0) > 0);
