@@ -7,7 +7,7 @@ import { agentLogTopic, serverLogTopic } from '../../../src/lib/base/shards.js';
 import { runHere } from '../../cli/command-runner.js';
 import { bytesOf, linesOf, messagesOf, numbersOf } from '../../lib/own-logs/support.js';
 import { eventually } from '../../support/patience.js';
-import { childOf } from '../../support/child-processes.js';
+import { childOf } from '../support/child-processes.js';
 import { rounds } from '../../support/rounds.js';
 import { tokensFileOf } from '../../support/secured-node.js';
 import { AgentProcess, fieldsOf, recordsOf } from '../agent/agent-process.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { childOf, isRunning } from '../../support/child-processes.js';
+import { childOf, isRunning } from '../support/child-processes.js';
 import { isSoak } from '../../support/rounds.js';
 import { editedBuild } from '../support/edited-build.js';
 import { ServerHost } from '../support/server-process.js';

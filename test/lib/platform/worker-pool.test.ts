@@ -9,7 +9,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { isTransient } from '../../../src/services/ingest/errors.js';
 import { WorkerPool } from '../../../src/lib/platform/worker-pool.js';
-import { isRunning } from '../../support/child-processes.js';
+import { isRunning } from '../../integration/support/child-processes.js';
 import { needsLinux } from '../../support/linux.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
