@@ -71,6 +71,8 @@ export interface IngestResult<Report = unknown> {
   readonly report: Report;
 }
 
+const noBytes = new Uint8Array(0);
+
 export class Sink {
   readonly limits: IngestLimits;
   readonly #parts: SinkParts;
@@ -169,6 +171,8 @@ export class Sink {
       throw error;
     } finally {
       if (body.isOwned) freeBytes(body.bytes);
+      // Its reservation ends now, and its group may last longer.
+      body.bytes = noBytes;
       this.#writeCount -= 1;
       if (this.#writeCount === 0) for (const resolve of this.#onIdle.splice(0)) resolve();
     }

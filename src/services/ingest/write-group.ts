@@ -28,6 +28,7 @@ export interface GroupParts extends RetryParts {
 
 /** A write that is decoded, and waits for its batches. */
 interface Member {
+  readonly place: number;
   readonly write: Write;
   readonly decoded: DecodedRequest;
   batchesLeft: number;
@@ -42,7 +43,8 @@ const patienceMs = 3000;
 
 export class WriteGroup {
   readonly #parts: GroupParts;
-  readonly #writes: Write[] = [];
+  /** Those that are neither answered nor passed on. Admission counts no others, so nothing of them is kept. */
+  readonly #writes = new Set<Write>();
   /** Aborts when the sink stops, or when all senders have left. */
   readonly #ended = new AbortController();
   readonly #members: (Member | undefined)[] = [];
@@ -50,14 +52,11 @@ export class WriteGroup {
   /** @param writes with the same topic, token and routing */
   constructor(parts: GroupParts, writes: readonly Write[]) {
     this.#parts = parts;
-    const onLeft = (): void => {
-      const signals = this.#writes.map(({ context }) => context.signal);
-      if (signals.every((signal) => signal?.aborted)) this.#ended.abort(signals[0]?.reason);
-    };
+    const onLeft = (): void => this.#endIfAllLeft();
     for (const write of writes) {
       const { signal } = write.context;
       if (signal?.aborted) write.reject(signal.reason);
-      else this.#writes.push(write);
+      else this.#writes.add(write);
       write.onLeft = onLeft;
     }
     // The appends to all shards of a topic listen to it.
@@ -93,27 +92,27 @@ export class WriteGroup {
 
   /** Answers the writes that need no append, passes on those that were not decoded, and makes members of the others. */
   async #decode(first: Write): Promise<readonly BatchesOfShard[]> {
-    const { sendAgain } = this.#parts;
-    const writes = this.#writes;
+    const writes = [...this.#writes];
     let decoded: Decoded;
     try {
-      decoded = await this.#runTask(first);
+      decoded = await this.#runTask(first, writes);
     } catch (error) {
       if (writes.length === 1 || this.#ended.signal.aborted) throw error;
       // Only the one that has killed or stalled the worker will do so again.
-      for (const write of writes.splice(0)) sendAgain([write]);
+      for (const write of writes) this.#passOn([write]);
       return [];
     }
     const { outcomes } = decoded;
-    if (outcomes.length < writes.length) sendAgain(writes.splice(outcomes.length));
+    if (outcomes.length < writes.length) this.#passOn(writes.slice(outcomes.length));
     const shards = decoded.shards.filter(({ shard }) => first.onlyShards?.has(shard) ?? true);
     outcomes.forEach((outcome, place) => {
       const write = writes[place] as Write;
       if ('refusal' in outcome) {
         const { reason, message, facts } = outcome.refusal;
+        this.#writes.delete(write);
         return write.reject(new LogboomError(reason, message, { facts }));
       }
-      this.#members[place] = { write, decoded: outcome, batchesLeft: 0, repeated: 0 };
+      this.#members[place] = { place, write, decoded: outcome, batchesLeft: 0, repeated: 0 };
     });
     for (const { batches } of shards)
       for (const batch of batches) for (const member of this.#membersOf(batch)) member.batchesLeft += 1;
@@ -122,9 +121,8 @@ export class WriteGroup {
   }
 
   /** It is awaited even when the senders have left: a body counts against its reservation until a worker has taken it. */
-  async #runTask(first: Write): Promise<Decoded> {
+  async #runTask(first: Write, writes: readonly Write[]): Promise<Decoded> {
     const { workers, limits, environment } = this.#parts;
-    const writes = this.#writes;
     const { routing } = first;
     // By chance: a counter that all topics share would give senders that take turns the same shards every time.
     const drawnShard = environment.random.nextUint32() % routing.shardCount;
@@ -157,7 +155,7 @@ export class WriteGroup {
   async #appendAll(first: Write, { shard, batches }: BatchesOfShard): Promise<void> {
     let { producer } = first;
     let failed: { readonly error: unknown; readonly batch: GroupBatch } | undefined;
-    for (const batch of batches) {
+    for (let batch = batches.shift(); batch !== undefined; batch = batches.shift()) {
       // After a fault of the node nothing more is tried. After a refusal, only the rest of that request is left out.
       if (failed !== undefined && !isTransient(failed.error) && failed.batch.requests[0] !== batch.requests[0])
         failed = undefined;
@@ -189,10 +187,9 @@ export class WriteGroup {
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
     const batch = { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
     const request = { stream: shardName(topic, shard), batch, producer };
-    const deadlineUnixMs = this.#writes.reduce(
-      (last, { context }) => Math.max(last, context.deadlineUnixMs ?? Infinity),
-      0,
-    );
+    let deadlineUnixMs = 0;
+    for (const write of this.#writes)
+      deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);
     const context: RequestContext = {
       authorization,
       signal: this.#ended.signal,
@@ -207,16 +204,37 @@ export class WriteGroup {
     return requests.map((place) => this.#members[place] as Member);
   }
 
-  #answer({ write, decoded, repeated, failure, doubtfulShards }: Member): void {
+  #answer({ place, write, decoded, repeated, failure, doubtfulShards }: Member): void {
+    this.#members[place] = undefined;
+    this.#writes.delete(write);
+    this.#endIfAllLeft();
     if (failure !== undefined) return write.reject(failure.error);
     if (doubtfulShards === undefined) return write.resolve(decoded, repeated);
     write.onlyShards = doubtfulShards;
-    this.#parts.sendAgain([write]);
+    this.#passOn([write]);
+  }
+
+  #passOn(writes: readonly Write[]): void {
+    for (const write of writes) this.#writes.delete(write);
+    this.#parts.sendAgain(writes);
+  }
+
+  #endIfAllLeft(): void {
+    let reason: unknown;
+    for (const { context } of this.#writes) {
+      if (context.signal?.aborted !== true) return;
+      reason ??= context.signal.reason;
+    }
+    if (this.#writes.size > 0) this.#ended.abort(reason);
   }
 }
 
 /** A leader with lower limits than this node's refuses a whole batch for one record, or for its size. */
-const mayBlameOne = (error: unknown): boolean => !isTransient(error) && !isLogboomError(error, 'STREAM_NOT_FOUND');
+function mayBlameOne(error: unknown): boolean {
+  if (!isLogboomError(error) || isTransient(error)) return false;
+  // A token that is withdrawn ends an append that may be stored all the same.
+  return error.reason !== 'STREAM_NOT_FOUND' && error.facts['outcome'] !== 'unknown';
+}
 
 function jobOf({ format, options, body, encodings, timing }: Write, defaultShard: number): RequestJob {
   const { mode, zone, nowMs } = timing;

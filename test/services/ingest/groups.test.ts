@@ -1,10 +1,12 @@
 // Concurrent writes share a task and their appends. The clock stands still unless a test moves it, so no wait goes unnoticed.
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { verifyBatch } from '../../../src/core/streams/format/record-batch.js';
-import { LogboomError, type Reason } from '../../../src/lib/base/errors.js';
+import { LogboomError, outcomeUnknown, type Reason } from '../../../src/lib/base/errors.js';
 import { Codec } from '../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { shardName, shardOfKey } from '../../../src/lib/base/shards.js';
@@ -199,6 +201,61 @@ describe('faults', () => {
     elect();
     expect(await Promise.all(held)).toMatchObject([{ accepted: 1 }, { accepted: 2 }]);
     expect(texts()).toEqual([`${here}2 ${here}3`, `${there}1`, `${there}2`]);
+  });
+
+  test('a group that waits for one shard keeps nothing of the requests that it has answered', async () => {
+    const { sink, write, behindOne, leader, stored } = world({}, 2);
+    leader.admit = ({ stream, text, context: { signal } }) =>
+      text === 'first' || stream === shardName('t', 0)
+        ? undefined
+        : new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason as Error)));
+    const kept: WeakRef<object>[] = [];
+    const watched = (text: string): Promise<unknown> => {
+      const body = Buffer.from(text);
+      kept.push(new WeakRef(body));
+      return write('', { body });
+    };
+    const [one, held, other] = await behindOne(() =>
+      Promise.resolve([watched(`${here}1`), write(`${there}1`), watched(`${here}2`)]),
+    );
+    expect(await Promise.all([one, other])).toMatchObject([{ accepted: 1 }, { accepted: 1 }]);
+    kept.push(...stored.splice(0).map(({ batch }) => new WeakRef(batch.compressed.buffer)));
+    setFlagsFromString('--expose-gc');
+    await turns();
+    (runInNewContext('gc') as () => void)();
+    expect(kept.map((each) => each.deref() !== undefined)).toEqual([false, false, false, false]);
+    sink.stop();
+    expect(await held).toMatchObject({ reason: 'SHUTTING_DOWN' });
+  });
+
+  test('an append ends with its last sender, also when the rest of its group is answered', async () => {
+    const { write, behindOne, leader } = world({}, 2);
+    let signal: AbortSignal | undefined;
+    leader.admit = ({ stream, text, context }) => {
+      if (text === 'first' || stream === shardName('t', 0)) return undefined;
+      signal = context.signal;
+      return new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal?.reason as Error)));
+    };
+    const [left, gone] = [new AbortController(), new LogboomError('CANCELLED', 'the sender has left')];
+    const [free, held] = await behindOne(() =>
+      Promise.resolve([write(`${here}1`), write(`${there}1`, {}, { signal: left.signal })]),
+    );
+    expect(await free).toMatchObject({ accepted: 1 });
+    left.abort(gone);
+    expect(signal?.aborted).toBe(true);
+    expect(await held).toBe(gone);
+  });
+
+  test('a shared append that may have been stored is not sent again', async () => {
+    const { write, behindOne, leader } = world();
+    const sent: string[] = [];
+    leader.admit = ({ text }) => {
+      if (text !== 'first' && sent.push(text) === 1)
+        throw outcomeUnknown(new LogboomError('TOKEN_INVALID', 'it was withdrawn during the append'));
+    };
+    const unknown = { reason: 'TOKEN_INVALID', facts: { outcome: 'unknown' } };
+    expect(await behindOne(() => Promise.all([write('a'), write('b')]))).toMatchObject([unknown, unknown]);
+    expect(sent).toEqual(['a b']);
   });
 
   test('a record that only the leader refuses costs no other request, and stores nothing twice', async () => {
