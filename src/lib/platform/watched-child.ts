@@ -1,4 +1,5 @@
 /** What the child processes of queries and of SQL share: they end before they can harm their node, and with it. */
+import { closeSync, existsSync, fstatSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
 
@@ -24,8 +25,21 @@ export interface Watch {
   readonly setIdle: (isIdle: boolean) => void;
 }
 
-/** For the child. */
+/** LevelDB opens its files so that a child inherits them. Those that it deletes would take their space for as long as the child lives. */
+function closeInheritedFiles(): void {
+  const directory = ['/proc/self/fd', '/dev/fd'].find((each) => existsSync(each));
+  for (const descriptor of directory === undefined ? [] : readdirSync(directory).map(Number)) {
+    try {
+      if (descriptor > 2 && fstatSync(descriptor).isFile()) closeSync(descriptor);
+    } catch {
+      // It was that of the listing.
+    }
+  }
+}
+
+/** For the child, before it opens any file. */
 export function watchThisProcess(options: WatchOptions): Watch {
+  closeInheritedFiles();
   // A terminal sends these to the node's whole process group. The node decides when its children end.
   for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {});
   const isIdle = new Int32Array(new SharedArrayBuffer(4));

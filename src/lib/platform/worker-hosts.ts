@@ -41,6 +41,8 @@ const youngGenerationMib = 16;
 /** Not standard output, to which a native library may print. */
 const channelDescriptor = 3;
 const keptErrorLength = 16_384;
+/** Those for libraries, the allocator, zones and locales. The others may hold credentials. */
+const passedVariables = /^(?:(?:DY)?LD_\w+|MALLOC_\w+|TZ|TZDIR|LANG|LC_\w+|ICU_\w+|NODE_ICU_DATA|NODE_ENV)$/;
 
 /** Loaders and the like are for the main thread; a profile is of use only with the workers in it. */
 const profileFlags = (): string[] => process.execArgv.filter((flag) => flag.startsWith('--cpu-prof'));
@@ -84,7 +86,7 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
   const memoryBytes = 2 * heapBytes + 512 * mib;
   const watch: WatchOptions = { memoryBytes, parentPid: process.pid, group: groupKilledTogether() };
   const child = spawn(process.execPath, [...flags, fileURLToPath(module), JSON.stringify(watch)], {
-    env: { ...process.env, NODE_OPTIONS: undefined, UV_THREADPOOL_SIZE: undefined },
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name))),
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
   });
   let output = '';

@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
+import { ClassicLevel } from 'classic-level';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { isTransient } from '../../../src/services/ingest/errors.js';
@@ -28,6 +29,7 @@ serveTasks([
   { name: 'hang', run() { for (;;); } },
   { name: 'echo', run: (value) => value },
   { name: 'pid', run: () => process.pid },
+  { name: 'environment', run: () => ({ ...process.env }) },
   { name: 'overshoot', run: () => 'x'.repeat(2 ** 28).split('').length },
   { name: 'outgrow', run() { for (const all = []; ; ) all.push(Buffer.alloc(2 ** 24, 1)); } },
   { name: 'abort', run: () => process.kill(process.pid, 'SIGKILL') },
@@ -142,6 +144,34 @@ test.each([
     { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining(words) as string } },
     { value: 42 },
   ]);
+});
+
+test("a process gets none of the node's credentials", async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'a secret').stubEnv('LOGBOOM_TOKEN', 'a secret').stubEnv('TZ', 'Asia/Kolkata');
+  const pool = await poolOf(true, 60_000);
+  const environment = await pool.run<number, NodeJS.ProcessEnv>({ name: 'environment' }, 0);
+  expect([Object.values(environment).includes('a secret'), environment['TZ']]).toEqual([false, 'Asia/Kolkata']);
+});
+
+test("a process keeps none of LevelDB's files open", async (context) => {
+  needsLinux(context, 'the descriptors of a process in /proc');
+  const directory = await temporaryDirectory();
+  const database = new ClassicLevel(directory);
+  await database.open();
+  onTestFinished(() => database.close());
+  const pool = await poolOf(true, 60_000);
+  const descriptors = `/proc/${await pool.run<number, number>({ name: 'pid' }, 0)}/fd`;
+  const targetOf = (name: string): string => {
+    try {
+      return readlinkSync(path.join(descriptors, name));
+    } catch {
+      // The watchdog is still loading its modules.
+      return '';
+    }
+  };
+  const files = readdirSync(descriptors).map(targetOf);
+  expect(files.filter((file) => file.includes(path.basename(directory)))).toEqual([]);
 });
 
 test('busy and idle processes end with a parent that is killed', async (context) => {
