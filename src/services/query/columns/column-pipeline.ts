@@ -97,7 +97,8 @@ export class ColumnPipeline {
       case 'logfmt':
         names = namesAfterParser(stage, { before: this.names, implied: this.#implied, isBehindDrop: this.#hasDrop });
         this.#hasParser = true;
-        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column(stage.type, errorLabel)));
+        if (stage.type === 'json')
+          this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column('json', errorLabel)));
         break;
       default:
         return false;

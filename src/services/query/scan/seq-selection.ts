@@ -19,6 +19,8 @@ export interface SeqsInput {
 
 /** Each range costs a load, so those of one segment are joined until there are about so many at most. */
 const rangesMax = 32;
+/** So are ranges that are closer than a large batch is long, which would otherwise be loaded for each of them. */
+const gapWeightMin = 2 ** 20;
 
 /** Ascending. Undefined when the file cannot be read. */
 export function selectSeqs({ query, topic, segment, range, time }: SeqsInput): SeqRange[] | undefined {
@@ -49,5 +51,11 @@ export function selectSeqs({ query, topic, segment, range, time }: SeqsInput): S
     if (error instanceof SegmentUnreadable) return undefined;
     throw error;
   }
-  return [...found.values()].sort((a, b) => a.fromSeq - b.fromSeq);
+  const gapMin = ((segment.toSeq - segment.fromSeq) * gapWeightMin) / segment.weight;
+  const ranges: SeqRange[] = [];
+  for (const { fromSeq, toSeq } of [...found.values()].sort((a, b) => a.fromSeq - b.fromSeq)) {
+    const before = fromSeq - (ranges.at(-1)?.toSeq ?? -Infinity) < gapMin ? ranges.pop() : undefined;
+    ranges.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
+  }
+  return ranges;
 }

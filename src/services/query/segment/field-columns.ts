@@ -31,7 +31,9 @@ export class FieldColumns {
   readonly #logfmt: Columns;
   readonly #level: ColumnBuilder;
   readonly #jsonError: ColumnBuilder;
-  readonly #logfmtError: ColumnBuilder;
+  /** The next `=` in the text of the block, or its length. */
+  #equalsAt = -1;
+  #text: Buffer | undefined;
 
   constructor(rowCount: number) {
     this.#attributes = new Columns(rowCount);
@@ -39,9 +41,9 @@ export class FieldColumns {
     this.#logfmt = new Columns(rowCount);
     this.#level = this.#attributes.reserve(detectedLevelLabel);
     this.#jsonError = this.#json.reserve(errorLabel);
-    this.#logfmtError = this.#logfmt.reserve(errorLabel);
   }
 
+  /** The values of a block's rows follow each other in one Buffer. */
   add(row: number, record: RecordView): void {
     const attributes = record.attributes();
     if (attributes.size > 0) for (const [name, value] of attributes) this.#attributes.setText(row, name, value);
@@ -53,7 +55,7 @@ export class FieldColumns {
     else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
     else this.#jsonError.setUnknown(row);
 
-    if (!beginsWithPair(record)) return this.#logfmtError.setUnknown(row);
+    if (!this.#hasEquals(record)) return;
     logfmt.read(record);
     this.#logfmt.setParsed(row, logfmt);
   }
@@ -64,6 +66,16 @@ export class FieldColumns {
       json: this.#json.finish(store),
       logfmt: this.#logfmt.finish(store),
     };
+  }
+
+  /** Any line can be read as logfmt, but most have no pair, and one look serves many of them. */
+  #hasEquals({ bytes, start, end }: Line): boolean {
+    if (bytes !== this.#text || this.#equalsAt < start) {
+      const at = bytes.indexOf(0x3d, start);
+      this.#equalsAt = at < 0 ? bytes.length : at;
+      this.#text = bytes;
+    }
+    return this.#equalsAt < end;
   }
 }
 
@@ -76,16 +88,6 @@ function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
     left -= field.end - field.start;
   }
   return left < 0;
-}
-
-/** Any line can be read as logfmt. To read those that nobody would ask of would double the time of a build. */
-function beginsWithPair({ bytes, start, end }: Line): boolean {
-  for (let at = start; at < Math.min(end, start + 64); at += 1) {
-    const byte = bytes[at] as number;
-    if (byte === 0x3d) return at > start;
-    if (byte <= 0x20 || byte === 0x22) return false;
-  }
-  return false;
 }
 
 /** The columns of one kind. */

@@ -77,21 +77,22 @@ export class PartReader {
   /** Fills the array with the running sums of so many numbers, from `origin` on. It is the inner loop of most queries. */
   sums(into: Float64Array, origin: number, isSigned: boolean): void {
     const { bytes } = this;
+    const shift = isSigned ? 1 : 0;
     let at = this.position;
-    for (let index = 0, sum = origin; index < into.length; index += 1) {
-      let value = bytes[at] ?? 0x80;
-      if (value < 0x80) at += 1;
-      else if ((bytes[at + 1] ?? 0x80) < 0x80) {
-        value = (value & 0x7f) | ((bytes[at + 1] as number) << 7);
-        at += 2;
-      } else {
-        this.position = at;
-        into[index] = sum += isSigned ? this.signed() : this.number();
-        at = this.position;
-        continue;
+    let sum = origin;
+    // A byte beyond the end reads as 0, which the check behind the loop finds.
+    for (let index = 0; index < into.length; index += 1) {
+      let byte = (bytes[at++] as number) | 0;
+      const isNegative = byte & shift;
+      let value = (byte & 0x7f) >> shift;
+      for (let scale = 0x80 >> shift; byte >= 0x80; scale *= 0x80) {
+        byte = (bytes[at++] as number) | 0;
+        value += (byte & 0x7f) * scale;
       }
-      into[index] = sum += isSigned ? (value >> 1) ^ -(value & 1) : value;
+      into[index] = sum += isNegative === 0 ? value : -value - 1;
     }
+    if (at > bytes.length || !Number.isSafeInteger(sum))
+      throw unreadable('a column of numbers is cut short or too large');
     this.position = at;
   }
 

@@ -293,6 +293,7 @@ describe('a query reads no text', () => {
     ['sum by (detected_level) (count_over_time({} |= "" | drop __error__ [1s]))', true],
     ['sum by (app, zone) (bytes_rate({zone=~"z[12]"} [1500ms]))', true],
     ['count_over_time({} [1s])', true],
+    ['sum by (status, at) (count_over_time({} | json | logfmt | drop __error__ [1s]))', true],
     ['sum by (app, service_name) (bytes_over_time({pod!="pod-1"} [1m] offset -10s))', true],
     ['absent_over_time({pod="pod-1"} [1s])', true],
     ['sum by (req_route) (count_over_time({} | json | status >= 400 or nobody="x" [1s]))', true],
