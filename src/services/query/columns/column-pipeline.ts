@@ -97,8 +97,7 @@ export class ColumnPipeline {
       case 'logfmt':
         names = namesAfterParser(stage, { before: this.names, implied: this.#implied, isBehindDrop: this.#hasDrop });
         this.#hasParser = true;
-        if (stage.type === 'json')
-          this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column('json', errorLabel)));
+        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column(stage.type, errorLabel)));
         break;
       default:
         return false;

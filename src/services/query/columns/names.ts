@@ -44,7 +44,7 @@ interface ParserPlace {
   readonly isBehindDrop: boolean;
 }
 
-/** Of `json`, for the rows whose `__error__` is known. Undefined for a stage that reads lines in another way than a segment has. */
+/** For the rows whose `__error__` of that parser is known. Undefined for a stage that reads lines in another way than a segment has. */
 export function namesAfterParser(
   stage: Stage & { readonly type: 'json' | 'logfmt' },
   { before, implied, isBehindDrop }: ParserPlace,

@@ -13,11 +13,11 @@ const lastValuesMax = 256;
 export class BlockKeys {
   /** The block may have U+212A or U+017F, which match `k` and `s` when case is ignored, and have other grams. */
   hasFoldingLetters: boolean;
+  /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
+  readonly isRandom: boolean;
   readonly #keys: KeySet;
   readonly #text: Buffer;
   readonly #textView: DataView;
-  /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
-  readonly #isRandom: boolean;
   readonly #mayHaveEscapes: (start: number, end: number) => boolean;
   /** The value that each field had last, whose keys are there already. */
   readonly #lastValues = new Map<string, string>();
@@ -29,7 +29,7 @@ export class BlockKeys {
     this.#keys = new KeySet(text.length < 2 ** 16 ? 2 ** 10 : 2 ** 16);
     this.#text = text;
     this.#textView = viewOf(text);
-    this.#isRandom = looksRandom(text);
+    this.isRandom = looksRandom(text);
     this.#mayHaveEscapes = escapeFinder(text);
     this.hasFoldingLetters = foldingLetters.some((letter) => text.includes(letter));
     beginBlock(text.length);
@@ -37,7 +37,7 @@ export class BlockKeys {
 
   /** The values come in their order in the text. */
   addValue(start: number, end: number): void {
-    if (this.#isRandom) return;
+    if (this.isRandom) return;
     addNewGrams(this.#keys, this.#textView, start, end);
     if (this.#mayHaveEscapes(start, end)) someDecoded({ bytes: this.#text, start, end }, this.#addDecoded);
   }
@@ -57,7 +57,7 @@ export class BlockKeys {
 
   /** @param storedBytes what the block takes in the file */
   filter(storedBytes: number): Filter {
-    const keys = this.#isRandom ? undefined : this.#keys.keys();
+    const keys = this.isRandom ? undefined : this.#keys.keys();
     return keys === undefined ? noFilter : buildFilter(keys, storedBytes);
   }
 

@@ -31,6 +31,7 @@ export class FieldColumns {
   readonly #logfmt: Columns;
   readonly #level: ColumnBuilder;
   readonly #jsonError: ColumnBuilder;
+  readonly #logfmtError: ColumnBuilder;
   /** The next `=` in the text of the block, or its length. */
   #equalsAt = -1;
   #text: Buffer | undefined;
@@ -41,10 +42,15 @@ export class FieldColumns {
     this.#logfmt = new Columns(rowCount);
     this.#level = this.#attributes.reserve(detectedLevelLabel);
     this.#jsonError = this.#json.reserve(errorLabel);
+    this.#logfmtError = this.#logfmt.reserve(errorLabel);
   }
 
-  /** The values of a block's rows follow each other in one Buffer. */
-  add(row: number, record: RecordView): void {
+  /**
+   * The values of a block's rows follow each other in one Buffer.
+   *
+   * @param isRandom the block looks compressed or encrypted, so its pairs would be noise
+   */
+  add(row: number, record: RecordView, isRandom: boolean): void {
     const attributes = record.attributes();
     if (attributes.size > 0) for (const [name, value] of attributes) this.#attributes.setText(row, name, value);
     const level = textOfField(detectLevel(record));
@@ -55,6 +61,7 @@ export class FieldColumns {
     else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
     else this.#jsonError.setUnknown(row);
 
+    if (isRandom) return this.#logfmtError.setUnknown(row);
     if (!this.#hasEquals(record)) return;
     logfmt.read(record);
     this.#logfmt.setParsed(row, logfmt);

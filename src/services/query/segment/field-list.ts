@@ -3,8 +3,8 @@ import { noCode, unknownCode } from './values.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 /**
- * Where fields come from. `detected_level` is among the attributes. JSON has a column `__error__`, which is unknown for the
- * lines that are not valid to their end; its other columns say nothing of those.
+ * Where fields come from. `detected_level` is among the attributes. Each parser has a column `__error__`, which is unknown for the
+ * lines that it has not read to their end; its other columns say nothing of those.
  */
 export const fieldKinds = ['attributes', 'json', 'logfmt'] as const;
 export type FieldKind = (typeof fieldKinds)[number];

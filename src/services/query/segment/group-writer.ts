@@ -147,7 +147,7 @@ class GroupWriter {
         keys.addFields((attributes = view.attributes()));
         fieldBytes += view.shapeEnd - view.shapeStart;
       }
-      this.#fields.add(row, view);
+      this.#fields.add(row, view, keys.isRandom);
     }
     const runs = this.#runs;
     runs.sized(labelSets.content.bytes, labelsStart, labelsEnd);
