@@ -32,7 +32,8 @@ export class GroupReader {
   readonly #file: SegmentFile;
   readonly #group: Group;
   readonly #topic: string;
-  #runs: { readonly bytes: Buffer; readonly byBlock: Map<Block, Run[]> } | undefined;
+  #runBytes: Buffer | undefined;
+  readonly #runs = new Map<Block, Run[]>();
   #seqs: Float64Array | undefined;
   #times: Float64Array | undefined;
   #nanos: Buffer | undefined;
@@ -51,11 +52,13 @@ export class GroupReader {
 
   /** One at least. */
   runsOf(block: Block): readonly Run[] {
-    return (this.#runs ??= this.#readRuns()).byBlock.get(block) as Run[];
+    const runs = this.#runs.get(block) ?? this.#readRuns(block);
+    this.#runs.set(block, runs);
+    return runs;
   }
 
   get labelBytes(): Buffer {
-    return (this.#runs ??= this.#readRuns()).bytes;
+    return (this.#runBytes ??= this.#read('runs').bytes);
   }
 
   get seqs(): Float64Array {
@@ -157,26 +160,28 @@ export class GroupReader {
     return into;
   }
 
-  #readRuns(): { readonly bytes: Buffer; readonly byBlock: Map<Block, Run[]> } {
-    const input = this.#read('runs');
-    const byBlock = new Map<Block, Run[]>();
+  /** Labels are slow to decode, a group can have a set for each row, and a task may search only one of its blocks. */
+  #readRuns(wanted: Block): Run[] {
+    const input = new PartReader(this.labelBytes);
+    const runs: Run[] = [];
     let [row, minMs] = [0, 0];
     for (const block of this.#group.blocks) {
       const end = row + block.rowCount;
-      const runs: Run[] = [];
-      while (runs.length < block.runCount) {
+      for (let left = block.runCount; left > 0; left -= 1) {
         const labelsStart = input.skip(input.number());
         const labelsEnd = input.position;
-        const labels = readLabels(this.#topic, input.bytes, labelsStart, labelsEnd);
         const from = row;
         row += input.atMost(end - row);
         const bytes = input.number();
         minMs += input.signed();
-        runs.push({ from, to: row, bytes, minMs, maxMs: minMs + input.number(), labels, labelsStart, labelsEnd });
+        const maxMs = minMs + input.number();
+        if (block !== wanted) continue;
+        const labels = readLabels(this.#topic, input.bytes, labelsStart, labelsEnd);
+        runs.push({ from, to: row, bytes, minMs, maxMs, labels, labelsStart, labelsEnd });
       }
-      if (row !== end || runs.length === 0) throw unreadable('the runs do not fill their block');
-      byBlock.set(block, runs);
+      if (row !== end || block.runCount === 0) throw unreadable('the runs do not fill their block');
+      if (block === wanted) break;
     }
-    return { bytes: input.bytes, byBlock };
+    return runs;
   }
 }
