@@ -279,7 +279,7 @@ export class Sink {
         },
         reject: (error) => {
           end();
-          reject(error as Error);
+          reject(error);
         },
       };
       signal?.addEventListener('abort', onAbort);

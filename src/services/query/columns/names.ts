@@ -50,9 +50,11 @@ export function namesAfterParser(
   { before, implied, isBehindDrop }: ParserPlace,
 ): Names | undefined {
   const { type, extractions } = stage;
-  if (type === 'json' ? extractions.length > 0 : stage.isStrict) return undefined;
-  const keys = new Map(extractions.map(({ name, expression }) => [name, labelName(expression)]));
-  if (keys.size < extractions.length || [...keys.values()].some(isErrorLabel)) return undefined;
+  if (type === 'logfmt' && stage.isStrict) return undefined;
+  const keyOf = type === 'json' ? topLevelKeyOf : labelName;
+  const keys = new Map(extractions.map(({ name, expression }) => [name, keyOf(expression)]));
+  if (keys.size < extractions.length || [...keys.values()].some((key) => key === '' || isErrorLabel(key)))
+    return undefined;
   return (group, run, name) => {
     const earlier = before(group, run, name);
     if (isErrorLabel(name)) {
@@ -62,13 +64,20 @@ export function namesAfterParser(
     if (name.endsWith(extractedSuffix)) return isWhole(earlier) ? earlier : undefined;
     const key = keys.size === 0 ? name : keys.get(name);
     if (key === undefined || name === detectedLevelLabel || run.labels.has(name)) return earlier;
-    const parsed = group.column(type, key);
+    const isCompound = type === 'json' && keys.size > 0 && group.column('compoundKeys', key) !== '';
+    const parsed = isCompound ? undefined : group.column(type, key);
     if (parsed === '') return earlier;
     const mayBeImplied =
       implied !== undefined &&
       (name === serviceLabel || implied.ofSource(run.labels, name, (each) => group.mayHaveAttribute(each)) !== '');
     return mayBeImplied || (isBehindDrop && group.mayHaveAttribute(name)) ? undefined : firstOf(earlier, parsed);
   };
+}
+
+/** Of `key` and `["key"]`, as Grafana writes it; '' for any other JSON expression, and for a key that is no name. */
+function topLevelKeyOf(expression: string): string {
+  const [, bare, quoted] = /^(?:([a-zA-Z_]\w*)|\["([a-zA-Z_]\w*)"\])$/.exec(expression) ?? [];
+  return bare ?? quoted ?? '';
 }
 
 /** No later value can take its place in any row. */

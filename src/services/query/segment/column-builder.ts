@@ -6,9 +6,11 @@ import { firstCode, noCode, unknownCode, writeValues } from './values.js';
 
 /** Nobody groups by a longer value, and a filter on it gains little over parsing the line. */
 const valueBytesMax = 256;
-const dictionaryBytesMax = 2 ** 18;
+const dictionaryBytesMax = 2 ** 19;
 /** Numbers, durations, sizes and IPv4 addresses are short, and are worth a column however many there are. */
 const figureBytesMax = 15;
+/** So are fractions with all the digits of a double. */
+const fractionBytesMax = 24;
 /** Ids and messages are not, since their column would be a second copy of them. They show by being nearly all distinct. */
 const distinctTexts = { early: { count: 1024, share: 0.9 }, atEnd: { count: 64, share: 0.5 } };
 
@@ -33,8 +35,7 @@ export class ColumnBuilder {
     this.#codes[row] = firstCode + dictionary.add(bytes, start, end);
     this.#values += 1;
     if (dictionary.size === size) return;
-    const first = bytes[start] as number;
-    if (end - start > figureBytesMax || !((first >= 0x30 && first <= 0x39) || first === 0x2d)) this.#texts += 1;
+    if (!isFigure(bytes, start, end)) this.#texts += 1;
     if (this.#isDistinct(distinctTexts.early) || dictionary.content.length > dictionaryBytesMax) this.#giveUp();
   }
 
@@ -63,4 +64,13 @@ export class ColumnBuilder {
     const codes = this.#codes;
     for (let row = 0; row < codes.length; row += 1) if (codes[row] !== noCode) codes[row] = unknownCode;
   }
+}
+
+function isFigure(bytes: Uint8Array, start: number, end: number): boolean {
+  const isDigit = (at: number): boolean => (bytes[at] as number) >= 0x30 && (bytes[at] as number) <= 0x39;
+  if (end - start > fractionBytesMax || !(isDigit(start) || bytes[start] === 0x2d)) return false;
+  if (end - start <= figureBytesMax) return true;
+  let at = start + 1;
+  while (at < end && isDigit(at)) at += 1;
+  return at < end && bytes[at] === 0x2e;
 }

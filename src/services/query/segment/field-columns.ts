@@ -72,6 +72,7 @@ export class FieldColumns {
       attributes: this.#attributes.finish(store),
       json: this.#json.finish(store),
       logfmt: this.#logfmt.finish(store),
+      compoundKeys: this.#json.compoundKeys,
     };
   }
 
@@ -99,6 +100,8 @@ function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
 
 /** The columns of one kind. */
 class Columns {
+  /** As in `fieldKinds`. */
+  readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
   readonly #rowCount: number;
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
@@ -128,6 +131,10 @@ class Columns {
       const column = this.#columnOfKey(field);
       parser.showValue(index, field);
       this.#set(column, row, field.bytes, field.start, field.end);
+      // An array or an empty object has no value, and is shown by where it begins.
+      if (field.start < field.end || (field.bytes[field.start] !== 0x5b && field.bytes[field.start] !== 0x7b)) continue;
+      parser.showKey(index, field);
+      this.#noteCompound(nameOfKey(field.bytes, field.start, field.end));
     }
   }
 
@@ -141,10 +148,25 @@ class Columns {
   }
 
   #columnOfKey({ bytes, start, end }: Line): ColumnBuilder | undefined {
-    if (this.#keys.size === keysMax || end - start > nameLengthMax) return this.#columnOf(nameOfKey(bytes, start, end));
+    if (this.#keys.size === keysMax || end - start > nameLengthMax) return this.#columnOfNewKey(bytes, start, end);
     const key = this.#keys.add(bytes, start, end);
-    if (key === this.#byKey.length) this.#byKey.push(this.#columnOf(nameOfKey(bytes, start, end)));
+    if (key === this.#byKey.length) this.#byKey.push(this.#columnOfNewKey(bytes, start, end));
     return this.#byKey[key];
+  }
+
+  #columnOfNewKey(bytes: Buffer, start: number, end: number): ColumnBuilder | undefined {
+    const name = nameOfKey(bytes, start, end);
+    if (this.compoundKeys.get(otherFields) !== undefined) {
+      const key = bytes.toString('utf8', start, end);
+      if (key !== name) this.#noteCompound(name);
+      if (key.indexOf('.') > 0) this.#noteCompound(key.slice(0, key.indexOf('.')));
+    }
+    return this.#columnOf(name);
+  }
+
+  #noteCompound(name: string): void {
+    const hasRoom = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
+    this.compoundKeys.set(hasRoom ? name : otherFields, undefined);
   }
 
   /** Undefined for the names of errors, under which a query never sees a record's own field. */

@@ -5,8 +5,11 @@ import { unreadable, type Part, type PartReader, type PartWriter } from './part.
 /**
  * Where fields come from. `detected_level` is among the attributes. Each parser has a column `__error__`, which is unknown for the
  * lines that it has not read to their end; its other columns say nothing of those.
+ *
+ * `compoundKeys` has no values. A name is unknown there if the JSON column differs from what `| json name="name"` gives: a line has an
+ * array or an object under that key, or another key that gives the name.
  */
-export const fieldKinds = ['attributes', 'json', 'logfmt'] as const;
+export const fieldKinds = ['attributes', 'json', 'logfmt', 'compoundKeys'] as const;
 export type FieldKind = (typeof fieldKinds)[number];
 
 /** No field has this name. Its column is that of all fields which have none of their own. */
@@ -49,5 +52,5 @@ export function readFieldList(input: PartReader): FieldList {
     if (!columns.has(otherFields)) throw unreadable('a group says nothing of its other fields');
     return columns;
   };
-  return { attributes: readColumns(), json: readColumns(), logfmt: readColumns() };
+  return { attributes: readColumns(), json: readColumns(), logfmt: readColumns(), compoundKeys: readColumns() };
 }

@@ -144,6 +144,8 @@ function logQuery(random: SeededRandom): string {
     () => '| logfmt',
     () => '| logfmt',
     () => `| logfmt a, b="${random.pick(['n', 'a.b'])}"`,
+    () => `| json a, b=\`${random.pick(['n', '["a_b"]', 'level', 'k7'])}\``,
+    () => '| json a_b, n, app',
     () => '| __error__=""',
     () => '| drop __error__',
     () => `| ${random.pick(['drop', 'keep'])} ${name()}, ${random.pick([name, name, matcher])()}`,
@@ -151,7 +153,7 @@ function logQuery(random: SeededRandom): string {
       `${random.pick(['|=', '|= "" !=', '|~', '|= anywhere', '|= "" != anywhere'])} "${random.pick(['', 'x', 'a', 'error'])}"`,
     () =>
       random.pick([
-        '| json a',
+        '| json a="a.b"',
         '| logfmt --strict',
         '| line_format "{{.a}}"',
         '| label_format a=b',
@@ -279,7 +281,7 @@ it('leaves a line to the parser whose nested keys are far longer than itself', a
 describe('a query reads no text', () => {
   const lines = times(3000, (at) => ({
     value: [
-      `{"status":${200 + 100 * (at % 4)},"req":{"route":"/r${at % 7}"},"ms":${at}.5,"id":"id-${at * 7919}"}`,
+      `{"status":${200 + 100 * (at % 4)},"req":{"route":"/r${at % 7}"},"ms":${at}.5,"share":${at / 7919},"id":"id-${at * 7919}"}`,
       `took=${at % 50}ms at=${at % 3}`,
       'ERROR plain',
     ][at % 3]!,
@@ -293,6 +295,9 @@ describe('a query reads no text', () => {
     ['sum by (detected_level) (count_over_time({} |= "" | drop __error__ [1s]))', true],
     ['sum by (app, zone) (bytes_rate({zone=~"z[12]"} [1500ms]))', true],
     ['count_over_time({} [1s])', true],
+    ['sum by (s) (count_over_time({} | json s=`["status"]` | drop __error__ [1s]))', true],
+    ['sum(sum_over_time({app="app-0"} | json | unwrap share [1s]))', true],
+    ['sum by (req) (count_over_time({app="app-0"} | json req [1s]))', false],
     ['sum by (status, at) (count_over_time({} | json | logfmt | drop __error__ [1s]))', true],
     ['sum by (app, service_name) (bytes_over_time({pod!="pod-1"} [1m] offset -10s))', true],
     ['absent_over_time({pod="pod-1"} [1s])', true],
