@@ -3,6 +3,8 @@ const everyMsMin = 100;
 const everyMsMax = 2000;
 /** The distance is so many times what a batch has waited at the server. */
 const delayFactor = 10;
+/** The fastest answer counts as so much slower with each answer, because the next leader may be farther away. */
+const forgottenMs = 0.25;
 
 /**
  * Widens the distance between small batches while the server is busy, so that a fleet sends it fewer and larger ones. Only the time
@@ -14,7 +16,7 @@ export class Pace {
   #lastMs = 0;
 
   answered(afterMs: number): void {
-    this.#fastestMs = Math.min(this.#fastestMs, afterMs);
+    this.#fastestMs = Math.min(this.#fastestMs + forgottenMs, afterMs);
     // One slow answer may be an election or a new connection, so it takes two.
     const delayMs = Math.min(afterMs, this.#lastMs) - this.#fastestMs;
     this.#lastMs = afterMs;

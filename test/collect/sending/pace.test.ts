@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { Batcher } from '../../../src/collect/sending/batcher.js';
 import { BufferPool } from '../../../src/collect/sending/buffer-pool.js';
+import { Pace } from '../../../src/collect/sending/pace.js';
 import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { RecordSetWriter } from '../../../src/lib/records/writer.js';
@@ -60,4 +61,13 @@ test('full batches are not held back', async () => {
   await run(() => 10);
   await run(() => 300);
   expect(await run(() => 300, 64_000)).toBeGreaterThanOrEqual(80);
+});
+
+test('a leader that is farther away counts as busy only for a while', () => {
+  const pace = new Pace();
+  pace.answered(1);
+  for (let answer = 0; answer < 2; answer += 1) pace.answered(80);
+  expect(pace.everyMs).toBeGreaterThan(700);
+  for (let answer = 0; answer < 300; answer += 1) pace.answered(80);
+  expect(pace.everyMs).toBe(100);
 });
