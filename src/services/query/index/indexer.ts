@@ -15,7 +15,8 @@ import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
-import type { SegmentIndex, Segment } from '../common/segments.js';
+import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
+import { EndPace } from './end-pace.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
 import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
 
@@ -40,6 +41,9 @@ interface Followed {
   settled: StreamView | undefined;
   /** Since the last survey, it has not had the end of its records indexed. */
   mayIndexEnd: boolean;
+  readonly pace: EndPace;
+  /** The number of the last survey that found it due. */
+  survey: number;
   failures: number;
   retryAtMs: number;
   /** What the metrics hold of it. */
@@ -82,6 +86,9 @@ export class Indexer implements SegmentIndex {
   readonly #queue = new Set<Followed>();
   /** One for each file that is being written. */
   readonly #builds: Semaphore;
+  #surveys = 0;
+  /** In the last survey. Such a round does not count as a pass, after which all is indexed. */
+  #hasLeftEnds = false;
   #surveyAtMs = 0;
   #sweepAtMs = 0;
   readonly #underWay = new Semaphore(1);
@@ -178,12 +185,14 @@ export class Indexer implements SegmentIndex {
       await this.#builds.drained();
     }
     this.#report();
-    this.#metrics.rounds.add(1);
+    if (!this.#hasLeftEnds) this.#metrics.rounds.add(1);
   }
 
   async #survey(): Promise<void> {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#surveyAtMs = nowMs + this.#intervalMs;
+    this.#surveys += 1;
+    this.#hasLeftEnds = false;
     const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#followReplica(replica)));
     for (const own of this.#replicas.values()) {
       if (!present.has(own)) this.#unfollowReplica(own);
@@ -284,6 +293,8 @@ export class Indexer implements SegmentIndex {
       index,
       settled: undefined,
       mayIndexEnd: true,
+      survey: 0,
+      pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
       failures: 0,
       retryAtMs: 0,
       share: noShare,
@@ -320,8 +331,12 @@ export class Indexer implements SegmentIndex {
       return stream.storedBytes - settled.storedBytes >= this.#growthBytes || index.needsCare(stream, nowMs);
     });
     if (isDue !== true) return;
-    followed.mayIndexEnd = true;
     this.#queue.add(followed);
+    // A stream can be found due twice in one survey.
+    if (followed.survey === this.#surveys) return;
+    followed.survey = this.#surveys;
+    followed.mayIndexEnd = !followed.pace.waits(indexedStream(followed)?.nextSeq ?? 0, nowMs);
+    this.#hasLeftEnds ||= !followed.mayIndexEnd;
   }
 
   /** Begins the stream's next file, if it needs one. `release` is called when that is written. */
@@ -343,7 +358,10 @@ export class Indexer implements SegmentIndex {
       return undefined;
     });
     if (build === undefined) return release();
-    followed.mayIndexEnd &&= !build.isOfEnd;
+    if (build.endWeight !== undefined) {
+      followed.mayIndexEnd = false;
+      followed.pace.built(build.endWeight, this.#parts.environment.clock.monotonicMs());
+    }
     // Another thread can go on with the same stream.
     this.#queue.add(followed);
     void this.#attempt(followed, stream, async () => {

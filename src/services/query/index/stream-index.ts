@@ -50,8 +50,8 @@ interface Checked {
 
 /** A file that is to be written. Its range is reserved until `run` has ended. */
 export interface Build {
-  /** It has the newest records of the stream. */
-  readonly isOfEnd: boolean;
+  /** That of the stream's newest records, if it has them. */
+  readonly endWeight: number | undefined;
   run(): Promise<void>;
 }
 
@@ -157,14 +157,18 @@ export class StreamIndex {
         this.#noteDamage(checked, stream, [piece]);
         gaps = this.#gaps(checked, stream);
       } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= endShareMin * blockBytes)
-        return this.#prepare(checked, stream, piece, { isOfEnd, loads: piece.loads, merged: [] });
+        return this.#prepare(checked, stream, piece, {
+          endWeight: isOfEnd ? piece.weight : undefined,
+          loads: piece.loads,
+          merged: [],
+        });
     }
     const taken = [...this.#building, ...this.#putOff];
     const merged = toBeMerged(this.#segments, taken, weightMax);
     const range = { fromSeq: merged[0]?.fromSeq ?? 0, toSeq: merged.at(-1)?.toSeq ?? 0 };
     return merged.length === 0
       ? undefined
-      : this.#prepare(checked, stream, range, { isOfEnd: false, loads: [], merged });
+      : this.#prepare(checked, stream, range, { endWeight: undefined, loads: [], merged });
   }
 
   #dropTrimmed(stream: StreamView, nowMs: number): void {
@@ -292,7 +296,7 @@ export class StreamIndex {
     checked: Checked,
     stream: StreamView,
     { fromSeq, toSeq }: SeqRange,
-    { isOfEnd, ...sources }: Pick<Build, 'isOfEnd'> & Pick<SegmentOrder, 'loads' | 'merged'>,
+    { endWeight, ...sources }: Pick<Build, 'endWeight'> & Pick<SegmentOrder, 'loads' | 'merged'>,
   ): Promise<Build> {
     await this.#parts.requireSpace();
     const origin = await originOf(checked.reader, stream, toSeq);
@@ -319,7 +323,7 @@ export class StreamIndex {
           throw error;
         })
         .finally(() => this.#building.delete(range));
-    return { isOfEnd, run };
+    return { endWeight, run };
   }
 
   async #write(checked: Checked, stream: StreamView, order: SegmentOrder): Promise<void> {

@@ -312,6 +312,19 @@ describe('the indexer', () => {
     }
   });
 
+  it('builds the records of a fast stream once, and its end as soon as it rests', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    for (let second = 0; second < 14; second += 1) {
+      await bench.append('web', 7);
+      await bench.indexer.catchUp();
+      bench.clock.nowMs += 1000;
+    }
+    await bench.append('web', 7);
+    for (let round = 0; round < 2; round += 1) await bench.indexer.catchUp();
+    expect(batchCounts(await bench.segments('web'))).toEqual([7, 7, 21, 21, 21, 21, 7]);
+    expect(bench.tasks).toHaveLength(7);
+  });
+
   it('leaves a merged file to the searches that were told of it', async () => {
     const bench = await indexedBench(14);
     const [told] = await bench.segments('web');

@@ -1,0 +1,33 @@
+/** When the end of a stream gets its next file. A fast stream waits until that can be final, or every record would be built twice. */
+import { finalShare } from './build-choice.js';
+
+/** A stream is fast if it fills a final segment within so many intervals. */
+const waitedIntervalsMax = 3;
+/** The rate varies, and a segment just short of final is built again. */
+const margin = 1.2;
+
+export class EndPace {
+  readonly #finalWeight: number;
+  readonly #intervalMs: number;
+  #builtAtMs = -Infinity;
+  #waitsUntilMs = -Infinity;
+  #seenSeq = -1;
+
+  constructor(weightMax: number, intervalMs: number) {
+    this.#finalWeight = margin * finalShare * weightMax;
+    this.#intervalMs = intervalMs;
+  }
+
+  built(weight: number, nowMs: number): void {
+    const fillsMs = (Math.max(this.#intervalMs, nowMs - this.#builtAtMs) * this.#finalWeight) / weight;
+    this.#waitsUntilMs = fillsMs <= waitedIntervalsMax * this.#intervalMs ? nowMs + fillsMs : -Infinity;
+    this.#builtAtMs = nowMs;
+  }
+
+  /** It is asked once a survey. A stream that has stopped growing waits no longer. */
+  waits(nextSeq: number, nowMs: number): boolean {
+    const hasGrown = nextSeq !== this.#seenSeq;
+    this.#seenSeq = nextSeq;
+    return hasGrown && nowMs < this.#waitsUntilMs;
+  }
+}
