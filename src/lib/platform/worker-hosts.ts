@@ -81,8 +81,6 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
     '--heap-growing-percent=300',
     '--stack-size=3900',
     '--no-deprecation',
-    // Each kind of query has other closures, for which V8 compiles again. With less inlining, that delays a query's first runs less.
-    '--max-inlined-bytecode-size-cumulative=400',
   ];
   // Typed arrays, code and Node itself are outside the heap.
   const memoryBytes = 2 * heapBytes + 512 * mib;

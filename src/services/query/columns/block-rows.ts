@@ -34,6 +34,7 @@ export class BlockRows {
     this.#file = file;
     this.group = group;
     this.block = block;
+    group.focusOn(block);
     this.runs = group.runsOf(block);
     this.#firstRow = this.runs[0]?.from ?? 0;
   }

@@ -13,19 +13,22 @@ const openGroupsMax = 4;
 
 export class SegmentBlocks {
   /** A block's number is its place here. */
-  readonly all: readonly Block[];
+  readonly all: Block[] = [];
   readonly #file: SegmentFile;
   readonly #topic: string;
-  readonly #groups: readonly Group[];
+  readonly #groups: Group[] = [];
   readonly #readers = new Map<Group, GroupReader>();
   readonly #openGroupsMax: number;
 
   /** @param isInOrder the blocks are asked for by their numbers, so one group is open at a time */
   constructor(file: SegmentFile, topic: string, isInOrder = true) {
     this.#openGroupsMax = isInOrder ? 1 : openGroupsMax;
-    const { groups } = file.directory;
-    this.all = groups.flatMap(({ blocks }) => blocks);
-    this.#groups = groups.flatMap((group) => group.blocks.map(() => group));
+    for (const group of file.directory.groups) {
+      for (const block of group.blocks) {
+        this.all.push(block);
+        this.#groups.push(group);
+      }
+    }
     this.#file = file;
     this.#topic = topic;
   }

@@ -2,25 +2,39 @@
 import type { Requirements } from '../common/records.js';
 import { mayHold, stripeOf } from '../filter/bloom.js';
 import { needlesOf } from '../filter/needles.js';
-import type { Block } from './directory.js';
+import type { Block, Directory } from './directory.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
+
+/** Where each block begins in every stripe, and the size of one. */
+interface Layout {
+  readonly starts: ReadonlyMap<Block, number>;
+  readonly bytes: number;
+}
+
+const layouts = new WeakMap<Directory, Layout>();
+
+function layoutOf(directory: Directory): Layout {
+  const known = layouts.get(directory);
+  if (known !== undefined) return known;
+  const layout = { starts: new Map<Block, number>(), bytes: 0 };
+  for (const block of directory.groups.flatMap(({ blocks }) => blocks)) {
+    layout.starts.set(block, layout.bytes);
+    layout.bytes += block.stripeBytes;
+  }
+  layouts.set(directory, layout);
+  return layout;
+}
 
 export class BlockFilters {
   readonly #file: SegmentFile;
   readonly #stripes: (Buffer | undefined)[] = [];
-  /** Where each block begins in every stripe. */
-  readonly #starts = new Map<Block, number>();
-  #stripeBytes = 0;
+  readonly #starts: ReadonlyMap<Block, number>;
+  readonly #stripeBytes: number;
 
   constructor(file: SegmentFile) {
     this.#file = file;
-    for (const { blocks } of file.directory.groups) {
-      for (const block of blocks) {
-        this.#starts.set(block, this.#stripeBytes);
-        this.#stripeBytes += block.stripeBytes;
-      }
-    }
+    ({ starts: this.#starts, bytes: this.#stripeBytes } = layoutOf(file.directory));
   }
 
   /**

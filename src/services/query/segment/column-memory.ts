@@ -3,7 +3,7 @@ import { groupRowsMax } from './directory.js';
 
 /** Holds a number for each row, and one more. */
 const pieceBytes = 8 * (groupRowsMax + 1);
-const sparePiecesMax = 32;
+const sparePiecesMax = 48;
 const spare: ArrayBuffer[] = [];
 
 /** Its arrays begin with any content. */
@@ -16,6 +16,10 @@ export class ColumnMemory {
 
   codes(length: number): Uint16Array {
     return new Uint16Array(this.#take(), 0, length);
+  }
+
+  bytes(length: number): Buffer {
+    return length > pieceBytes ? Buffer.allocUnsafe(length) : Buffer.from(this.#take(), 0, length);
   }
 
   /** None of its arrays may be used afterwards. */

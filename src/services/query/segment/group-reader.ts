@@ -1,10 +1,10 @@
 /** The columns of one group, each decoded when it is first asked for. All methods throw SegmentUnreadable. */
-import { reusedRoom } from '../../../lib/base/byte-buffer.js';
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { ColumnMemory } from './column-memory.js';
 import { nanosPerMs, type Block, type Group, type GroupPart } from './directory.js';
 import { otherFields, readFieldList, type FieldKind, type FieldList } from './field-list.js';
+import { NumberColumn, type BlockDecoder } from './number-column.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
 import type { SegmentFile } from './segment-file.js';
@@ -24,30 +24,37 @@ export interface Run {
   readonly labelsEnd: number;
 }
 
-/** For parts that are not needed once they are decoded. */
-const passingRoom = reusedRoom();
-
 export class GroupReader {
   readonly rowCount: number;
   readonly #file: SegmentFile;
   readonly #group: Group;
   readonly #topic: string;
+  /** The first row of each block, and the end of the last. */
+  readonly #firstRows = [0];
+  #focus: number | undefined;
   #runBytes: Buffer | undefined;
   readonly #runs = new Map<Block, Run[]>();
-  #seqs: Float64Array | undefined;
-  #times: Float64Array | undefined;
+  #seqs: NumberColumn | undefined;
+  #times: NumberColumn | undefined;
   #nanos: Buffer | undefined;
-  #bounds: Float64Array | undefined;
+  #bounds: NumberColumn | undefined;
   #shapes: StoredValues | undefined;
   #fields: FieldList | undefined;
   readonly #memory = new ColumnMemory();
   readonly #values = new Map<Part, StoredValues>();
 
   constructor(file: SegmentFile, group: Group, topic: string) {
-    this.rowCount = group.blocks.reduce((sum, block) => sum + block.rowCount, 0);
+    let rows = 0;
+    for (const { rowCount } of group.blocks) this.#firstRows.push((rows += rowCount));
+    this.rowCount = rows;
     this.#file = file;
     this.#group = group;
     this.#topic = topic;
+  }
+
+  /** From now on, `seqs`, `times` and `bounds` need only have the rows of this block. */
+  focusOn(block: Block): void {
+    this.#focus = this.#group.blocks.indexOf(block);
   }
 
   /** One at least. */
@@ -62,19 +69,12 @@ export class GroupReader {
   }
 
   get seqs(): Float64Array {
-    if (this.#seqs !== undefined) return this.#seqs;
-    const { fromSeq, toSeq } = this.#file.directory;
-    const seqs = this.#readSums('seqs', this.#memory.numbers(this.rowCount), fromSeq);
-    for (let row = 0; row < seqs.length; row += 1) {
-      const seq = seqs[row] as number;
-      if (seq < fromSeq || seq >= toSeq) throw unreadable('a row is outside of its range');
-    }
-    return (this.#seqs = seqs);
+    return (this.#seqs ??= this.#readNumbers('seqs', this.#decodeSeqs)).of(this.#focus);
   }
 
   /** The milliseconds of the event times. */
   get times(): Float64Array {
-    return (this.#times ??= this.#readSums('times', this.#memory.numbers(this.rowCount), 0));
+    return (this.#times ??= this.#readNumbers('times', this.#decodeTimes)).of(this.#focus);
   }
 
   /** The nanoseconds after them, which few queries need. */
@@ -89,16 +89,7 @@ export class GroupReader {
 
   /** The value of a row is from `bounds[row]` up to `bounds[row + 1]` in the texts of all blocks, one after another. */
   get bounds(): Float64Array {
-    if (this.#bounds !== undefined) return this.#bounds;
-    const bounds = this.#memory.numbers(this.rowCount + 1);
-    this.#readSums('lengths', bounds.subarray(1), (bounds[0] = 0));
-    let row = 0;
-    for (const { rowCount, text } of this.#group.blocks) {
-      const start = bounds[row] as number;
-      if ((bounds[(row += rowCount)] as number) - start !== text.size)
-        throw unreadable('the values do not fill their block');
-    }
-    return (this.#bounds = bounds);
+    return (this.#bounds ??= this.#readNumbers('lengths', this.#decodeBounds)).of(this.#focus);
   }
 
   get shapes(): StoredValues {
@@ -155,10 +146,37 @@ export class GroupReader {
     return this.#file.read(this.#group.parts[part]);
   }
 
-  #readSums(part: GroupPart, into: Float64Array, origin: number): Float64Array {
-    new PartReader(this.#file.readInto(this.#group.parts[part], passingRoom)).sums(into, origin, part !== 'lengths');
-    return into;
+  #readNumbers(part: GroupPart, decode: BlockDecoder): NumberColumn {
+    const bytes = this.#file.readInto(this.#group.parts[part], (length) => this.#memory.bytes(length));
+    return new NumberColumn(
+      new PartReader(bytes),
+      this.#group.blocks.length,
+      this.#memory.numbers(part === 'lengths' ? this.rowCount + 1 : this.rowCount),
+      decode,
+    );
   }
+
+  readonly #decodeSeqs: BlockDecoder = (input, block, values) => {
+    const { fromSeq, toSeq } = this.#file.directory;
+    const seqs = values.subarray(this.#firstRows[block], this.#firstRows[block + 1]);
+    input.sums(seqs, fromSeq, true);
+    for (let row = 0; row < seqs.length; row += 1) {
+      const seq = seqs[row] as number;
+      if (seq < fromSeq || seq >= toSeq) throw unreadable('a row is outside of its range');
+    }
+  };
+
+  readonly #decodeTimes: BlockDecoder = (input, block, values) =>
+    input.sums(values.subarray(this.#firstRows[block], this.#firstRows[block + 1]), 0, true);
+
+  readonly #decodeBounds: BlockDecoder = (input, block, values) => {
+    const [from, to] = [this.#firstRows[block] as number, this.#firstRows[block + 1] as number];
+    const { blocks } = this.#group;
+    const start = (values[from] = blocks.slice(0, block).reduce((sum, { text }) => sum + text.size, 0));
+    input.sums(values.subarray(from + 1, to + 1), start, false);
+    if (values[to] !== start + (blocks[block] as Block).text.size)
+      throw unreadable('the values do not fill their block');
+  };
 
   /** Labels are slow to decode, a group can have a set for each row, and a task may search only one of its blocks. */
   #readRuns(wanted: Block): Run[] {

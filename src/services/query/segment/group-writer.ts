@@ -9,7 +9,8 @@ import { FieldColumns } from './field-columns.js';
 import { otherFields, writeFieldList } from './field-list.js';
 import type { FileWriter } from './file-writer.js';
 import type { Places } from './grouping.js';
-import { PartWriter } from './part.js';
+import { writeNumberColumn } from './number-column.js';
+import { PartWriter, type Part } from './part.js';
 import { RowView } from './row-view.js';
 import { extremesOf, type Rows } from './rows.js';
 import { firstCode, writeValues } from './values.js';
@@ -60,12 +61,15 @@ class GroupWriter {
     const fields = this.#fields.finish(file.store);
     for (const [name, column] of fields.attributes)
       if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);
+    const recordsOfBlocks = places.map(({ from, to }) => records.subarray(from - first, to - first));
+    const byBlock = (write: (out: PartWriter, own: Uint32Array) => void): Part =>
+      file.store((out) => writeNumberColumn(out, recordsOfBlocks, write));
     const parts = {
       runs: file.storeBytes(this.#runs.written),
-      seqs: file.store((out) => writeDifferences(out, records, (record) => record)),
-      times: file.store((out) => writeDifferences(out, records, (record) => rows.times[record] as number)),
+      seqs: byBlock((out, own) => writeDifferences(out, own, (record) => record)),
+      times: byBlock((out, own) => writeDifferences(out, own, (record) => rows.times[record] as number)),
       nanos: file.store((out) => writePlanes(out, records, rows.nanos)),
-      lengths: file.store((out) => records.forEach((record) => out.number(rows.lengths[record] as number))),
+      lengths: byBlock((out, own) => own.forEach((record) => out.number(rows.lengths[record] as number))),
       shapes: file.store((out) => writeShapes(out, records, rows)),
       fields: file.store((out) => writeFieldList(out, fields)),
     };

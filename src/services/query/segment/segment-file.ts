@@ -8,11 +8,10 @@ import { CompressionError } from '../../../lib/base/ports/compressor.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import { decompressZstd, decompressZstdInto } from '../../../lib/zstd/sync.js';
 import type { Segment } from '../common/segments.js';
+import { cachedDirectory } from './directory-cache.js';
 import { formatVersion, magic, readDirectory, trailerBytes, type Directory } from './directory.js';
 import { PartReader, unreadable, type Part } from './part.js';
 
-/** Most directories come with the first read. */
-const lastBytes = 2 ** 14;
 /** No part comes near it. It keeps a wrong size from asking for gigabytes. */
 const partBytesMax = 2 ** 28;
 
@@ -41,15 +40,15 @@ export class SegmentFile {
     this.#descriptor = descriptor;
     const size = (this.#fileBytes = fromDisk(() => fstatSync(descriptor).size));
     if (size < trailerBytes) throw unreadable('it is cut short');
-    const last = this.#read(Math.max(0, size - lastBytes), Math.min(size, lastBytes), storedRoom);
-    const word = (index: number): number => last.readUInt32BE(last.length - trailerBytes + 4 * index);
+    const trailer = this.#read(size - trailerBytes, trailerBytes, storedRoom);
+    const word = (index: number): number => trailer.readUInt32BE(4 * index);
     if (word(3) !== magic || word(2) !== formatVersion) throw unreadable('it is no segment of this version');
     const [length, crc] = [word(0), word(1)];
-    const start = last.length - trailerBytes - length;
-    const bytes =
-      start >= 0 ? last.subarray(start, start + length) : this.#read(size - trailerBytes - length, length, storedRoom);
-    if (crc32(bytes) !== crc) throw unreadable('its directory fails its checksum');
-    const { name, fromSeq, toSeq, hasText } = (this.directory = readDirectory(new PartReader(bytes)));
+    const part = { offset: size - trailerBytes - length, length, size: length, crc };
+    this.directory = cachedDirectory(segment.path, crc, () =>
+      readDirectory(new PartReader(this.#stored(part, storedRoom))),
+    );
+    const { name, fromSeq, toSeq, hasText } = this.directory;
     const isThatOne = fromSeq === segment.fromSeq && toSeq === segment.toSeq && hasText === segment.hasText;
     if (name !== basename(segment.path) || !isThatOne) throw unreadable('it is another segment');
   }

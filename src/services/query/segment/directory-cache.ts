@@ -1,0 +1,33 @@
+/** The directories that a worker read last. Decoding them again would be half of a search for an id. */
+import type { Directory } from './directory.js';
+
+/** They take about 10 MB, and are those of some 12 GB of text. */
+const blocksMax = 40_000;
+/** A directory's other parts take as much memory as so many blocks do. */
+const blocksBeside = 20;
+
+/** By path. The one that was used last comes last. */
+const cached = new Map<string, { readonly crc: number; readonly directory: Directory; readonly blocks: number }>();
+let blocks = 0;
+
+/** @param crc that the file's end gives for its directory */
+export function cachedDirectory(path: string, crc: number, read: () => Directory): Directory {
+  let entry = cached.get(path);
+  forget(path);
+  if (entry?.crc !== crc) {
+    const directory = read();
+    entry = {
+      crc,
+      directory,
+      blocks: directory.groups.reduce((sum, group) => sum + group.blocks.length, blocksBeside),
+    };
+  }
+  cached.set(path, entry);
+  for (blocks += entry.blocks; blocks > blocksMax;) forget(cached.keys().next().value as string);
+  return entry.directory;
+}
+
+function forget(path: string): void {
+  blocks -= cached.get(path)?.blocks ?? 0;
+  cached.delete(path);
+}

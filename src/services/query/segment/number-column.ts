@@ -1,0 +1,52 @@
+/** A column of numbers as their differences. Each block's begin anew, so that a search of one block decodes no other. */
+import { PartReader, PartWriter, unreadable } from './part.js';
+
+const numbers = new PartWriter(2 ** 12);
+
+/** @param writeBlock writes a number for each row of the block */
+export function writeNumberColumn<Block>(
+  out: PartWriter,
+  blocks: readonly Block[],
+  writeBlock: (out: PartWriter, block: Block) => void,
+): void {
+  for (const block of blocks) {
+    numbers.reset(0);
+    writeBlock(numbers, block);
+    out.sized(numbers.bytes, 0, numbers.length);
+  }
+}
+
+/** Sets the values of a block's rows. */
+export type BlockDecoder = (input: PartReader, block: number, values: Float64Array) => void;
+
+export class NumberColumn {
+  readonly #values: Float64Array;
+  readonly #decode: BlockDecoder;
+  /** By block, until it is decoded. */
+  readonly #inputs: (Buffer | undefined)[] = [];
+
+  /** @throws SegmentUnreadable */
+  constructor(input: PartReader, blockCount: number, values: Float64Array, decode: BlockDecoder) {
+    this.#values = values;
+    this.#decode = decode;
+    while (this.#inputs.length < blockCount) this.#inputs.push(input.sized());
+    if (input.left > 0) throw unreadable('a column has more blocks than its group');
+  }
+
+  /** By row of the group. Only the rows of the block are certain to be set, or without one all. */
+  of(block: number | undefined): Float64Array {
+    if (block !== undefined) this.#decodeOnce(block);
+    else if (this.#inputs.length > 0) {
+      this.#inputs.forEach((_, each) => this.#decodeOnce(each));
+      this.#inputs.length = 0;
+    }
+    return this.#values;
+  }
+
+  #decodeOnce(block: number): void {
+    const input = this.#inputs[block];
+    if (input === undefined) return;
+    this.#decode(new PartReader(input), block, this.#values);
+    this.#inputs[block] = undefined;
+  }
+}
