@@ -32,7 +32,6 @@ const everyFault = [
   'hung databases',
   'hung disks',
   'isolations',
-  'leaders of quiet groups that stepped down unheard',
   'leaders that stepped down for a disk that hung',
   'leadership transfers',
   'leaderships handed over in the end',
@@ -103,6 +102,8 @@ const everySwarm = [
   'damage of all logs told',
   'flushes',
   'followers fallen quiet',
+  // The groups of a whole server are seldom quiet, so the short runs of `cluster` often lack it.
+  'leaders of quiet groups that stepped down unheard',
   'leaders that stepped down for a disk that was full',
   'leaders that stepped down for applies that stalled',
   'lost majorities told',
