@@ -162,7 +162,9 @@ test.runIf(isSoak)('a query goes on when the node that it waits for hangs', asyn
 });
 
 test('a caller that stops reading loses its turn at the timeout', async () => {
-  const { node, call, append } = await startTestNode({ flags: ['--query-concurrent=1', '--query-timeout-ms=1s'] });
+  const { node, call, append, metrics } = await startTestNode({
+    flags: ['--query-concurrent=1', '--query-timeout-ms=1s'],
+  });
   await call('createStream', { name: 'web' });
   await append('web', ['line']);
   const ask = async (): Promise<string[]> => {
@@ -172,10 +174,12 @@ test('a caller that stops reading loses its turn at the timeout', async () => {
     }
     return lines;
   };
-  // On a busy machine the first one may spend its time on starting a thread.
+  // On a busy machine the first one may spend its time on starting a worker.
   await expect.poll(ask).toEqual(['line']);
   const stalled = node.api.stream('Query', { query: '{}' }, {});
   await stalled.next();
+  // A small query passes the stalled one, so only the metric shows that the turn is free.
+  await expect.poll(metrics).toMatch(/^logboom_query_running\S* 0$/m);
   await expect.poll(ask).toEqual(['line']);
   await expect(stalled.next()).rejects.toMatchObject({ facts: { limit: 'query.timeoutMs' } });
 });
