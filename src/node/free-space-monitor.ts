@@ -9,6 +9,8 @@ export interface FreeSpaceMonitorOptions {
   /** 0: the space is only reported. */
   readonly lowWaterMarkBytes: number;
   readonly checkIntervalMs: number;
+  /** Called with the result of each check. */
+  readonly onChecked?: (space: { readonly freeBytes: number; readonly lowWaterMarkBytes: number }) => void;
 }
 
 export class FreeSpaceMonitor {
@@ -60,6 +62,7 @@ export class FreeSpaceMonitor {
     metrics
       .gauge('logboom_disk_free_bytes', 'Free bytes of the file system of the data directory.')
       .set(this.#freeBytes);
+    this.#options.onChecked?.({ freeBytes: this.#freeBytes, lowWaterMarkBytes });
     const wasFull = this.#full;
     if (this.#freeBytes < lowWaterMarkBytes) this.#full = true;
     else if (this.#freeBytes >= resumeMarkBytes(lowWaterMarkBytes)) this.#full = false;

@@ -194,12 +194,16 @@ export class NodeServer {
     this.#services = services;
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
+    const { walHealth } = this.#openedManager();
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
       services.admission.setDiskFull(state);
-      this.#openedManager().walHealth.isShortOfSpace = state !== undefined;
+      walHealth.isShortOfSpace = state !== undefined;
     };
-    const { disk } = configuration;
-    const freeSpace = new FreeSpaceMonitor(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
+    const freeSpace = new FreeSpaceMonitor(
+      environment,
+      { setDiskFull },
+      { directory: dataDirectory, ...configuration.disk, onChecked: (disk) => (walHealth.disk = disk) },
+    );
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
@@ -333,6 +337,7 @@ export class NodeServer {
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),
       repositoryProblem: this.#storage.repository?.problem?.(),
+      repositoryProblemIfEmpty: this.#storage.repository?.problemIfEmpty?.(),
       certificateProblems: this.#parts.security.certificateProblems ?? [],
       disconnectedPeers: this.#storage.member?.view.silentNodes ?? [],
     };

@@ -5,6 +5,7 @@ import { onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { Configuration } from '../server/config/index.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
+import { WriteCheck } from './repository-write-check.js';
 
 const secondMs = 1000;
 const checkEveryMs = 60 * secondMs;
@@ -13,11 +14,14 @@ const retryMs = { min: secondMs, max: 60 * secondMs };
 const connectGraceMs = 10 * secondMs;
 const clustersNamedMax = 5;
 const besideOthers = 'this cluster is new to a repository that has snapshots of other clusters';
+const emptyBesideOthers = 'this cluster has no streams, and its repository has snapshots of other clusters';
 
 export interface NodeRepository {
   readonly connection: RepositoryAccess;
   /** For the node's report. The simulator does without. */
   problem?(): NodeFacts['repositoryProblem'];
+  /** What the node reports instead, if it has no such problem and no streams. */
+  problemIfEmpty?(): NodeFacts['repositoryProblem'];
   stop(): Promise<void>;
 }
 
@@ -31,15 +35,16 @@ export function connectRepository(
   const location = parseObjectStoreLocation('snapshots.repository', snapshots.repository, process.cwd());
   const { clock, random, crc32, sha256, compressor, logger } = environment;
   let store: ObjectStore | undefined;
-  let others: readonly string[] | undefined;
+  let others: OtherClusters | undefined;
   const lookForOthers = async (repository: SnapshotRepository, signal: AbortSignal): Promise<void> => {
     // A warning must not keep the repository from being used. The next check looks again.
-    others = await clustersBefore(repository, clusterId, signal).catch(() => undefined);
-    if (others === undefined || others.length === 0) return;
+    others = await otherClusters(repository, clusterId, signal).catch(() => undefined);
+    if (others?.isNew !== true || others.ids.length === 0) return;
     logger.warn(`${besideOthers}; if you meant to restore one, see "All nodes are lost" in docs/operate/recovery.md`, {
-      clusters: others,
+      clusters: others.ids,
     });
   };
+  const writes = new WriteCheck(environment);
   const connection = new RepositoryConnection(environment, {
     clusterId,
     open: async (signal) => {
@@ -47,6 +52,7 @@ export function connectRepository(
       const graceMs = snapshots.collectGraceMs;
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };
       const repository = await SnapshotRepository.open(options, { signal });
+      writes.watch(store);
       // Before this node can write a snapshot, after which its cluster no longer looks new.
       if (others === undefined) await lookForOthers(repository, signal);
       return repository;
@@ -63,28 +69,44 @@ export function connectRepository(
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.problem !== '') return { code: 'UNUSABLE', message: connection.problem, details: {} };
-      if (others === undefined || others.length === 0) return undefined;
-      return { code: 'OTHER_CLUSTERS', message: besideOthers, details: { clusters: others.join(',') } };
+      if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: {} };
+      return others?.isNew === true ? causeOf('OTHER_CLUSTERS', besideOthers, others) : undefined;
     },
+    problemIfEmpty: () => causeOf('EMPTY_BESIDE_OTHERS', emptyBesideOthers, others),
     stop: async () => {
       await connection.stop();
+      await writes.stop();
       await store?.close();
     },
   };
 }
 
-/** Some clusters that have snapshots, if this one has stored nothing yet. A restored cluster has stored its plan. */
-async function clustersBefore(
+interface OtherClusters {
+  /** Some of those that have snapshots. */
+  readonly ids: readonly string[];
+  /** Whether this cluster has stored nothing yet. */
+  readonly isNew: boolean;
+}
+
+async function otherClusters(
   repository: SnapshotRepository,
   clusterId: string,
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<OtherClusters> {
+  const hasSnapshots = async (id: string): Promise<boolean> => (await repository.partitions(id, { signal })).length > 0;
   const all = await repository.clusters({ signal });
-  if (all.includes(clusterId)) return [];
-  const found: string[] = [];
+  const isNew = !all.includes(clusterId);
+  const ids: string[] = [];
+  // A cluster that has just been restored has stored only its plan.
+  if (!isNew && !(await hasSnapshots(clusterId))) return { ids, isNew };
   for (const id of all) {
-    if ((await repository.partitions(id, { signal })).length > 0) found.push(id);
-    if (found.length === clustersNamedMax) break;
+    if (id !== clusterId && (await hasSnapshots(id))) ids.push(id);
+    if (ids.length === clustersNamedMax) break;
   }
-  return found;
+  return { ids, isNew };
+}
+
+function causeOf(code: string, message: string, others: OtherClusters | undefined): NodeFacts['repositoryProblem'] {
+  if (others === undefined || others.ids.length === 0) return undefined;
+  return { code, message, details: { clusters: others.ids.join(',') } };
 }

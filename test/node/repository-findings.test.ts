@@ -74,3 +74,22 @@ test('a new cluster warns of the snapshots of another, unless it has objects of 
   expect(await findingsOf(again)).toEqual([]);
   expect(warnings.filter((message) => message.includes('meant to restore'))).toHaveLength(1);
 });
+
+test('a cluster beside the snapshots of another says so after a restart too, until it has a stream', async () => {
+  const flags = [`--snapshots-repository=${await temporaryDirectory()}`];
+  const withSnapshot = async (): Promise<TestNode> => {
+    const started = await startTestNode({ flags });
+    await vi.waitFor(() => started.node.api.call('CreateSnapshot', { partition: 1 }, {}), { timeout: 20_000 });
+    return started;
+  };
+  const lost = await withSnapshot();
+  const clusters = await clusterIdOf(lost);
+  await lost.stop();
+  const empty = await withSnapshot();
+  await empty.stop();
+
+  const again = await startTestNode({ flags, directory: empty.directory });
+  await expect.poll(() => findingsOf(again)).toMatchObject([{ code: 'REPOSITORY_SHARED', details: { clusters } }]);
+  await again.node.api.call('CreateStream', { name: 'meant' }, {});
+  expect(await findingsOf(again)).toEqual([]);
+});

@@ -7,6 +7,7 @@ import { formatBytes, formatDuration, formatFields, formatTime, plural } from '.
 import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { partitionTable } from '../output/partition-view.js';
+import { unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
 import { streamTable } from './stream.js';
 
 const examples = `
@@ -62,7 +63,8 @@ function statusText(
   streams: readonly StreamInfo[] | string,
 ): string {
   const parts = cluster.nodes.map((node) => nodeText(node, palette));
-  parts.push(`${palette.bold('partitions')}\n${partitionTable(partitions, columns)}${findingsText(findings, palette)}`);
+  const table = `${partitionTable(partitions, columns)}${recoveryPointText(partitions)}`;
+  parts.push(`${palette.bold('partitions')}\n${table}${findingsText(findings, palette)}`);
   if (typeof streams === 'string') parts.push(`${palette.bold('streams')}\nnot known: ${streams}\n`);
   else if (streams.length === 0) parts.push(`${palette.bold('streams')}\nnone yet\n`);
   else {
@@ -72,6 +74,16 @@ function statusText(
     parts.push(`${palette.bold('streams')}\n${streamTable(shown, columns)}${more}`);
   }
   return parts.join('\n');
+}
+
+/** Empty without a repository. */
+function recoveryPointText(partitions: Diagnosis['partitions']): string {
+  const ages = partitions.map((partition) => ({ id: partition.id, ageMs: unarchivedAgeOf(partition) }));
+  const [oldest] = ages.toSorted((left, right) => (right.ageMs ?? -1) - (left.ageMs ?? -1));
+  if (oldest?.ageMs === undefined) return '';
+  const unknown = ages.filter(({ ageMs }) => ageMs === undefined).length;
+  const known = oldest.ageMs === 0 ? 'none' : `${formatDuration(oldest.ageMs)} old, in partition ${oldest.id}`;
+  return `oldest unarchived record: ${known}${unknown > 0 ? `; not known of ${plural(unknown, 'partition')}` : ''}\n`;
 }
 
 function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string {

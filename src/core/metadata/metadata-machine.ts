@@ -49,6 +49,10 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
     this.#appliedLsn = reader.appliedLsn;
   }
 
+  timeOf(entry: Uint8Array): number {
+    return decodeCommand(entry).timeMs;
+  }
+
   apply(lsn: Lsn, entry: Uint8Array, transaction: StateTransaction): MetadataResult {
     assert(lsn > this.#appliedLsn, () => `entry ${lsn} is applied after ${this.#appliedLsn}`);
     const { command, timeMs: stampedMs } = decodeCommand(entry);

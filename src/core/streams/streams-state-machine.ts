@@ -84,6 +84,10 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return result;
   }
 
+  timeOf(command: Uint8Array): number {
+    return decodeCommand(command).timeMs;
+  }
+
   /**
    * Starts new epochs for the streams that a restore returns to their state in a snapshot. This is not a command. It
    * runs before the first entry of the new log and takes the place of one entry, with the same effects on every

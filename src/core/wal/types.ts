@@ -81,6 +81,8 @@ export interface WriteAheadLog {
   removePartition(id: PartitionId): Promise<void>;
   readonly partitionIds: readonly PartitionId[];
   readonly stats: WalStats;
+  /** The partitions that still need a segment before the newest one. */
+  readonly oldSegmentHolders: readonly PartitionId[];
   /**
    * 'low' while the disk is too full for another segment. Appends should then be rejected with DISK_FULL. Writes that
    * were already accepted still fit, and there is room for many votes and configuration changes. Returns to 'ok' by

@@ -196,6 +196,12 @@ export class Wal implements WriteAheadLog {
     };
   }
 
+  get oldSegmentHolders(): PartitionId[] {
+    const newest = this.segments.at(-1)?.sequence ?? 0;
+    const holders = this.oldestHolders().filter(({ segment }) => segment.sequence < newest);
+    return holders.map(({ partitionId }) => partitionId);
+  }
+
   get space(): 'ok' | 'low' {
     return this.supply.space;
   }
@@ -368,7 +374,7 @@ export class Wal implements WriteAheadLog {
       const segment = index.oldestSegment;
       if (segment !== undefined) holders.push({ partitionId, segment });
     }
-    return holders.sort((a, b) => a.segment.sequence - b.segment.sequence).slice(0, 2);
+    return holders.sort((a, b) => a.segment.sequence - b.segment.sequence);
   }
 
   private usedFraction(): number {

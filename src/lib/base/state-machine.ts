@@ -61,6 +61,8 @@ export interface StateMachine<Result> {
    * @param command the entry's data, without copy; may be kept by `putRecords`
    */
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): Result;
+  /** The wall time with which the leader stamped a command. Without it, a command is as old as its apply. */
+  timeOf?(command: Uint8Array): number | undefined;
   /**
    * Called when the effects of everything applied so far are in the store: readers see them from here on, and not
    * before. Answers the topics that changed since the last call (for streams: their ids), for those who wait for news.

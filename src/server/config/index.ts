@@ -1,5 +1,12 @@
 /** Configuration of a node. */
-export { advertisedLinkAddress, isListed, linkListenAddress, replicationFactorOf, trimModeOf } from './validation.js';
+export {
+  advertisedLinkAddress,
+  hoursKeptOf,
+  isListed,
+  linkListenAddress,
+  replicationFactorOf,
+  trimModeOf,
+} from './validation.js';
 export { exposureViolations, listenerAddress } from './listener-validation.js';
 export type { ListenerName } from './listener-settings.js';
 export { loadConfiguration } from './load.js';

@@ -391,14 +391,15 @@ export const settings = {
       default: 0,
       min: 0,
       max: 1_000_000_000,
-      description: 'Number of log entries to keep below the archived LSN, in mode archived.',
+      description:
+        'Number of log entries to keep below the archived LSN, in mode archived, unless a disk is running out.',
     }),
     delayMs: durationMs({
       default: 10 * minuteMs,
       min: 0,
       max: 30 * dayMs,
       description:
-        'Delay between archiving a snapshot and trimming the log up to it. A replica that was down for less than this catches up from the log and needs no snapshot.',
+        'Delay between archiving a snapshot and trimming the log up to it. A replica that was down for less than this catches up from the log and needs no snapshot. The delay is skipped while a disk is running out.',
     }),
     bootstrapHoldMs: durationMs({
       default: 30 * minuteMs,
@@ -427,13 +428,20 @@ export const settings = {
       description: "A partition's next snapshot is due after this many bytes of log entries.",
     }),
     maxAgeMs: durationMs({
-      default: 60 * minuteMs,
+      default: 5 * minuteMs,
       min: secondMs,
       max: 30 * dayMs,
       description:
-        "A partition's next snapshot is due when its last one reaches this age, if anything was appended since or its leader's node has restarted.",
+        'The recovery point: a partition takes a snapshot in time to archive each record within about this long after its append. An idle partition takes none.',
     }),
-    keep: integer({ default: 3, min: 1, max: 1000, description: 'Number of snapshots to keep per partition.' }),
+    keep: integer({ default: 3, min: 1, max: 1000, description: 'Number of newest snapshots to keep per partition.' }),
+    keepHourly: optionalInteger({
+      default: undefined,
+      min: 0,
+      max: 1000,
+      defaultText: 'as snapshots.keep; 0 if snapshots.maxAgeMs is changed',
+      description: 'Also keeps the first snapshot of each hour, for this many hours in which the partition took one.',
+    }),
     concurrent: integer({
       default: 1,
       min: 1,

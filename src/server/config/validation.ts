@@ -6,7 +6,7 @@ import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
 import type { Violation } from './listener-validation.js';
-import type { Configuration } from './settings.js';
+import { settings, type Configuration } from './settings.js';
 import { isLoopback } from '../../lib/base/loopback.js';
 
 /** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
@@ -149,6 +149,14 @@ function diskViolations({ disk, stateStore }: Configuration): Violation[] {
         `(${formatBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
     },
   ];
+}
+
+/**
+ * The value of `snapshots.keepHourly`. By default `snapshots.keep` spans as many hours as it did when snapshots were
+ * hourly. Whoever sets their frequency has chosen the span too.
+ */
+export function hoursKeptOf({ snapshots }: Pick<Configuration, 'snapshots'>): number {
+  return snapshots.keepHourly ?? (snapshots.maxAgeMs === settings.snapshots.maxAgeMs.default ? snapshots.keep : 0);
 }
 
 /** What `trim.mode` auto stands for. */

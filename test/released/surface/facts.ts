@@ -22,10 +22,16 @@ export async function declaredFacts(build: Build): Promise<string[]> {
   ];
 }
 
+/** Defaults that were changed on purpose. docs/reference/compatibility.md lists them. */
+const changedDefaults: ReadonlyMap<string, string> = new Map([
+  ['setting snapshots.maxAgeMs is by default 1h', 'setting snapshots.maxAgeMs is by default 5m'],
+]);
+
 /** The facts of `released` that `present` breaks. */
 export function missingFacts(released: readonly string[], present: readonly string[]): string[] {
   const shown = new Set(present);
-  return released.filter((fact) => !shown.has(fact) && !needsLess(fact, present) && !isOfUnseenSeries(fact, shown));
+  const isShown = (fact: string): boolean => shown.has(fact) || shown.has(changedDefaults.get(fact) ?? fact);
+  return released.filter((fact) => !isShown(fact) && !needsLess(fact, present) && !isOfUnseenSeries(fact, shown));
 }
 
 /** `PLACE needs [a b]` lists what a caller must give. Asking for less of it breaks nobody; asking for more does. */

@@ -149,6 +149,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'snapshots.logBytes': ['64MiB', 64 * mib],
   'snapshots.maxAgeMs': ['10m', 600_000],
   'snapshots.keep': ['5', 5],
+  'snapshots.keepHourly': ['24', 24],
   'snapshots.concurrent': ['2', 2],
   'snapshots.bytesPerSecond': ['50MiB', 50 * mib],
   'snapshots.collectGraceMs': ['1h', 3_600_000],

@@ -37,6 +37,16 @@ groups:
         annotations:
           summary: 'Partition {{ $labels.partition }} has new records, and has had no snapshot for three hours.'
           runbook: docs/operate/alerts.md#logboomsnapshottooold
+      - alert: LogboomRecoveryPointMissed
+        expr: |
+          max by (cluster, namespace, job, partition) (
+            logboom_partition_unarchived_age_seconds > ignoring (partition) group_left logboom_snapshot_max_age_seconds + 600
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Partition {{ $labels.partition }} has a record from {{ $value | humanizeDuration }} ago that is in no snapshot.'
+          runbook: docs/operate/alerts.md#logboomrecoverypointmissed
       - alert: LogboomDiskFilling
         # The WAL grows and shrinks with every snapshot, so the trend is taken over several.
         expr: predict_linear(logboom_disk_free_bytes[6h], 24 * 3600) < 0

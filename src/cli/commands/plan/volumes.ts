@@ -1,5 +1,5 @@
 /** How large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
-import type { Configuration } from '../../../server/config/index.js';
+import { hoursKeptOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
 export interface Workload {
@@ -50,6 +50,8 @@ const walTargetBytes = gib;
 /** A store with little traffic is flushed once in this many intervals. */
 const quietFlushIntervals = 36;
 const scheduleJitter = 1.2;
+/** Snapshots that are due by age follow each other at about this share of `snapshots.maxAgeMs`. */
+const ageShare = 0.8;
 /** Of one snapshot, with the wait for its turn. */
 const snapshotMs = minuteMs;
 /** A snapshot uploads chunks below 4 MiB again: the newest, which has half of that on average, and those thinned by retention. */
@@ -70,18 +72,20 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const spareIndexed =
     (shardsPerNode * spareSegments * segmentWeightOf(configuration.query.blockBytes)) / workload.compression;
 
-  const snapshotEveryMs =
-    scheduleJitter * Math.min((snapshots.logBytes * partitions) / clusterRate, snapshots.maxAgeMs);
+  const logFillsMs = (snapshots.logBytes * partitions) / clusterRate;
+  const snapshotEveryMs = Math.min(scheduleJitter * logFillsMs, snapshots.maxAgeMs);
   const isArchived = trim.mode !== 'persisted';
   // Partitions share segments, so an idle one, such as the metadata, holds the entries of the busy ones.
   const entryBytes = isArchived
     ? Math.max(walTargetBytes, nodeRate * snapshotEveryMs) + nodeRate * (snapshotMs + trim.delayMs)
     : Math.min(walTargetBytes, nodeRate * quietFlushIntervals * stateStore.flushAgeMs) + stateStore.dirtyBudgetBytes;
   const rewriteRate =
-    (partitions * Math.min(rewrittenBytes, partitionRate * keptMs) * scheduleJitter) / snapshotEveryMs;
+    (partitions * Math.min(rewrittenBytes, partitionRate * keptMs)) /
+    Math.min(logFillsMs, ageShare * snapshots.maxAgeMs);
   // Manifests wait for the grace period, and then their chunks do. Each wait begins and ends at a collection.
   const collectEveryMs = Math.min(10 * minuteMs, snapshots.collectGraceMs / 4);
-  const obsoleteMs = snapshots.keep * snapshotEveryMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
+  const historyMs = Math.max(snapshots.keep * snapshotEveryMs, hoursKeptOf(configuration) * 60 * minuteMs);
+  const obsoleteMs = historyMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
 
   return {
     data: volumeOf({

@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asLsn, type Lsn, type Term } from '../../../lib/base/ids.js';
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
@@ -61,7 +61,7 @@ export interface ProcessorEvents<Result> {
   onConfChange(entry: Entry): ConfState;
   /** Effects up to `appliedLsn` are readable. */
   onApplied(appliedLsn: Lsn, topics: Iterable<number>): void;
-  onResult(lsn: Lsn, term: Term, result: Result): void;
+  onResult(entry: Entry, result: Result): void;
   /**
    * A partition command was applied. For a checkpoint, the store is exactly at `entry.lsn` during the call, on every
    * replica.
@@ -325,7 +325,7 @@ export class Processor<Result> {
     this.#watermarks.appliedAdvanced(batch.appliedLsn);
     this.#events.onApplied(batch.appliedLsn, this.#machine.publish());
     for (const { entry, result, command } of applied) {
-      if (result !== undefined) this.#events.onResult(entry.lsn, entry.term, result);
+      if (result !== undefined) this.#events.onResult(entry, result);
       if (command !== undefined) this.#events.onPartitionCommand(entry, command);
     }
     this.#metrics.groupApplied(applied.length, this.#environment.clock.monotonicMs() - startedMs);

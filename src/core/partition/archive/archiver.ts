@@ -90,7 +90,7 @@ export class Archiver {
   }
 
   onLeadership(): void {
-    this.#parts.schedule.clearRequest();
+    this.#parts.schedule.onLeadership();
     if (!this.#parts.replica.isLeader) this.#job?.abort.abort(notLeading());
   }
 
@@ -131,10 +131,10 @@ export class Archiver {
 
   async #run(signal: AbortSignal): Promise<ArchiveState> {
     const { environment, replica, metrics, throttle, schedule } = this.#parts;
-    const ended = throttle.begin(() => schedule.unarchivedBytes);
+    const ended = throttle.begin(() => schedule.owedBytes);
     const startedMs = environment.clock.monotonicMs();
     this.#underWay = { lsn: undefined, progress: undefined };
-    schedule.clearRequest();
+    schedule.onBegun();
     try {
       const archived = await this.#archiveState(signal);
       this.#failure = undefined;

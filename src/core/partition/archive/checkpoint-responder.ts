@@ -6,13 +6,18 @@ import { decodeCheckpointMessage, type CheckpointRequest } from '../checkpoint/c
 import { diverged, noMajority } from '../common/state-errors.js';
 import type { ArchivingContext } from './archiving-context.js';
 import { RepositoryProbe } from './repository-probe.js';
+import type { SpacePressure } from './space-pressure.js';
 import { isTrimmedToMargin } from './trim.js';
 
+export interface CheckpointResponderParts extends ArchivingContext {
+  readonly pressure: Pick<SpacePressure, 'onAsked'>;
+}
+
 export class CheckpointResponder {
-  readonly #parts: ArchivingContext;
+  readonly #parts: CheckpointResponderParts;
   readonly #probe: RepositoryProbe;
 
-  constructor(parts: ArchivingContext) {
+  constructor(parts: CheckpointResponderParts) {
     this.#parts = parts;
     const { partitionId, repository, environment, signal, replica } = parts;
     this.#probe = new RepositoryProbe(partitionId, repository, environment.clock, signal, (error) =>
@@ -29,6 +34,8 @@ export class CheckpointResponder {
       // Accept reports from members only, so that the group's size bounds the stored reports.
       if (replica.isLeader && membersOf(replica.confState).includes(from))
         this.#parts.agreement.reports.add(from, message, environment.clock.monotonicMs());
+    } else if (message?.type === 'short-of-space') {
+      if (membersOf(replica.confState).includes(from)) this.#parts.pressure.onAsked();
     } else if (message !== undefined) {
       this.#answer(from, message);
     }

@@ -68,10 +68,10 @@ export class GarbageCollection {
   async #collect(repository: RepositoryAccess, onlyLooks: boolean): Promise<void> {
     const { partitionId, environment, options, signal } = this.#parts;
     if (!onlyLooks) await this.#verifyArchived(repository);
-    const { manifestsKept: keep, graceMs } = options;
+    const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
     const archive = repository.archive(partitionId);
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
-    const report = await archive.collect(this.#memory, { keep, graceMs, isPinned, onlyLooks, signal });
+    const report = await archive.collect(this.#memory, { keep, keepHourly, graceMs, isPinned, onlyLooks, signal });
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 

@@ -1,34 +1,58 @@
-/** Decides when a leader takes its next snapshot: by bytes applied since the last one, by its age, or on request. */
+/**
+ * Decides when a leader takes its next snapshot: by the bytes applied since the last one, by the age of the oldest
+ * unarchived command, or on request.
+ */
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { SpacePressure } from './space-pressure.js';
+import type { UnarchivedAge } from './unarchived-age.js';
+
+export interface SnapshotScheduleParts extends ArchivingContext {
+  readonly age: Pick<UnarchivedAge, 'ageMs' | 'isLowerBound'>;
+  readonly pressure: Pick<SpacePressure, 'isOn'>;
+}
+
+/**
+ * A snapshot is due at 75% to 90% of `ageMs`, depending on the jitter. The rest is for a quiesced replica, which looks
+ * at its schedule only twice a minute.
+ */
+const dueShareOf = (jitter: number): number => 0.75 + (jitter - 0.8) * 0.375;
+/** The share of the usual wait that remains when it is not known how long the partition has waited already. */
+const unknownAgeShare = 0.1;
 
 export class SnapshotSchedule {
-  readonly #parts: ArchivingContext;
+  readonly #parts: SnapshotScheduleParts;
   /** Applied bytes at the newest checkpoints, by LSN. */
   readonly #bytesAt = new Map<Lsn, number>();
+  readonly #isRestarted: boolean;
   #archivedBytes = 0;
-  /**
-   * Whether `unarchivedBytes` counts every entry after the newest snapshot. It does only if this process applied that
-   * snapshot's checkpoint, because the count starts at zero with each process.
-   */
-  #isCountComplete = false;
   #lastArchivedMs: number;
+  #begunMs: number | undefined;
+  /** How long this replica's last snapshot took, including the wait for other partitions. */
+  #tookMs = 0;
   #isWanted = false;
 
-  constructor(parts: ArchivingContext) {
+  constructor(parts: SnapshotScheduleParts) {
     this.#parts = parts;
     const { environment, committed, replica } = parts;
+    this.#isRestarted = replica.persistedLsn > 0;
     this.#lastArchivedMs = environment.clock.monotonicMs();
     committed.watch((archivedLsn) => {
       this.#lastArchivedMs = environment.clock.monotonicMs();
       this.#archivedBytes = this.#bytesAt.get(archivedLsn) ?? replica.appliedBytes;
-      this.#isCountComplete = this.#bytesAt.has(archivedLsn);
+      if (this.#begunMs !== undefined && replica.isLeader) this.#tookMs = this.#lastArchivedMs - this.#begunMs;
+      this.#begunMs = undefined;
     });
   }
 
   /** Bytes that were applied since the newest snapshot, as far as this process knows. */
   get unarchivedBytes(): number {
     return this.#parts.replica.appliedBytes - this.#archivedBytes;
+  }
+
+  /** What a pending snapshot weighs in the throttle. While a disk runs out, snapshots do not yield to appends. */
+  get owedBytes(): number {
+    return this.#parts.pressure.isOn ? Number.POSITIVE_INFINITY : this.unarchivedBytes;
   }
 
   /**
@@ -49,23 +73,38 @@ export class SnapshotSchedule {
     if (this.#bytesAt.size > 16) this.#bytesAt.delete([...this.#bytesAt.keys()][0] as Lsn);
   }
 
-  /** A snapshot has begun, or leadership has changed. */
-  clearRequest(): void {
+  /** A snapshot has begun, and waits for its turn. */
+  onBegun(): void {
     this.#isWanted = false;
+    this.#begunMs = this.#parts.environment.clock.monotonicMs();
+  }
+
+  onLeadership(): void {
+    this.#isWanted = false;
+    this.#begunMs = undefined;
   }
 
   get isDue(): boolean {
-    const { replica, options, environment, committed, trims, jitter } = this.#parts;
-    const nowMs = environment.clock.monotonicMs();
+    const { replica, options, committed, trims, jitter } = this.#parts;
     // Replace a lost snapshot even if the partition is idle: a replica that needs it could not be recovered.
     if (committed.isLost) return true;
     // A restored group's log begins after its initial state, and the repository has no snapshot of this group yet.
     if (trims && committed.state.archivedLsn === 0 && replica.trimPoint > 0) return true;
-    if (this.#isWanted) return true;
-    const bytes = this.unarchivedBytes;
-    if (bytes >= options.logBytes * jitter) return true;
-    const isAged = nowMs - this.#lastArchivedMs >= options.ageMs * jitter;
-    // One snapshot too many costs little. One too few leaves an idle partition's last records out of every backup.
-    return isAged && (bytes > 0 || !this.#isCountComplete) && replica.raftStatus.applied > 0;
+    return this.#isWanted || this.unarchivedBytes >= options.logBytes * jitter || this.#isAged;
+  }
+
+  get #isAged(): boolean {
+    const { replica, options, environment, committed, jitter, age } = this.#parts;
+    const limitMs = options.ageMs * dueShareOf(jitter);
+    // Begin early by the time that a snapshot takes, but do not take slow ones without a pause.
+    const dueMs = limitMs - Math.min(this.#tookMs, limitMs / 2);
+    const { ageMs, isLowerBound } = age;
+    if (ageMs !== undefined && ageMs >= dueMs * (isLowerBound ? unknownAgeShare : 1)) return true;
+    const sinceMs = environment.clock.monotonicMs() - this.#lastArchivedMs;
+    // A restore needs a snapshot of every partition, even of an empty one.
+    if (committed.state.archivedLsn === 0)
+      return replica.raftStatus.applied > 0 && sinceMs >= dueMs * (this.#isRestarted ? unknownAgeShare : 1);
+    // Bytes without a command are changes of the group's members.
+    return ageMs === undefined && this.unarchivedBytes > 0 && sinceMs >= dueMs;
   }
 }

@@ -11,11 +11,13 @@ import type { Archiver } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
+import type { SpacePressure } from './space-pressure.js';
 import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
 
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
   readonly bootstrapHolds: BootstrapHolds;
+  readonly pressure: Pick<SpacePressure, 'isOn'>;
   /** The repository id that the metadata records for another replica's node; empty if there is none. */
   readonly recordedRepository: (replica: ReplicaId) => string;
 }
@@ -112,7 +114,15 @@ export class TrimProposer {
       delayMs: options.trimDelayMs,
       unverified,
       bootstrapping: this.#parts.bootstrapHolds.at(nowMs),
+      neededUpTo: this.#parts.pressure.isOn ? this.#replicatedLsn : undefined,
     });
+  }
+
+  /** The LSN up to which all replicas that follow the log have it. The leader only probes one that is unreachable. */
+  get #replicatedLsn(): Lsn {
+    const { commit, progress } = this.#parts.replica.raftStatus;
+    const following = progress.filter(({ state, recentActive }) => state === 'replicate' && recentActive);
+    return asLsn(Math.min(commit, ...following.map(({ match }) => match)));
   }
 
   async #trim(repository: RepositoryAccess): Promise<void> {

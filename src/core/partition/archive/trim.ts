@@ -76,6 +76,11 @@ export interface TrimProposalFacts {
   /** Voters whose nodes have not recently verified their access to the repository. */
   readonly unverified: readonly ReplicaId[];
   readonly bootstrapping: readonly BootstrapHold[];
+  /**
+   * Set while a disk is running out: the LSN up to which every responding replica has the log. Up to it, the margin and
+   * the delay give way, because they only save an absent replica the installation of a snapshot.
+   */
+  readonly neededUpTo?: Lsn | undefined;
 }
 
 export interface TrimProposal {
@@ -95,14 +100,16 @@ export function proposeTrim(facts: TrimProposalFacts): TrimProposal {
   const { archive, marginEntries, delayMs } = facts;
   const held = (...holds: TrimHold[]): TrimProposal => ({ trimPoint: archive.trimPoint, holds });
   const withMargin = (lsn: number): number => Math.max(archive.trimPoint, lsn - marginEntries);
-  if (isTrimmedToMargin(archive, marginEntries)) {
+  const needed = Math.min(facts.neededUpTo ?? 0, archive.archivedLsn);
+  if (needed <= archive.trimPoint && isTrimmedToMargin(archive, marginEntries)) {
     const keepsMargin = archive.archivedLsn > archive.trimPoint && marginEntries > 0;
     return keepsMargin ? held(trimHolds.margin(marginEntries, archive.archivedLsn)) : held();
   }
   const byReplicas = heldByReplicas(facts);
   if (byReplicas.length > 0) return held(...byReplicas);
   const ripe = facts.archived.filter(({ forMs }) => forMs >= delayMs).at(-1);
-  const trimPoint = asLsn(ripe === undefined ? archive.trimPoint : withMargin(Math.min(ripe.lsn, archive.archivedLsn)));
+  const usual = ripe === undefined ? archive.trimPoint : withMargin(Math.min(ripe.lsn, archive.archivedLsn));
+  const trimPoint = asLsn(Math.max(usual, needed));
   if (trimPoint > archive.trimPoint) return { trimPoint, holds: [] };
   return held(trimHolds.delay(delayMs, archive.archivedLsn));
 }

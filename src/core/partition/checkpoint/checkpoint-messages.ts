@@ -5,6 +5,7 @@
  * request  u8 version = 1 | u8 1 | u64 lsn | u8 agreed | agreed: u32 low, u32 high
  * compare  u8 version = 1 | u8 4 | as a request
  * disputed u8 version = 1 | u8 3 | u64 lsn
+ * short    u8 version = 1 | u8 5 | u64 lsn
  * report   u8 version = 1 | u8 2 | u64 lsn | u8 known | known: u32 low, u32 high | u64 applied | u64 persisted | text repository id
  * ```
  */
@@ -14,7 +15,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
 const version = 1;
-const kinds = { request: 1, report: 2, disputed: 3, compare: 4 } as const;
+const kinds = { request: 1, report: 2, disputed: 3, compare: 4, 'short-of-space': 5 } as const;
 
 /** Sent by the leader: asks for a replica's state hash at a checkpoint. */
 export interface CheckpointRequest {
@@ -42,11 +43,18 @@ export interface CheckpointDispute {
   readonly lsn: Lsn;
 }
 
-export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute;
+/** Sent to the leader: the replica's node is running out of disk space that the log holds. */
+interface ShortOfSpace {
+  readonly type: 'short-of-space';
+  /** The sender's applied LSN. */
+  readonly lsn: Lsn;
+}
+
+export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace;
 
 export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array {
-  if (message.type === 'disputed')
-    return new LayoutWriter(version, 10).uint8(kinds.disputed).uint64(message.lsn).finish();
+  if (message.type === 'disputed' || message.type === 'short-of-space')
+    return new LayoutWriter(version, 10).uint8(kinds[message.type]).uint64(message.lsn).finish();
   const hash = message.type === 'report' ? message.hashBefore : message.agreed;
   const id = encodeUtf8(message.type === 'report' ? message.repositoryId : '');
   const tail = message.type === 'report' ? 16 + textBytes(id) : 0;
@@ -68,9 +76,9 @@ export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | 
     const reader = new LayoutReader('checkpoint message', bytes, version);
     const kind = reader.uint8();
     const lsn = asLsn(reader.uint64());
-    if (kind === kinds.disputed) {
+    if (kind === kinds.disputed || kind === kinds['short-of-space']) {
       reader.end();
-      return { type: 'disputed', lsn };
+      return { type: kind === kinds.disputed ? 'disputed' : 'short-of-space', lsn };
     }
     const hash = reader.uint8() === 1 ? { low: reader.uint32(), high: reader.uint32() } : undefined;
     if (kind === kinds.request || kind === kinds.compare) {

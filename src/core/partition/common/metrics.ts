@@ -63,6 +63,19 @@ export function partitionMetrics(
     'logboom_partition_unarchived_bytes',
     'Bytes that this process has applied since the newest snapshot of the partition. Only with a snapshot repository.',
   );
+  const unarchivedAge = metrics.gauge(
+    'logboom_partition_unarchived_age_seconds',
+    'On the leader, the age of the oldest record or change that is in no snapshot; 0 if there is none, and on followers. Only with a snapshot repository.',
+  );
+  const unarchivedAgeMax = metrics.gauge(
+    'logboom_snapshot_max_age_seconds',
+    'The setting snapshots.maxAgeMs. Only with automatic snapshots.',
+  );
+  const reportAge = ({ role, unarchived: age }: ReplicaStatus): void => {
+    // A follower that lags or is cut off does not know of the newest snapshot.
+    if (age) unarchivedAge.set(role === 'leader' ? (age.ageMs ?? 0) / 1000 : 0, labels);
+    if (age?.ageMsMax !== undefined) unarchivedAgeMax.set(age.ageMsMax / 1000);
+  };
   const report = (status: ReplicaStatus): void => {
     lsn.set(status.durableLsn, lsnLabels.durable);
     lsn.set(status.commitLsn, lsnLabels.commit);
@@ -71,6 +84,7 @@ export function partitionMetrics(
     lsn.set(status.trimPoint, lsnLabels.trimPoint);
     if (status.archivedLsn !== undefined) lsn.set(status.archivedLsn, lsnLabels.archived);
     if (unarchivedBytes) unarchived.set(unarchivedBytes(), labels);
+    reportAge(status);
     leader.set(status.role === 'leader' ? 1 : 0, labels);
     trimHeld.set(isHeldUp(status.trimHolds) ? 1 : 0, labels);
   };

@@ -6,7 +6,7 @@ export interface ArchivingOptions {
   readonly automatic: boolean;
   /** A snapshot is due when this many bytes of entries were applied since the last one ... */
   readonly logBytes: number;
-  /** ... or when the last one is this old and anything may have been applied since. A restart resets that age. */
+  /** ... or in time to archive the oldest unarchived command before it has this age. */
   readonly ageMs: number;
   /** Exponential backoff after a failure. */
   readonly retryMsMin: number;
@@ -24,6 +24,8 @@ export interface ArchivingOptions {
   /** ... to this fraction of the time. See snapshot-throttle.ts. */
   readonly busyShare: number;
   readonly manifestsKept: number;
+  /** In addition, the first snapshot of each hour is kept, for this many hours that have one. */
+  readonly hoursKept: number;
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
@@ -40,7 +42,7 @@ export interface ArchivingOptions {
 export const defaultArchivingOptions: ArchivingOptions = {
   automatic: true,
   logBytes: 256 << 20,
-  ageMs: 60 * minuteMs,
+  ageMs: 5 * minuteMs,
   retryMsMin: secondMs,
   retryMsMax: minuteMs,
   agreementMs: 30 * secondMs,
@@ -50,6 +52,7 @@ export const defaultArchivingOptions: ArchivingOptions = {
   busyBytesPerSecond: 64 << 10,
   busyShare: 1 / 8,
   manifestsKept: 3,
+  hoursKept: 0,
   collectEveryMs: 10 * minuteMs,
   graceMs: 360 * minuteMs,
   trimMarginEntries: 0,

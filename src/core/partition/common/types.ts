@@ -37,6 +37,14 @@ export interface BootstrapStatus {
   readonly problemCode: BootstrapProblemCode | undefined;
 }
 
+/** What a restore from the repository would lose. */
+export interface Unarchived {
+  /** Age of the oldest applied command that is in no snapshot; undefined if there is none. */
+  readonly ageMs: number | undefined;
+  /** The age that automatic snapshots keep it below; undefined if they are off. */
+  readonly ageMsMax: number | undefined;
+}
+
 export interface ReplicaStatus {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
@@ -68,6 +76,8 @@ export interface ReplicaStatus {
   readonly snapshotFailure: string;
   /** A snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */
   readonly bootstrap: BootstrapStatus | undefined;
+  /** Undefined without a repository. */
+  readonly unarchived: Unarchived | undefined;
   readonly stateHash: StateHash;
   readonly dirtyBytes: number;
   /** Why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */

@@ -8,6 +8,8 @@ import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 export class WalHealth {
   /** Set by the node while it rejects appends for lack of space. Its leaders then transfer their leadership. */
   isShortOfSpace = false;
+  /** Set by the node: the free bytes of the disk, and the amount below which it rejects appends. */
+  disk: { readonly freeBytes: number; readonly lowWaterMarkBytes: number } | undefined;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #refusal: LogboomError | undefined;
@@ -26,6 +28,17 @@ export class WalHealth {
   /** Whether nothing is wrong with the disk. */
   get isSound(): boolean {
     return this.fault === undefined && !this.isShortOfSpace;
+  }
+
+  /**
+   * Whether appends are rejected for lack of space, or soon may be: the room that is left for them is smaller than the
+   * WAL, or than the low-water mark.
+   */
+  isRunningOut(walBytes: number): boolean {
+    if (this.isShortOfSpace || this.#wal.space === 'low') return true;
+    if (this.disk === undefined) return false;
+    const { freeBytes, lowWaterMarkBytes } = this.disk;
+    return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
   }
 
   tick(): void {

@@ -1,4 +1,7 @@
-/** Frees disk space when the WAL exceeds its target size, starting with the partition that pins the oldest segment. */
+/**
+ * Frees disk space when the WAL exceeds its target size, starting with the partition that pins the oldest segment. When
+ * the disk is running out, it frees all that it can.
+ */
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
@@ -31,6 +34,7 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
   replica?.trimPersisted();
+  if (walHealth.isRunningOut(bytes)) return reclaimAll(parts);
   if (!isLong || replica === undefined) return;
   const { status } = replica;
   const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
@@ -41,5 +45,17 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   else if (status.trimMode === 'archived' && (replica.isQuiet || isLittleUsed)) {
     replica.snapshotSoon();
     scheduler.sampleSoon(oldestSegmentHeldBy);
+  }
+}
+
+/** A segment is freed only when no partition needs it, so all that need an old one act at the same time. */
+function reclaimAll<Result, Machine extends StateMachine<Result>>(parts: WalReclaimerParts<Result, Machine>): void {
+  for (const partitionId of parts.wal.oldSegmentHolders) {
+    const replica = parts.replicas.get(partitionId);
+    if (replica === undefined) continue;
+    replica.trimPersisted();
+    const { status } = replica;
+    if (isHeldByPersistence(status)) parts.flushScheduler.flushSoon(partitionId);
+    else if (status.trimMode === 'archived') replica.askForSpace();
   }
 }

@@ -15,7 +15,9 @@ import { CheckpointResponder } from '../archive/checkpoint-responder.js';
 import { CommittedArchive } from '../archive/committed-archive.js';
 import { GarbageCollection } from '../archive/garbage-collection.js';
 import { SnapshotSchedule } from '../archive/snapshot-schedule.js';
+import { SpacePressure } from '../archive/space-pressure.js';
 import { TrimProposer } from '../archive/trim-proposer.js';
+import { UnarchivedAge } from '../archive/unarchived-age.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { archivingMetrics } from '../common/archiving-metrics.js';
 import { Bootstrap } from '../install/bootstrap.js';
@@ -48,6 +50,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #stopping = new AbortController();
   readonly #committed: CommittedArchive;
   readonly #bootstrapHolds: BootstrapHolds;
+  readonly #age: UnarchivedAge;
+  readonly #pressure: SpacePressure;
   readonly #schedule: SnapshotSchedule;
   readonly #collection: GarbageCollection;
   readonly #archiver: Archiver;
@@ -94,8 +98,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       signal,
     };
     this.#bootstrapHolds = new BootstrapHolds(options.archiving.bootstrapHoldMs);
-    this.#schedule = new SnapshotSchedule(context);
-    this.#responder = new CheckpointResponder(context);
+    this.#age = new UnarchivedAge({ ...context, log, timeOf: (command) => machine.timeOf?.(command) });
+    if (repository !== undefined) this.#age.beginAt(reader.appliedLsn);
+    this.#pressure = new SpacePressure(context, () => this.#onPressed());
+    this.#schedule = new SnapshotSchedule({ ...context, age: this.#age, pressure: this.#pressure });
+    this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
     this.#archiver = new Archiver({
       ...context,
@@ -110,6 +117,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#trimProposer = new TrimProposer({
       ...context,
       archiver: this.#archiver,
+      pressure: this.#pressure,
       bootstrapHolds: this.#bootstrapHolds,
       recordedRepository: parts.recordedRepository,
     });
@@ -200,7 +208,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   get status(): Pick<
     ReplicaStatus,
-    'archivedLsn' | 'groupTrimPoint' | 'archivedManifest' | 'snapshot' | 'snapshotFailure' | 'bootstrap'
+    'archivedLsn' | 'groupTrimPoint' | 'archivedManifest' | 'snapshot' | 'snapshotFailure' | 'bootstrap' | 'unarchived'
   > {
     const { archivedLsn, trimPoint, manifest } = this.archive;
     return {
@@ -210,7 +218,13 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       snapshot: this.#archiver.underWay,
       snapshotFailure: this.#archiver.lastFailure,
       bootstrap: this.#bootstrap.status,
+      unarchived: this.#unarchived,
     };
+  }
+
+  get #unarchived(): ReplicaStatus['unarchived'] {
+    const { automatic, ageMs } = this.#parts.options.archiving;
+    return this.#parts.repository && { ageMs: this.#age.ageMs, ageMsMax: automatic ? ageMs : undefined };
   }
 
   /** Whether a snapshot is being fetched or installed. */
@@ -229,6 +243,17 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   takeSoon(): void {
     this.#schedule.request();
+  }
+
+  askForSpace(): void {
+    this.#pressure.ask();
+  }
+
+  #onPressed(): void {
+    // The snapshot in progress may free enough.
+    if (!this.#archiver.isBusy) this.#schedule.request();
+    // A quiesced replica is rarely ticked.
+    this.#tickArchiving();
   }
 
   take(): Promise<ArchiveState> {
@@ -289,6 +314,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#archives.rejectAll(error);
   }
 
+  onMachineCommand(entry: Entry): void {
+    this.#age.onCommand(entry);
+  }
+
   /** A partition command was applied. A checkpoint is always the last entry of its apply group. */
   onCommand({ lsn, term }: Entry, command: PartitionCommand): void {
     if (command.type === 'archive') {
@@ -297,6 +326,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       return;
     }
     this.#schedule.onCheckpoint(lsn);
+    this.#age.onCheckpoint(lsn);
     this.#comparison.onCheckpoint();
     if (!this.#checkpoints.awaits(lsn, term)) return;
     this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
@@ -329,7 +359,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
-    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder];
+    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder, this.#age];
     const others = [this.#comparison, this.#bootstrap, this.#sender];
     // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
     await Promise.all([
@@ -448,7 +478,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         await markReady(environment.disk, directory);
         await finishInstallation(environment.disk, directory, log, replica.raftStatus);
       };
-      const isInUse = await replica.replaceStore(swap, (store) => this.#committed.update(store));
+      const isInUse = await replica.replaceStore(swap, (store) => {
+        this.#committed.update(store);
+        this.#age.beginAt(store.appliedLsn);
+      });
       // The next start finishes the installation.
       if (!isInUse || replica.isStopped) return false;
       log.setPersistedLsn(imported.lsn);

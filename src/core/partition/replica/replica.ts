@@ -4,7 +4,7 @@ import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/bas
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { membersOf } from '../../raft/index.js';
-import type { ConfChange, ConfState, LogStart, RaftStatus, WireMessage } from '../../raft/types.js';
+import type { ConfChange, ConfState, Entry, LogStart, RaftStatus, WireMessage } from '../../raft/types.js';
 import type { StateStore, StateStoreStats } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import type { ArchiveState } from '../common/archive-state.js';
@@ -136,7 +136,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
         awaitRoom: () => parts.host.awaitRoom(),
         onConfChange: (entry) => this.#group.applyConfChange(entry),
         onApplied: (appliedLsn, topics) => this.#onApplied(appliedLsn, topics),
-        onResult: (lsn, term, result) => this.#proposals.pending.applied(lsn, term, result),
+        onResult: (entry, result) => this.#onResult(entry, result),
         onPartitionCommand: (entry, command) => this.#snapshots.onCommand(entry, command),
         onHeldUp: (error) => this.#onHeldUp(error),
         onStoreReopened: (appliedLsn) => this.#observer?.onStoreReopened(appliedLsn),
@@ -421,6 +421,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#group.report(() => this.#snapshots.takeSoon());
   }
 
+  /** Has the leader archive and trim as soon as it safely can, because this node's disk is running out. */
+  askForSpace(): void {
+    this.#group.report(() => this.#snapshots.askForSpace());
+  }
+
   /** Bytes applied since the newest snapshot, as far as this process knows. */
   get unarchivedBytes(): number {
     return this.#snapshots.unarchivedBytes;
@@ -554,6 +559,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       this.#watchers.changed(topics);
       this.#settleCaughtUp();
     });
+  }
+
+  #onResult(entry: Entry, result: Result): void {
+    this.#snapshots.onMachineCommand(entry);
+    this.#proposals.pending.applied(entry.lsn, entry.term, result);
   }
 
   #onLeadership(isLost: boolean): void {

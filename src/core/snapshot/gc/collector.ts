@@ -61,6 +61,8 @@ export class CollectionMemory {
 export interface CollectionOptions extends ObjectOptions {
   /** Number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
+  /** Number of hours of which the first intact snapshot is kept too. */
+  readonly keepHourly?: number;
   /** The repository's grace period is used instead if it is longer. */
   readonly graceMs: number;
   /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
@@ -171,7 +173,8 @@ class CollectionRun {
       const isKnown = this.#named.manifests.has(entry.name) || this.isUnreadable(entry.name);
       if (!isKnown && !(await this.#readOne(entry.name, chunks))) continue;
       const state = this.#flawed.has(entry.name) ? 'damaged' : 'whole';
-      found.push({ ...entry, state: this.#confirmed.has(entry.name) ? state : 'unconfirmed' });
+      const createdUnixMs = this.#named.manifests.get(entry.name);
+      found.push({ ...entry, createdUnixMs, state: this.#confirmed.has(entry.name) ? state : 'unconfirmed' });
     }
     return found;
   }
@@ -205,8 +208,8 @@ class CollectionRun {
   /** Returns false if the manifest was deleted meanwhile. */
   async #readOne(name: string, there: ReadonlyMap<string, number>): Promise<boolean> {
     try {
-      const { chunks } = await this.#archive.read(name, this.#options);
-      this.#named.add(name, chunks, this.#archive.tools.clock.monotonicMs());
+      const { chunks, createdUnixMs } = await this.#archive.read(name, this.#options);
+      this.#named.add(name, { chunks, createdUnixMs }, this.#archive.tools.clock.monotonicMs());
       if (!chunks.every((chunk) => there.get(chunk.name) === chunk.storedBytes)) this.#flawed.set(name, 'damaged');
       return true;
     } catch (error) {

@@ -1,17 +1,17 @@
-import type { ManifestChunk } from '../common/types.js';
+import type { Manifest } from '../common/types.js';
 
 /** The union of the chunks that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {
-  /** Names of the manifests. */
-  readonly manifests = new Set<string>();
+  /** The manifests: name to the wall time of its creation. */
+  readonly manifests = new Map<string, number>();
   /** Name to stored bytes. */
   readonly chunks = new Map<string, number>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
-  add(manifest: string, chunks: readonly ManifestChunk[], nowMs: number): void {
+  add(manifest: string, { chunks, createdUnixMs }: Pick<Manifest, 'chunks' | 'createdUnixMs'>, nowMs: number): void {
     for (const { name, storedBytes } of chunks) this.chunks.set(name, storedBytes);
-    this.manifests.add(manifest);
+    this.manifests.set(manifest, createdUnixMs);
     this.#sinceMs ??= nowMs;
   }
 

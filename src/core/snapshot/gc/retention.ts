@@ -7,31 +7,51 @@ import type { ManifestEntry } from '../common/types.js';
  */
 export interface FoundManifest extends ManifestEntry {
   readonly state: 'whole' | 'damaged' | 'unconfirmed';
+  /** Undefined if the manifest cannot be read. */
+  readonly createdUnixMs?: number | undefined;
 }
 
 export interface RetentionRule {
   /** Number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
+  /** Number of hours of which the first intact snapshot is kept too: the newest hours that have one. */
+  readonly keepHourly?: number;
   /** Manifests to keep regardless of age. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;
 }
 
 /**
- * The manifests that are no longer needed, oldest first: those older than the `keep`-th intact one. Corrupt manifests
- * do not count toward `keep`, so the newest intact one always stays. An unconfirmed manifest is superseded at once.
- * That is safe because deletion waits for the grace period, and a pending confirmation arrives long before that ends.
+ * The manifests that are no longer needed, oldest first: those older than the `keep`-th intact one, except the hourly
+ * ones. Corrupt manifests do not count toward `keep`, so the newest intact one always stays. An unconfirmed manifest is
+ * superseded at once. That is safe because deletion waits for the grace period, and a pending confirmation arrives long
+ * before that ends.
  *
  * @param manifests newest first
  */
-export function superseded(manifests: readonly FoundManifest[], { keep, isPinned }: RetentionRule): ManifestEntry[] {
+export function superseded(manifests: readonly FoundManifest[], rule: RetentionRule): ManifestEntry[] {
+  const { keep, keepHourly = 0, isPinned } = rule;
+  const hourly = firstOfHours(manifests, keepHourly);
   let whole = 0;
   const old: ManifestEntry[] = [];
   for (const manifest of manifests) {
     const isOld = manifest.state === 'unconfirmed' || whole >= Math.max(1, keep);
-    if (isOld && isPinned?.(manifest) !== true) old.push(manifest);
+    if (isOld && !hourly.has(manifest) && isPinned?.(manifest) !== true) old.push(manifest);
     if (manifest.state === 'whole') whole += 1;
   }
   return old.toReversed();
+}
+
+const hourMs = 3_600_000;
+
+/** The first of an hour is chosen, and not the last, because later snapshots do not change that choice. */
+function firstOfHours(newestFirst: readonly FoundManifest[], hours: number): Set<FoundManifest> {
+  const firsts = new Map<number, FoundManifest>();
+  for (const manifest of newestFirst) {
+    if (manifest.state !== 'whole' || manifest.createdUnixMs === undefined) continue;
+    const hour = Math.floor(manifest.createdUnixMs / hourMs);
+    if (firsts.has(hour) || firsts.size < hours) firsts.set(hour, manifest);
+  }
+  return new Set(firsts.values());
 }
 
 /** Chunks that no manifest references. */

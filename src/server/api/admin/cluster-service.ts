@@ -41,6 +41,8 @@ export interface NodeFacts {
   /** What keeps the node from accepting appends; undefined: nothing. */
   readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
   readonly repositoryProblem: messages.Cause | undefined;
+  /** Reported instead by a node without streams. */
+  readonly repositoryProblemIfEmpty?: messages.Cause | undefined;
   readonly certificateProblems: readonly messages.Cause[];
   readonly disconnectedPeers: readonly number[];
 }
@@ -128,7 +130,8 @@ export class ClusterMethods {
               streamCount,
               state: facts.problem?.message ?? 'ok',
               problem: facts.problem,
-              repositoryProblem: facts.repositoryProblem,
+              repositoryProblem:
+                facts.repositoryProblem ?? (streamCount === 0 ? facts.repositoryProblemIfEmpty : undefined),
               certificateProblems: facts.certificateProblems,
               disconnectedPeers: facts.disconnectedPeers,
               memoryRssBytes: facts.memoryRssBytes,
@@ -370,6 +373,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
     groupTrimPoint: status.groupTrimPoint,
     archivedManifest: status.archivedManifest,
     snapshotFailure: status.snapshotFailure,
+    ...unarchivedMessage(status),
     snapshot: status.snapshot && progressMessage(status.snapshot.lsn, status.snapshot.progress),
     bootstrap: status.bootstrap && {
       neededLsn: status.bootstrap.neededLsn,
@@ -381,6 +385,12 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
       waiting: status.bootstrap.isWaiting,
     },
   };
+}
+
+function unarchivedMessage({ unarchived }: ReplicaStatus): Omit<Init<messages.Replica>, 'replicaId'> {
+  if (unarchived === undefined) return {};
+  const { ageMs, ageMsMax = 0 } = unarchived;
+  return { unarchivedAgeMs: ageMs === undefined ? 0 : Math.max(1, Math.round(ageMs)), snapshotMaxAgeMs: ageMsMax };
 }
 
 function progressMessage(

@@ -1,13 +1,15 @@
 /** Snapshots that fail or are taken, and logs that are not trimmed. */
-import { formatBytes } from '../../../lib/base/format.js';
+import { formatBytes, plural } from '../../../lib/base/format.js';
 import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { progressText } from './progress-text.js';
-import { idsOf, leaderOf, partitionsText } from './reports.js';
+import { idsOf, leaderOf, partitionsText, unarchivedAgeOf } from './reports.js';
 import { explainHolds, naming, withoutRepository } from './trim-advice.js';
 
 /** A log that is trimmed stays about below this size. */
 const logBytesMin = 2 ** 30;
+/** A snapshot may be this late, for example after a restart or an election. */
+const overdueAfterMs = 600_000;
 
 export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
   const failures = ofLeaders(partitions, ({ snapshotFailure: cause }) => {
@@ -25,7 +27,30 @@ export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
     const what = `taking a snapshot${progressText(snapshot)}`;
     return [finding({ code: 'SNAPSHOT_UNDER_WAY', severity: 'note', what, details })];
   });
-  return [...failures, ...underWay];
+  return [...failures, ...overdueFindings(partitions), ...underWay];
+}
+
+/** The alert rule LogboomRecoveryPointMissed has the same limit. */
+function isOverdue(partition: Partition): boolean {
+  const { unarchivedAgeMs = 0, snapshotMaxAgeMs = 0 } = leaderOf(partition) ?? {};
+  return snapshotMaxAgeMs > 0 && unarchivedAgeMs > snapshotMaxAgeMs + overdueAfterMs;
+}
+
+function overdueFindings(partitions: readonly Partition[]): Finding[] {
+  const late = partitions.filter(isOverdue);
+  if (late.length === 0) return [];
+  const ageMs = Math.max(...late.map((partition) => unarchivedAgeOf(partition) ?? 0));
+  return [
+    finding({
+      code: 'SNAPSHOT_OVERDUE',
+      severity: 'degraded',
+      what: `${partitionsText(late, partitions)}: a record from ${plural(Math.floor(ageMs / 60_000), 'minute')} ago is in no snapshot yet`,
+      action:
+        'If snapshots fail, fix the cause. If they are slow, raise snapshots.concurrent, snapshots.bytesPerSecond or snapshots.maxAgeMs.',
+      partitions: idsOf(late),
+      details: { unarchived_age_ms: `${ageMs}` },
+    }),
+  ];
 }
 
 /** The log of a node grows as far as something holds it, and then its disk is full. */

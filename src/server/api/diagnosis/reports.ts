@@ -20,6 +20,11 @@ export function replicaLag(replica: Replica, leader: Replica | undefined): numbe
   return Math.max(0, leader.commitLsn - replica.appliedLsn);
 }
 
+/** The age of the partition's oldest record that is in no snapshot: 0 if there is none, undefined if it is not known. */
+export function unarchivedAgeOf(partition: Partition): number | undefined {
+  return leaderOf(partition)?.unarchivedAgeMs;
+}
+
 /** Why a node is not well; undefined when it is. */
 export function problemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
   if (problem !== undefined || state === 'ok') return problem;

@@ -4,9 +4,10 @@ import { finding, type Finding } from './finding.js';
 
 /** One finding for all nodes that say the same. */
 export function repositoryFindings(nodes: readonly Node[]): Finding[] {
+  const hasStreams = nodes.some(({ streamCount }) => streamCount > 0);
   return nodes.flatMap((node) => {
     const problem = node.repositoryProblem;
-    if (problem === undefined) return [];
+    if (problem === undefined || (problem.code === 'EMPTY_BESIDE_OTHERS' && hasStreams)) return [];
     const alike = nodes.filter(({ repositoryProblem }) => repositoryProblem?.message === problem.message);
     return alike[0] === node ? (findingOf(problem, alike) ?? []) : [];
   });
@@ -26,6 +27,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         details: { cause: message },
       });
     case 'OTHER_CLUSTERS':
+    case 'EMPTY_BESIDE_OTHERS':
       return finding({
         code: 'REPOSITORY_SHARED',
         severity: 'note',

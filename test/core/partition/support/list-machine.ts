@@ -65,6 +65,12 @@ export class ListMachine implements StateMachine<Added> {
     return { place: this.#length };
   }
 
+  /** A text that begins with `@TIME ` was stamped with that time. */
+  timeOf(command: Uint8Array): number | undefined {
+    const stamp = /^@(\d+) /.exec(Buffer.from(command).toString())?.[1];
+    return stamp === undefined ? undefined : Number(stamp);
+  }
+
   logicalView(): Promise<LogicalView> {
     return Promise.resolve({
       isLive: () => true,

@@ -38,6 +38,7 @@ const replica = (nodeId: number, role: string, more: Partial<ReplicaInfo> = {}):
     trimHeldBecause: '',
     trimHolds: [],
     snapshotFailure: '',
+    snapshotMaxAgeMs: 0,
     fault: '',
     ...more,
   }) as ReplicaInfo;
@@ -332,6 +333,28 @@ describe('snapshots and trimming', () => {
     const findings = diagnose(nodes, [led(1, failure), led(2, failure), led(3, {})]);
     expect(findings.map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
       'degraded: partitions 1, 2: the last snapshot failed: disk quota',
+    ]);
+  });
+
+  test('a record that waits far longer than the recovery point is told, unless snapshots are not automatic', () => {
+    const aged = (minutes: number, snapshotMaxAgeMs = 300_000) => ({
+      unarchivedAgeMs: minutes * 60_000,
+      snapshotMaxAgeMs,
+    });
+    const partitions = [
+      led(1, aged(14)),
+      led(2, aged(16)),
+      led(3, aged(40)),
+      led(4, aged(50, 3_600_000)),
+      led(5, aged(90, 0)),
+    ];
+    expect(diagnose(nodes, partitions)).toMatchObject([
+      {
+        code: 'SNAPSHOT_OVERDUE',
+        severity: 'degraded',
+        what: 'partitions 2, 3: a record from 40 minutes ago is in no snapshot yet',
+        details: { unarchived_age_ms: '2400000' },
+      },
     ]);
   });
 

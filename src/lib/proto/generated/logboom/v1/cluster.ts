@@ -278,7 +278,10 @@ export interface Node {
   readonly clockUnixMs: number;
   /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
-  /** What the node has found in checking its snapshot repository: UNUSABLE or OTHER_CLUSTERS. Not set: nothing. */
+  /**
+   * What the node has found in checking its snapshot repository: UNUSABLE, OTHER_CLUSTERS or EMPTY_BESIDE_OTHERS.
+   * Not set: nothing.
+   */
   readonly repositoryProblem:
     | Cause
     | undefined;
@@ -390,6 +393,15 @@ export interface Replica {
   readonly trimHolds: readonly Cause[];
   /** Streams whose last append time is more than a minute ahead of the node's clock. */
   readonly streamsAhead: number;
+  /**
+   * Age of the oldest record or change that this replica has applied and that is in no snapshot; 0 if there is none.
+   * The leader's value is the partition's. Not set without a snapshot repository.
+   */
+  readonly unarchivedAgeMs?:
+    | number
+    | undefined;
+  /** The node's snapshots.maxAgeMs; 0 without automatic snapshots. */
+  readonly snapshotMaxAgeMs: number;
 }
 
 export interface SnapshotProgress {
@@ -3881,6 +3893,8 @@ function createBaseReplica(): Replica {
     learner: false,
     trimHolds: [],
     streamsAhead: 0,
+    unarchivedAgeMs: undefined,
+    snapshotMaxAgeMs: 0,
   };
 }
 
@@ -3960,6 +3974,12 @@ export const Replica: MessageFns<Replica> = {
     }
     if (message.streamsAhead !== 0) {
       writer.uint32(200).uint32(message.streamsAhead);
+    }
+    if (message.unarchivedAgeMs !== undefined) {
+      writer.uint32(208).uint64(message.unarchivedAgeMs);
+    }
+    if (message.snapshotMaxAgeMs !== 0) {
+      writer.uint32(216).uint64(message.snapshotMaxAgeMs);
     }
     return writer;
   },
@@ -4177,6 +4197,22 @@ export const Replica: MessageFns<Replica> = {
             message.streamsAhead = reader.uint32();
             continue;
           }
+          case 26: {
+            if (tag !== 208) {
+              break;
+            }
+
+            message.unarchivedAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 27: {
+            if (tag !== 216) {
+              break;
+            }
+
+            message.snapshotMaxAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4223,6 +4259,8 @@ export const Replica: MessageFns<Replica> = {
     message.learner = object.learner ?? false;
     message.trimHolds = object.trimHolds?.map((e) => Cause.fromPartial(e)) || [];
     message.streamsAhead = object.streamsAhead ?? 0;
+    message.unarchivedAgeMs = object.unarchivedAgeMs ?? undefined;
+    message.snapshotMaxAgeMs = object.snapshotMaxAgeMs ?? 0;
     return message;
   },
 };

@@ -1,0 +1,130 @@
+/**
+ * The age of a partition's oldest command that is in no archived snapshot. It comes from the time with which the leader
+ * stamped that command, so every replica knows it, and a restart does not reset it. The partition's own entries, such
+ * as checkpoints, are no commands.
+ */
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { EntryKind, type Entry } from '../../raft/types.js';
+import type { PartitionLog } from '../../wal/types.js';
+import { isPartitionCommand } from '../common/partition-command.js';
+import type { ArchivingContext } from './archiving-context.js';
+
+export interface UnarchivedAgeParts extends Pick<ArchivingContext, 'environment' | 'committed' | 'signal'> {
+  readonly log: Pick<PartitionLog, 'oldestLsn' | 'read'>;
+  /** The leader's wall time in a command; undefined if it has none. */
+  readonly timeOf: (command: Uint8Array) => number | undefined;
+}
+
+/** A command, and the monotonic time at which it was proposed. */
+interface Proposed {
+  readonly lsn: Lsn;
+  readonly atMs: number;
+}
+
+/** Far more than the checkpoints that replicas remember, and only one of those can still be archived. */
+const firstsMax = 64;
+const readBytesMax = 64 << 10;
+
+export class UnarchivedAge {
+  readonly #parts: UnarchivedAgeParts;
+  /** The first unarchived command after each checkpoint that this process has applied; ascending. */
+  #firsts: Proposed[] = [];
+  #awaitsFirst = true;
+  /** A reopened store applies the entries up to this LSN again. */
+  #seenLsn = asLsn(0);
+  /** The state that this process began with. The entries up to its LSN are looked up in the log. */
+  #start: Proposed = { lsn: asLsn(0), atMs: 0 };
+  /** When the oldest unarchived command up to `#start` was proposed; undefined if there is none. */
+  #earlierMs: number | undefined;
+  #isLowerBound = false;
+  #searching: Promise<void> = Promise.resolve();
+
+  constructor(parts: UnarchivedAgeParts) {
+    this.#parts = parts;
+    parts.committed.watch((archivedLsn) => {
+      this.#firsts = this.#firsts.filter(({ lsn }) => lsn > archivedLsn);
+      this.#searchEarlier();
+    });
+  }
+
+  /** Undefined if every applied command is archived. */
+  get ageMs(): number | undefined {
+    const atMs = this.#earlierMs ?? this.#firsts[0]?.atMs;
+    return atMs === undefined ? undefined : this.#parts.environment.clock.monotonicMs() - atMs;
+  }
+
+  /** Whether there may be older commands: the log lacks entries after the archived LSN, or they were not read. */
+  get isLowerBound(): boolean {
+    return this.#isLowerBound;
+  }
+
+  /** The replica has opened or installed a state with this applied LSN. */
+  beginAt(lsn: Lsn): void {
+    this.#start = { lsn, atMs: this.#parts.environment.clock.monotonicMs() };
+    this.#seenLsn = lsn;
+    this.#firsts = [];
+    this.#awaitsFirst = true;
+    this.#searchEarlier();
+  }
+
+  onCheckpoint(lsn: Lsn): void {
+    if (lsn > this.#seenLsn) this.#awaitsFirst = true;
+  }
+
+  /** A command of the state machine was applied. */
+  onCommand(entry: Entry): void {
+    if (entry.lsn <= this.#seenLsn) return;
+    this.#seenLsn = entry.lsn;
+    if (!this.#awaitsFirst || entry.lsn <= this.#parts.committed.state.archivedLsn) return;
+    this.#awaitsFirst = false;
+    this.#firsts.push({ lsn: entry.lsn, atMs: this.#proposedMs(entry) });
+    if (this.#firsts.length > firstsMax) this.#firsts.splice(1, 1);
+  }
+
+  /** Resolves when the log is no longer being read, after the signal has aborted. */
+  ended(): Promise<void> {
+    return this.#searching;
+  }
+
+  /** A time ahead of this node's clock counts as now, so that a wrong clock cannot postpone a snapshot. */
+  #proposedMs({ data }: Entry): number {
+    const { clock } = this.#parts.environment;
+    const nowMs = clock.wallMs();
+    return clock.monotonicMs() - Math.max(0, nowMs - (this.#parts.timeOf(data) ?? nowMs));
+  }
+
+  #searchEarlier(): void {
+    const { committed, environment, log } = this.#parts;
+    const { archivedLsn } = committed.state;
+    const start = this.#start;
+    // Until the log says otherwise, any entry may be a command.
+    this.#isLowerBound = archivedLsn < start.lsn;
+    this.#earlierMs = this.#isLowerBound ? start.atMs : undefined;
+    if (!this.#isLowerBound) return;
+    const search = async (): Promise<void> => {
+      const from = Math.max(archivedLsn + 1, log.oldestLsn);
+      const first = await this.#firstCommand(from, start.lsn);
+      if (start !== this.#start || archivedLsn !== committed.state.archivedLsn) return;
+      this.#isLowerBound = from > archivedLsn + 1;
+      if (first !== undefined) this.#earlierMs = Math.min(start.atMs, this.#proposedMs(first));
+      else if (!this.#isLowerBound) this.#earlierMs = undefined;
+    };
+    this.#searching = this.#searching.then(search).catch((error: unknown) => {
+      environment.logger.info('the age of the oldest unarchived entry is unknown', { error: String(error) });
+    });
+  }
+
+  async #firstCommand(firstLsn: number, lastLsn: Lsn): Promise<Entry | undefined> {
+    const { log, signal } = this.#parts;
+    for (let from = firstLsn; from <= lastLsn && !signal.aborted;) {
+      const entries = await log.read(asLsn(from), asLsn(lastLsn + 1), readBytesMax);
+      const found = entries.find(isMachineCommand);
+      if (found !== undefined || entries.length === 0) return found;
+      from += entries.length;
+    }
+    return undefined;
+  }
+}
+
+const isMachineCommand = ({ kind, data }: Entry): boolean =>
+  kind === EntryKind.normal && data.length > 0 && !isPartitionCommand(data);

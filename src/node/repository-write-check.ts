@@ -1,0 +1,58 @@
+/**
+ * Tests that the snapshot repository still takes writes, so that a full or read-only one shows before a snapshot needs
+ * it. The result is only reported: such a repository still serves installations, and deleting may make room in it.
+ */
+import type { ObjectStore } from '../core/object-store/index.js';
+import { Rounds } from '../lib/async/rounds.js';
+import type { Environment } from '../lib/base/ports/environment.js';
+import { nextIdentity } from '../lib/base/ports/random.js';
+
+/** Writes cost more than reads, and leave versions behind in some buckets, so they are rare while they succeed. */
+const pauseMs = { well: 300_000, failing: 20_000 };
+
+type Surroundings = Pick<Environment, 'clock' | 'random' | 'logger'>;
+
+export class WriteCheck {
+  readonly #environment: Surroundings;
+  #rounds: Rounds | undefined;
+  #problem = '';
+
+  constructor(environment: Surroundings) {
+    this.#environment = environment;
+  }
+
+  /** Why the last write failed; empty if it did not. */
+  get problem(): string {
+    return this.#problem;
+  }
+
+  /** Checks now and then periodically. Later calls do nothing. */
+  watch(store: ObjectStore): void {
+    if (this.#rounds !== undefined) return;
+    const pause = (): number => (this.#problem === '' ? pauseMs.well : pauseMs.failing);
+    this.#rounds = new Rounds(this.#environment.clock, pause, (signal) => this.#check(store, signal));
+    this.#rounds.run();
+  }
+
+  async stop(): Promise<void> {
+    await this.#rounds?.stop();
+  }
+
+  async #check(store: ObjectStore, signal: AbortSignal): Promise<void> {
+    const { random, logger } = this.#environment;
+    const name = `logboom-probe/${nextIdentity(random).toString(36)}`;
+    try {
+      await store.putIfAbsent(name, [Uint8Array.of(1)], { signal });
+      await store.delete([name], { signal });
+      if (this.#problem !== '') logger.info('the snapshot repository takes writes again');
+      this.#problem = '';
+    } catch (error) {
+      if (signal.aborted) return;
+      // Without the object's name, so that all nodes and all checks report the same cause.
+      const cause = (error instanceof Error ? error.message : String(error)).replaceAll(name, 'logboom-probe');
+      const problem = `a test write failed: ${cause}`;
+      if (this.#problem === '') logger.warn('the snapshot repository cannot be written', { problem });
+      this.#problem = problem;
+    }
+  }
+}

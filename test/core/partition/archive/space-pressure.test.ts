@@ -1,0 +1,62 @@
+/** Snapshots and trims that are brought forward because a node's disk is running out. */
+import { expect, it } from 'vitest';
+import { appendMany, archived, three } from '../support/archived-groups.js';
+import { sharedObjects, type TestNode } from '../support/nodes.js';
+
+const hourMs = 3_600_000;
+const patient = { automatic: true, ageMs: hourMs, trimDelayMs: hourMs, trimMarginEntries: 1000 };
+const lowWaterMarkBytes = 1 << 20;
+
+function setFree(node: TestNode, marks: number): void {
+  node.running.walHealth.disk = { freeBytes: marks * lowWaterMarkBytes, lowWaterMarkBytes };
+}
+
+it.each(['leader', 'follower'])('frees the WAL of a %s that still accepts appends, and then rests', (role) =>
+  three(1, archived(sharedObjects(), patient), async (group, leader) => {
+    const short = role === 'leader' ? leader : group.nodes.find((node) => node !== leader)!;
+    setFree(short, 3);
+    await appendMany(group, 40, 8000);
+    await group.world.sleep(20_000);
+    expect(leader.replica.status.archivedLsn).toBeUndefined();
+    expect(short.running.walStats.segments).toBeGreaterThan(4);
+
+    setFree(short, 1.9);
+    await group.until(() => short.running.walStats.oldestSegmentHeldBy === undefined, 20_000);
+    const { archivedLsn, groupTrimPoint } = leader.replica.status;
+    expect(groupTrimPoint).toBe(archivedLsn);
+    await group.world.sleep(60_000);
+    expect(leader.replica.status.archivedLsn).toBe(archivedLsn);
+
+    // With space again, the delay and the margin are back.
+    setFree(short, 3);
+    await appendMany(group, 40, 8000);
+    await leader.replica.snapshot();
+    await group.world.sleep(20_000);
+    expect(leader.replica.status.groupTrimPoint).toBe(groupTrimPoint);
+  }),
+);
+
+it('trims nothing while a voter cannot see the repository', () =>
+  three(2, archived(sharedObjects(), patient), async (group, leader) => {
+    const other = group.nodes.find((node) => node !== leader)!;
+    await other.stop();
+    other.options = archived(sharedObjects(), patient);
+    await other.start();
+    await appendMany(group, 40, 8000);
+    setFree(leader, 1.1);
+    await group.world.sleep(60_000);
+    const { archivedLsn, groupTrimPoint, trimHolds } = leader.replica.status;
+    expect(archivedLsn).toBeGreaterThan(40);
+    expect(groupTrimPoint).toBe(0);
+    expect(trimHolds.map(({ code }) => code)).toEqual(['REPOSITORY_NOT_PROVED']);
+  }));
+
+it('does not wait for a replica that is down', () =>
+  three(3, archived(sharedObjects(), patient), async (group, leader) => {
+    await appendMany(group, 1);
+    group.nodes.find((node) => node !== leader)!.crash('process');
+    await appendMany(group, 40, 8000);
+    setFree(leader, 1.1);
+    await group.until(() => leader.running.walStats.oldestSegmentHeldBy === undefined, 30_000);
+    expect(leader.replica.status.groupTrimPoint).toBeGreaterThan(40);
+  }));
