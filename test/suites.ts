@@ -52,7 +52,7 @@ export const slow = [
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
   'contracts/{disks,object-stores}',
   'core/object-store/{file,gcs}',
-  'core/partition/archive/{snapshot-failures,snapshots}',
+  'core/partition/archive/{recovery-point,snapshot-failures,snapshots}',
   'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
   'core/partition/{apply/store-failures,replica/crashes}',
   'core/snapshot/faults',

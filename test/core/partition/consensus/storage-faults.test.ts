@@ -363,8 +363,17 @@ describe('a leader whose disk is full', () => {
     }),
   );
 
-  it('alone, refuses appends and leads on', () =>
+  it('alone, makes room by flushing and trimming before that is due', () =>
     singleNode(8, { manager: { flush: { ageMs: 3_600_000 } } }, async (node, group) => {
+      await group.propose(node, 'first');
+      await fill(group, node);
+      await group.world.sleep(10 * electionMs);
+      expect(node.replica.status.trimPoint).toBeGreaterThan(0);
+      expect(await group.propose(node, 'x')).toBeGreaterThan(1);
+    }));
+
+  it('alone, and with nothing to trim, refuses appends and leads on', () =>
+    singleNode(8, { manager: { flush: { ageMs: 3_600_000 }, replica: { trimMode: 'none' } } }, async (node, group) => {
       await group.propose(node, 'first');
       await fill(group, node);
       await group.world.sleep(10 * electionMs);
