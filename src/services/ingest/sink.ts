@@ -279,7 +279,7 @@ export class Sink {
         },
         reject: (error) => {
           end();
-          reject(error);
+          reject(error as Error);
         },
       };
       signal?.addEventListener('abort', onAbort);
