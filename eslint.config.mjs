@@ -17,7 +17,7 @@ const behindPorts = [
   'src/core/partition/**/*.ts',
   'src/core/transport/**/*.ts',
   // What the profile `cluster` runs of the server: `NodeServer`, with all that it is made of.
-  'src/core/retention/**/*.ts',
+  'src/core/{retention,sealing}/**/*.ts',
   'src/lib/proto/**/*.ts',
   'src/server/cluster/**/*.ts',
   'src/server/api/**/*.ts',

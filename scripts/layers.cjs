@@ -11,6 +11,7 @@ const storage = [
   'snapshot',
   'partition',
   'retention',
+  'sealing',
 ];
 /** Nodes forward requests to one another over the same connections as clients. */
 const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts', 'client/common/pings.ts'];
@@ -48,6 +49,7 @@ const areas = {
     snapshot: [...basics, 'raft/types.ts', 'object-store', 'state-store'],
     partition: [...basics, 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
     retention: [...basics, 'streams', 'state-store', 'partition'],
+    sealing: [...basics, 'raft', 'streams', 'partition'],
     transport: [...basics, 'raft'],
   },
   server: {
@@ -243,7 +245,7 @@ const rooms = {
   transport: ['common', 'http2'],
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],
-  partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
+  partition: ['common', 'segments', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
   groups: ['table', 'shards', 'members'],

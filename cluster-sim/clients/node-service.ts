@@ -12,6 +12,7 @@ import {
   encodeCommand,
   expectResult,
   getProducer,
+  historyReader,
   PageReader,
   parseRecordBatch,
   requireStream,
@@ -136,7 +137,7 @@ export class NodeService implements NodeCalls {
   async #read(replica: Replica, stream: StreamPlan, request: PageRequest, mayLag: boolean): Promise<SeenPage> {
     const appliedLsn = replica.lsns.applied;
     const pages = new PageReader({ machine: replica.machine, compressor: this.#compressor, crc32 });
-    const page = await pages.readPage(replica.reader, stream.name, { ...request, mayLag });
+    const page = await pages.readPage(historyReader(replica), stream.name, { ...request, mayLag });
     const { end, nextPageToken } = page;
     return { stream: page.stream, end, nextPageToken, records: recordsOf(page.slices), last: lastOf(page), appliedLsn };
   }

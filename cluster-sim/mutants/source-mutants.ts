@@ -219,7 +219,7 @@ export const sourceMutants = {
     description: 'a search by time goes by the times that batches were stored with, although they were set back',
     patches: [
       replace(
-        'src/core/streams/state/batch-index.ts',
+        'src/core/streams/read/batch-search.ts',
         'appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) >= timeMs',
         'batch.appendTimeMs >= timeMs',
       ),

@@ -1,5 +1,5 @@
 /** What a node does by itself: the leader proposes retention, and every replica deletes what nothing points to any more. */
-import { encodeCommand, nextPhysicalDeletion, retentionCommand } from '../../src/core/streams/index.js';
+import { encodeCommand, historyReader, nextPhysicalDeletion, retentionCommand } from '../../src/core/streams/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { Clock } from '../../src/lib/base/ports/clock.js';
 import type { Manager, Surroundings } from './surroundings.js';
@@ -33,7 +33,7 @@ type NodeReplica = Manager['replicas'][number];
 
 async function proposeRetention(clock: Clock, replica: NodeReplica, cluster: Surroundings): Promise<void> {
   for (const stream of [...replica.machine.streams()]) {
-    const command = await retentionCommand(replica.reader, stream, clock.wallMs());
+    const command = await retentionCommand(historyReader(replica), stream, clock.wallMs());
     if (command === undefined) continue;
     await replica.propose(encodeCommand(command, { timeMs: Math.floor(clock.wallMs()) }));
     cluster.count('retention steps');

@@ -1,6 +1,6 @@
 /**
- * What a node stores: adds the data directory, the partitions, the snapshot repository and retention to a `ClusterMember`, and starts
- * and stops them in order. It uses ports only.
+ * What a node stores: adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`,
+ * and starts and stops them in order. It uses ports only.
  */
 import { LogboomError } from '../lib/base/errors.js';
 import { firstFeatureLevel } from '../lib/base/feature-level.js';
@@ -9,12 +9,18 @@ import { isDiskError } from '../lib/base/ports/disk.js';
 import { PartitionManager } from '../core/partition/index.js';
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
 import { RetentionTask, type RetentionOptions } from '../core/retention/retention-task.js';
+import { Sealing } from '../core/sealing/sealing.js';
 import { ClusterMember } from '../server/cluster/cluster-member.js';
 import { openDataDirectory } from '../server/cluster/common/data-directory.js';
-import { partitionManagerOptions, streamsLimitsOf } from '../server/cluster/common/partition-options.js';
+import {
+  partitionManagerOptions,
+  sealingOptionsOf,
+  streamsLimitsOf,
+} from '../server/cluster/common/partition-options.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { Environment } from '../lib/base/ports/environment.js';
+import type { SegmentCodec } from '../lib/base/ports/segment-codec.js';
 import type { ReplayProgress } from '../core/partition/index.js';
 import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
@@ -31,6 +37,8 @@ export interface NodeStorageParts {
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
   readonly storeProvider: OrderedStoreProvider;
+  /** Without one, the node seals nothing. */
+  readonly segmentCodec?: SegmentCodec;
   /** Undefined when none is configured. */
   readonly connectRepository: (clusterId: string) => NodeRepository | undefined;
   /** Absolute. */
@@ -53,6 +61,7 @@ export interface NodeStorageParts {
 }
 
 export class NodeStorage {
+  readonly sealing: Sealing;
   readonly #parts: NodeStorageParts;
   readonly #stops: StopSequence;
   readonly #retention: RetentionSchedule;
@@ -65,6 +74,14 @@ export class NodeStorage {
     this.#parts = parts;
     this.#stops = new StopSequence(parts.environment.logger);
     this.#retention = new RetentionSchedule(parts.environment.clock, parts.configuration.retention.checkIntervalMs);
+    const { environment, configuration, dataDirectory } = parts;
+    const options = sealingOptionsOf(configuration);
+    this.sealing = new Sealing({
+      environment,
+      options: { ...options, isEnabled: options.isEnabled && parts.segmentCodec !== undefined },
+      featureLevel: () => this.#featureLevel,
+      dataDirectory,
+    });
   }
 
   get directory(): DataDirectory {
@@ -149,7 +166,10 @@ export class NodeStorage {
       version,
       featureLevel,
       advertisedAddresses,
-      onReplica: (replica) => this.#startRetention(replica),
+      onReplica: (replica) => {
+        const ends = [this.#startRetention(replica), this.sealing.add(replica)];
+        return async () => void (await Promise.all(ends.map((end) => end())));
+      },
       onFatal: (error) =>
         this.#parts.onFatal(error, 'the node cannot host the replicas assigned to it; exiting immediately'),
     });
@@ -157,6 +177,8 @@ export class NodeStorage {
     this.#stops.push(() => member.stop());
     this.#retention.run();
     this.#stops.push(() => this.#retention.stop());
+    this.sealing.run();
+    this.#stops.push(() => this.sealing.stop());
     return member;
   }
 
@@ -173,6 +195,7 @@ export class NodeStorage {
       adjust({
         ...options,
         softwareVersion: version,
+        ...(this.#parts.segmentCodec && { segmentCodec: this.#parts.segmentCodec }),
         ...(repository === undefined ? {} : { repository: repository.connection }),
       }),
       dataDirectory,
@@ -192,12 +215,16 @@ export class NodeStorage {
     return this.#retention.pausedMs;
   }
 
+  get #featureLevel(): number {
+    return this.#member?.view.featureLevel ?? firstFeatureLevel;
+  }
+
   /** Answers what ends it. */
   #startRetention(replica: OwnStreamsReplica): () => Promise<void> {
     const { environment, configuration } = this.#parts;
     const retention = new RetentionTask(environment, replica, {
       limits: streamsLimitsOf(configuration),
-      featureLevel: () => this.#member?.view.featureLevel ?? firstFeatureLevel,
+      featureLevel: () => this.#featureLevel,
       holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
       // A restore forms a new cluster, so that is when its streams were restored.
       restoredKeptUntilMs: () =>

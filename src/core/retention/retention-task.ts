@@ -10,7 +10,9 @@ import {
   batchHolding,
   encodeCommand,
   expiredProducers,
+  firstSeqCommand,
   firstSeqHeld,
+  historyReader,
   nextPhysicalDeletion,
   retentionCommand,
 } from '../streams/index.js';
@@ -20,15 +22,17 @@ import type { Counter } from '../../lib/base/ports/metrics.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
 import type { StateStore } from '../state-store/common/types.js';
 import type {
+  HistoryReader,
   Hold,
   OldestBatches,
+  SealedSegment,
   StreamView,
   StreamsCommand,
   StreamsLimits,
   StreamsResult,
   StreamsStateMachine,
 } from '../streams/index.js';
-import type { Applied } from '../partition/common/types.js';
+import type { Applied, ReadableSegments } from '../partition/common/types.js';
 
 export interface RetentionOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
@@ -69,6 +73,7 @@ export interface RetainedReplica {
   readonly isLeader: boolean;
   /** @throws LogboomError while it is being reopened, and when the partition has stopped */
   readonly store: StateReader & Pick<StateStore, 'persistedLsn' | 'deletePhysically'>;
+  readonly segments: ReadableSegments;
   propose(command: Uint8Array): Promise<Applied<StreamsResult>>;
   /** Ends the replica. */
   fail(error: Error): void;
@@ -108,7 +113,7 @@ export class RetentionTask {
     );
     this.#deletedBatches = metrics.counter(
       'logboom_retention_deleted_batches_total',
-      "Batches deleted from this node's storage, after retention or the deletion of a stream.",
+      "Batches deleted from this node's storage, after retention, sealing or the deletion of a stream.",
     );
   }
 
@@ -208,6 +213,11 @@ export class RetentionTask {
     }
   }
 
+  get #history(): HistoryReader {
+    const { machine, store: reader, segments } = this.#replica;
+    return historyReader({ machine, reader, segments });
+  }
+
   get #isStopping(): boolean {
     return this.#stopping.signal.aborted;
   }
@@ -220,13 +230,14 @@ export class RetentionTask {
         // Anew for each: the stream may have changed, and the store may have been reopened, since the last one.
         const stream = this.#replica.machine.streamById(streamId);
         if (!stream) return;
-        const command = await retentionCommand(this.#replica.store, stream, nowMs, this.#oldest);
+        const command = await retentionCommand(this.#history, stream, nowMs, this.#oldest);
         if (!command || (await this.#keepsRestored(stream))) return;
         const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
+        if (firstSeq <= stream.firstSeq) return;
+        const held = await firstSeqCommand(this.#history, stream, firstSeq);
         // As far as is known by now, it may be kept for longer.
-        const isAsBefore = this.#replica.machine.streamById(streamId)?.config === stream.config;
-        if (firstSeq <= stream.firstSeq || !isAsBefore) return;
-        const result = await this.#propose({ ...command, firstSeq });
+        if (this.#replica.machine.streamById(streamId)?.config !== stream.config) return;
+        const result = await this.#propose(held);
         if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
       });
     }
@@ -238,9 +249,8 @@ export class RetentionTask {
     const forkSeq = stream.forks.at(-1)?.seq ?? 0;
     const untilUnixMs = this.#options.restoredKeptUntilMs?.() ?? 0;
     if (stream.firstSeq >= forkSeq || clock.wallMs() >= untilUnixMs) return false;
-    const restored = await batchHolding(this.#replica.store, stream, forkSeq - 1);
-    const newest = await batchHolding(this.#replica.store, stream, stream.nextSeq - 1);
-    const newBytes = (newest?.bytesThrough ?? 0) - (restored?.bytesThrough ?? 0);
+    const restored = await batchHolding(this.#history, stream, forkSeq - 1);
+    const newBytes = stream.bytesThrough - (restored?.bytesThrough ?? 0);
     if (newBytes >= (this.#options.restoredHoldBytes ?? restoredHoldBytes)) return false;
     if (!this.#hasToldOfRestore) {
       const facts = { partition: this.#replica.partitionId, untilUnixMs };
@@ -254,7 +264,7 @@ export class RetentionTask {
     const { holdsOf } = this.#options;
     const holds = holdsOf === undefined ? [] : await holdsOf(stream);
     if (holds === undefined) return stream.firstSeq;
-    return holds.length === 0 ? stream.nextSeq : firstSeqHeld(this.#replica.store, stream, holds);
+    return holds.length === 0 ? stream.nextSeq : firstSeqHeld(this.#history, stream, holds);
   }
 
   #producersAreDue(): boolean {
@@ -286,7 +296,8 @@ export class RetentionTask {
     const { stepPauseMs = stepPauseMsDefault, stepBatchesMax: batchesMax = stepBatchesMaxDefault } = this.#options;
     while (!this.#isStopping) {
       const { store, machine } = this.#replica;
-      const budget = { persistedLsn: store.persistedLsn, batchesMax };
+      const hasFile = (segment: SealedSegment): boolean => this.#replica.segments.files.has(segment);
+      const budget = { persistedLsn: store.persistedLsn, batchesMax, hasFile };
       const found = await this.#attempt(() => nextPhysicalDeletion(machine, store, budget));
       // It goes on with the other streams.
       if (found === undefined) continue;

@@ -12,7 +12,7 @@
  * A read, on any replica that may serve it:
  *
  *     const pages = new PageReader({ machine, compressor, crc32 });
- *     const page = await pages.readPage(replica.reader, name, { start, direction, limit, maxBytes, acceptCodecs });
+ *     const page = await pages.readPage(historyReader(replica), name, { start, direction, limit, maxBytes, acceptCodecs });
  *
  * A tail: `readPage` once, then `readPageAt` from `page.next` whenever the topic `stream.id` changes.
  *
@@ -44,7 +44,7 @@ export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
 export type { StreamFork } from './common/fork.js';
-export { clockToleranceMs } from './common/time-reset.js';
+export { appendTimeOf, clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../../lib/base/hash-slot.js';
 export { validateStreamName, validateTopicName } from '../../lib/base/stream-name.js';
 
@@ -56,11 +56,25 @@ export { resolveReadStart } from './read/read-start.js';
 export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
 export type { LoadedBatch } from './read/slice-cutter.js';
 export { pageBytes, pageLimit } from './read/read-options.js';
-export { batchHolding, seqAtTime } from './state/batch-index.js';
+export { batchHolding, seqAtTime } from './read/batch-search.js';
+export { historyReader } from './read/history.js';
+export type { HistoryReader } from './read/history.js';
+export { findSealedRepeat } from './read/producer-batches.js';
+export { batchCountOf, headerAt } from './read/sealed-batches.js';
+export { readTailBatches } from './read/tail-batches.js';
+export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
+export type { BatchEntry } from './state/batch-index.js';
+export { decodeSegmentValue, encodeSegmentValue } from './format/segment-values.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';
 
-export { countIdleProducers, expiredProducers, firstSeqHeld, retentionCommand } from './retention/retention.js';
+export {
+  countIdleProducers,
+  expiredProducers,
+  firstSeqCommand,
+  firstSeqHeld,
+  retentionCommand,
+} from './retention/retention.js';
 export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';

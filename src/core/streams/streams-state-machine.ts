@@ -18,15 +18,17 @@ import { applyCreateStream } from './commands/create-stream.js';
 import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
 import { applyResetTime } from './commands/reset-time.js';
+import { applyAbortSegments, applyBeginSegment, applySealSegment } from './commands/segment-commands.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './commands/entry-time.js';
-import { loadStreams } from './state/load.js';
+import { loadSegments, loadStreams } from './state/load.js';
 import { logicalViewOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
+import { SegmentTable, type PublishedSegments } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
@@ -38,7 +40,8 @@ export interface StreamsStateMachineOptions {
 const producersCachedDefault = 10_000;
 
 /**
- * Keeps all streams of its partition in memory (about 0.5 KB each), and the most recently used producers.
+ * Keeps all streams of its partition in memory, and the descriptors of their segments (about 0.5 KB each), and the most recently used
+ * producers.
  *
  * Invariant: apply reads only in-memory state as of the entries applied so far, or reads through the transaction. No
  * result depends on data that physical deletion may have removed. So the same entries give the same writes and results,
@@ -48,6 +51,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   /** The pending work of physical deletion; see physical-deletion.ts. */
   readonly clearing = new ClearingWork();
   readonly #streams = new StreamTable();
+  readonly #segments = new SegmentTable();
   readonly #producers: ProducerTable;
   readonly #time = new EntryTime(this.#streams);
   #appliedLsn = 0;
@@ -60,9 +64,12 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     this.#producers.clear();
     this.clearing.clear();
     this.#streams.clear();
+    this.#segments.clear();
     this.#time.load(reader, await loadStreams(reader, this.#streams, this.clearing));
+    await loadSegments(reader, this.#streams, this.#segments, this.clearing);
     this.#appliedLsn = reader.appliedLsn;
     this.#streams.publishLoaded();
+    this.#segments.publishLoaded();
   }
 
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): StreamsResult {
@@ -75,11 +82,13 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
       transaction,
       streams: this.#streams,
       producers: this.#producers,
+      segments: this.#segments,
       clearing: this.clearing,
     };
     const result = applyCommand(stamped.command, context);
     this.#appliedLsn = lsn;
-    const isUnchanged = result.type === 'refused' || ('repeated' in result && result.repeated);
+    const isUnchanged =
+      result.type === 'refused' || result.type === 'maybe-sealed' || ('repeated' in result && result.repeated);
     if (!isUnchanged) this.#time.keep(stamped, timeMs, transaction);
     return result;
   }
@@ -107,7 +116,12 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   }
 
   publish(): Iterable<number> {
+    this.#segments.publish();
     return this.#streams.publish();
+  }
+
+  get segments(): PublishedSegments {
+    return this.#segments;
   }
 
   logicalView(state: StateScan): Promise<LogicalView> {
@@ -171,6 +185,12 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applySetFirstSeq(command, context);
     case 'drop-producers':
       return applyDropProducers(command, context);
+    case 'begin-segment':
+      return applyBeginSegment(command, context);
+    case 'seal-segment':
+      return applySealSegment(command, context);
+    case 'abort-segments':
+      return applyAbortSegments(command, context);
   }
 }
 

@@ -86,6 +86,10 @@ export class HeaderReader {
     return item;
   }
 
+  optionalItem<Item>(read: (item: HeaderReader) => Item): Item | undefined {
+    return this.#isNull() ? undefined : this.item(read);
+  }
+
   optionalInteger(): number | undefined {
     return this.#isNull() ? undefined : this.integer();
   }

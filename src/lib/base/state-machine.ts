@@ -4,6 +4,7 @@
  */
 import { LogboomError } from './errors.js';
 import type { Lsn } from './ids.js';
+import type { SegmentRef } from './ports/segment-codec.js';
 
 /** A write of the index database; `value` undefined deletes. */
 export interface IndexWrite {
@@ -89,6 +90,8 @@ export interface LogicalView {
   recordsLsn(key: Uint8Array, value: Uint8Array): Lsn | undefined;
   /** About how many bytes that records value has. */
   recordsBytes(key: Uint8Array, value: Uint8Array): number;
+  /** The sealed segment that a live entry names: whoever is to have the state needs that file too. */
+  segmentOf(key: Uint8Array, value: Uint8Array): SegmentRef | undefined;
   /**
    * The index key of the entry that points to a records value when it is alive: the value is alive when that entry is there,
    * is live, and points to it.
@@ -103,6 +106,7 @@ export const indexOnlyView: LogicalView = {
   isLive: () => true,
   recordsLsn: () => undefined,
   recordsBytes: () => 0,
+  segmentOf: () => undefined,
   ownerOf(lsn) {
     throw new LogboomError('DATA_CORRUPT', `there is a records value at LSN ${lsn} in a state that has none`);
   },

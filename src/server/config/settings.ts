@@ -8,6 +8,7 @@ import { exportSettings } from './export-settings.js';
 import { logSettings } from './log-settings.js';
 import { memoryBytesMin } from './memory-budgets.js';
 import { querySettings } from './query-settings.js';
+import { sealingSettings } from './sealing-settings.js';
 import { sqlSettings } from './sql-settings.js';
 import {
   addresses,
@@ -465,6 +466,7 @@ export const settings = {
         'Grace period before garbage collection deletes unreferenced objects from the repository. A snapshot that takes longer than half of it fails. Use the same value on every node.',
     }),
   },
+  ...sealingSettings,
   retention: {
     checkIntervalMs: durationMs({
       default: 10 * secondMs,

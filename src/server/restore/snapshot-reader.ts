@@ -28,7 +28,7 @@ export async function readSnapshotStreams(
     async *payloadsOf({ id, firstSeq, nextSeq }) {
       for (let fromSeq: number = firstSeq; fromSeq < nextSeq;) {
         const range = { fromSeq, toSeq: nextSeq, storedBytesMax: readBytesMax };
-        for (const batch of await readBatches(machine, reader, id, range)) {
+        for (const batch of await readBatches(machine, { ...reader, sealed: undefined }, id, range)) {
           fromSeq = batch.firstSeq + batch.recordCount;
           yield batch.payload;
         }

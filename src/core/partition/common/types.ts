@@ -1,5 +1,6 @@
 /** The server's view of a partition replica. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
@@ -127,6 +128,18 @@ export interface Applied<Result> {
   readonly result: Result;
 }
 
+/** A replica's sealed segments, as its readers see them. */
+export interface ReadableSegments {
+  readonly reads: SegmentReader;
+  readonly files: {
+    /** Whether the file is here, and not known to be damaged. */
+    has(segment: SegmentRef): boolean;
+    pathOf(segment: SegmentRef): string;
+    /** Has it repaired. */
+    noteDamage(segment: SegmentRef, problem: string): void;
+  };
+}
+
 /** The operations of a replica that the server uses, for any state machine. */
 export interface PartitionReplica<Result, Machine extends StateMachine<Result>> {
   readonly partitionId: PartitionId;
@@ -134,6 +147,7 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   readonly machine: Machine;
   /** For reads of the applied state. The object changes when the store is reopened, so get it for each request. */
   readonly reader: StateReader;
+  readonly segments: ReadableSegments;
   /** Records bytes sent to clients, which count as load when snapshots are throttled. */
   served(bytes: number): void;
   readonly status: ReplicaStatus;

@@ -22,6 +22,7 @@ import { replaceFile, type Disk } from '../../../lib/base/ports/disk.js';
 import type { ConfState, HardState } from '../../raft/types.js';
 import { removeProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/types.js';
+import { segmentsDirectory } from '../segments/segment-files.js';
 import { decodeConfState, encodeConfState } from '../common/conf-state.js';
 
 /** The position at which a replica starts after its state was imported. */
@@ -93,9 +94,10 @@ export async function holdsState(disk: Disk, directory: string): Promise<boolean
   return (await disk.exists(directory)) || (await disk.exists(readyDirectory(directory)));
 }
 
-/** Deletes the store and any pending import, when the replica is removed from this node. */
+/** Deletes the store, its segments and any pending import, when the replica is removed from this node. */
 export async function removeState(disk: Disk, directory: string): Promise<void> {
-  for (const each of [stagingDirectory(directory), readyDirectory(directory), directory]) await disk.removeTree(each);
+  for (const each of [stagingDirectory(directory), readyDirectory(directory), directory, segmentsDirectory(directory)])
+    await disk.removeTree(each);
   await disk.syncDirectory(parentOf(directory));
 }
 

@@ -1,5 +1,6 @@
 /** A node's configuration for its partitions: identity, transport, storage and limits. */
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { SegmentCodec } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
 import type { SnapshotSizes } from '../../snapshot/index.js';
@@ -26,6 +27,8 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly nodesKnown: () => number;
   readonly storeProvider: OrderedStoreProvider;
   readonly createMachine: (partitionId: PartitionId) => Machine;
+  /** Needed if a state machine has sealed segments. */
+  readonly segmentCodec?: SegmentCodec;
   readonly wal?: Partial<WalOptions>;
   readonly storeSizes?: StateStoreSizes;
   readonly flush?: Partial<FlushSchedulerOptions>;

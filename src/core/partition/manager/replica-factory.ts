@@ -10,6 +10,7 @@ import type { ReplicaHost } from '../common/replica-host.js';
 import { ImportPermits } from '../install/import-permits.js';
 import { Replica } from '../replica/replica.js';
 import { defaultReplicaOptions, type ReplicaOptions } from '../replica/replica-options.js';
+import { SegmentCache } from '../segments/segment-reads.js';
 import type { PartitionManagerOptions } from './partition-manager-options.js';
 import type { ReplicaStorage } from './replica-storage.js';
 
@@ -22,6 +23,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
   readonly #offerSlots: Semaphore;
   readonly #importPermits: ImportPermits;
   readonly #throttle: SnapshotThrottle;
+  readonly #segmentCache: SegmentCache | undefined;
 
   constructor(
     environment: Environment,
@@ -42,6 +44,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#offerSlots = new Semaphore(options.offersMax ?? 1);
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
     this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
+    this.#segmentCache = options.segmentCodec && new SegmentCache(environment.clock, options.segmentCodec);
   }
 
   open(log: PartitionLog, host: ReplicaHost): Promise<Replica<Result, Machine>> {
@@ -66,6 +69,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       offerSlots: this.#offerSlots,
       importPermits: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPermits,
       throttle: this.#throttle,
+      segmentCache: this.#segmentCache,
       restoreSnapshot: (source, manifest, restoreOptions) =>
         restoreSnapshot({
           ...restoreOptions,

@@ -12,6 +12,7 @@ import type { RepositoryAccess } from '../archive/repository-access.js';
 import { defaultArchivingOptions, type ArchivingOptions } from '../common/snapshot-options.js';
 import type { ImportPermits } from '../install/import-permits.js';
 import type { SnapshotThrottle } from '../archive/snapshot-throttle.js';
+import type { SegmentCache } from '../segments/segment-reads.js';
 import type { CoreOptions } from '../consensus/core-start.js';
 import type { TrimMode } from '../common/types.js';
 import type { ReplicaHost } from '../common/replica-host.js';
@@ -76,6 +77,8 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly importPermits: ImportPermits;
   /** Shared by the snapshots of all replicas of the node. */
   readonly throttle: SnapshotThrottle;
+  /** Shared likewise. Undefined on a node without a codec for segments. */
+  readonly segmentCache: SegmentCache | undefined;
   readonly softwareVersion: string;
   /** Free space on the store's file system. */
   readonly freeBytes: () => Promise<number>;

@@ -28,6 +28,9 @@ import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { startState } from '../consensus/core-start.js';
+import { ReplicaSegments } from '../segments/replica-segments.js';
+import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
+import { isSegmentRequest } from '../segments/segment-messages.js';
 import { AppliedWaiters } from '../apply/applied-reads.js';
 
 /**
@@ -42,6 +45,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly replicaId: ReplicaId;
   /** The store's applied LSN and the log's last LSN at open. The entries between them are replayed. */
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
+  readonly segments: ReplicaSegments;
   readonly #machine: Machine;
   readonly #nodeId: NodeId;
   readonly #environment: Environment;
@@ -66,7 +70,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   #fault: Error | undefined;
   readonly #observer: ReplicaObserver | undefined;
 
-  private constructor(parts: ReplicaParts<Result, Machine>, store: StateStore, stores: StoreGenerations) {
+  private constructor(
+    parts: ReplicaParts<Result, Machine>,
+    store: StateStore,
+    stores: StoreGenerations,
+    files: SegmentFiles,
+  ) {
     this.partitionId = parts.log.partitionId;
     this.#machine = parts.machine;
     this.#nodeId = parts.nodeId;
@@ -143,6 +152,15 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
         onFault: (error) => this.fail(error),
       },
     });
+    this.segments = new ReplicaSegments({
+      partitionId: this.partitionId,
+      replicaId: this.replicaId,
+      files,
+      cache: parts.segmentCache,
+      ask: parts.host.ask,
+      peers: () => this.#peers,
+      fromRepository: undefined,
+    });
     const snapshotted = new SnapshotHost({
       replicaId: this.replicaId,
       host: parts.host,
@@ -183,12 +201,13 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   static async open<Result, Machine extends StateMachine<Result>>(
     parts: ReplicaParts<Result, Machine>,
   ): Promise<Replica<Result, Machine>> {
+    const files = await SegmentFiles.open(parts.environment, segmentsDirectory(parts.directory));
     const stores = new StoreGenerations(parts.openStore);
     const store = await stores.open();
     try {
       checkFit(parts.log, store);
       await parts.machine.load(store);
-      const replica = new Replica<Result, Machine>(parts, store, stores);
+      const replica = new Replica<Result, Machine>(parts, store, stores, files);
       replica.#begin();
       return replica;
     } catch (error) {
@@ -431,8 +450,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#snapshots.unarchivedBytes;
   }
 
-  /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
+  /** Answers another replica. @throws LogboomError as `SnapshotSender.answer` and `ReplicaSegments.answer` do */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (isSegmentRequest(request)) return this.segments.answer(request, signal);
     return this.#snapshots.answerPeer(from, request, signal);
   }
 
@@ -497,6 +517,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     // Halt the processor first, because an import may be waiting for a store that cannot be opened.
     this.#processor.halt();
     await this.#snapshots.ended();
+    await this.segments.files.settled();
     await this.#processor.stop();
     if (flush && this.#fault === undefined) {
       await this.flush().catch((error: unknown) => {
@@ -534,6 +555,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     // A trim point becomes durable only with a later write, so a crash may have lost the last one.
     this.#trimming.trim();
     this.#group.begin();
+  }
+
+  get #peers(): ReplicaId[] {
+    const others = membersOf(this.confState).filter((id) => id !== this.replicaId);
+    return others.sort((a, b) => Number(b === this.leader) - Number(a === this.leader));
   }
 
   /** Whether this replica has no work that requires the group to stay awake. */

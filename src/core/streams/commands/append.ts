@@ -2,7 +2,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { producerLimitReached, refused, streamGone, unmetCondition } from './apply-context.js';
 import { changeCheckpoint, decodeCheckpointChange, encodeCheckpointChange } from './change-checkpoint.js';
 import type { ApplyContext } from './apply-context.js';
-import type { AppendCommand } from './commands.js';
+import type { AppendCommand, SealedRepeat } from './commands.js';
 import { judgeProducer } from './judge-producer.js';
 import type { ProducerVerdict } from './judge-producer.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
@@ -19,7 +19,8 @@ export const appendType = 4;
 export const appendVersion = 1;
 
 export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
-  const { producer } = command;
+  const { producer, repeat } = command;
+  const checkpoint = encodeCheckpointChange(command.checkpoint);
   return [
     command.streamId,
     command.codec,
@@ -33,8 +34,29 @@ export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
     producer?.id ?? null,
     producer?.epoch ?? null,
     producer?.firstRecordNumber ?? null,
-    ...encodeCheckpointChange(command.checkpoint),
+    ...(repeat === undefined ? checkpoint : [checkpoint[0] ?? null, encodeRepeat(repeat)]),
   ];
+}
+
+function encodeRepeat({ producerLsn, belowSeq, batch }: SealedRepeat): HeaderField {
+  if (batch === undefined) return [producerLsn, belowSeq, null];
+  const { firstSeq, recordCount, contentCrc, uncompressedBytes, lsn, appendTimeMs } = batch;
+  return [producerLsn, belowSeq, [firstSeq, recordCount, contentCrc, uncompressedBytes, lsn, appendTimeMs]];
+}
+
+function decodeRepeat(header: HeaderReader): SealedRepeat {
+  return {
+    producerLsn: header.integer(),
+    belowSeq: header.integer(),
+    batch: header.optionalItem((item) => ({
+      firstSeq: item.integer(),
+      recordCount: item.integer(),
+      contentCrc: item.integer(),
+      uncompressedBytes: item.integer(),
+      lsn: item.integer(),
+      appendTimeMs: item.integer(),
+    })),
+  };
 }
 
 export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendCommand {
@@ -51,6 +73,7 @@ export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendC
     expectedEpoch: header.optionalInteger(),
     producer: decodeProducer(header),
     checkpoint: decodeCheckpointChange(header),
+    repeat: header.isAtEnd ? undefined : header.item(decodeRepeat),
     payload,
   } as const;
   if (command.recordCount === 0 || payload.length === 0) {

@@ -5,6 +5,7 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import type { ClearingWork } from '../state/clearing-work.js';
 import type { ProducerTable } from '../state/producer-table.js';
+import type { SegmentTable } from '../state/segment-table.js';
 import { otherEpoch, viewOf } from '../state/stream-table.js';
 import type { StreamState, StreamTable } from '../state/stream-table.js';
 import type { AppendCommand } from './commands.js';
@@ -17,6 +18,7 @@ export interface ApplyContext {
   readonly transaction: StateTransaction;
   readonly streams: StreamTable;
   readonly producers: ProducerTable;
+  readonly segments: SegmentTable;
   readonly clearing: ClearingWork;
 }
 

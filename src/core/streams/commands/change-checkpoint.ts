@@ -24,7 +24,7 @@ export function encodeCheckpointChange(change: CheckpointChange | undefined): re
 
 export function decodeCheckpointChange(header: HeaderReader): CheckpointChange | undefined {
   if (header.isAtEnd) return undefined;
-  return header.item((item) => ({
+  return header.optionalItem((item) => ({
     version: item.integer(),
     crc: item.integer(),
     entriesMax: item.integer(),

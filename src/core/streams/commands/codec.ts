@@ -4,7 +4,12 @@
 import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
-import { firstFeatureLevel, requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import {
+  firstFeatureLevel,
+  requireFeatureLevel,
+  secondFeatureLevel,
+  thirdFeatureLevel,
+} from '../../../lib/base/feature-level.js';
 import { readHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
@@ -14,6 +19,7 @@ import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDelete
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
+import * as segment from './segment-commands.js';
 import * as shard from './shard-commands.js';
 import { encodeOptionalConfig, withOptionalConfig } from './stream-config.js';
 import {
@@ -55,12 +61,19 @@ export function encodeCommand(
   if (command.type === 'append' && command.checkpoint !== undefined) {
     requireCheckpointsLevel(stamp.featureLevel ?? firstFeatureLevel);
   }
+  if (isAboutSealed(command))
+    requireFeatureLevel('sealed history', thirdFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   const optionalConfig = encodeOptionalConfig(command, stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
   const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...optionalConfig]);
   const payload = command.type === 'append' ? command.payload : nothing;
   const flag = (stamp.featureLevel ?? firstFeatureLevel) >= secondFeatureLevel ? timePerStreamFlag : 0;
   return encodeEntry({ type: type | flag, header, payload });
+}
+
+function isAboutSealed(command: StreamsCommand): boolean {
+  if (command.type === 'append') return command.repeat !== undefined;
+  return command.type === 'set-first-seq' && command.bytesBefore !== undefined;
 }
 
 /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
@@ -83,6 +96,9 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'create-shard': secondFeatureLevel,
   'update-shard': secondFeatureLevel,
   'delete-shard': secondFeatureLevel,
+  'begin-segment': thirdFeatureLevel,
+  'seal-segment': thirdFeatureLevel,
+  'abort-segments': thirdFeatureLevel,
 };
 
 function headerOf(command: StreamsCommand): { type: number; version: number; fields: readonly HeaderField[] } {
@@ -121,6 +137,24 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
       return { type: setFirstSeqType, version: setFirstSeqVersion, fields: encodeSetFirstSeq(command) };
     case 'drop-producers':
       return { type: dropProducersType, version: dropProducersVersion, fields: encodeDropProducers(command) };
+    case 'begin-segment':
+      return {
+        type: segment.beginSegmentType,
+        version: segment.segmentCommandVersion,
+        fields: segment.encodeBeginSegment(command),
+      };
+    case 'seal-segment':
+      return {
+        type: segment.sealSegmentType,
+        version: segment.segmentCommandVersion,
+        fields: segment.encodeSealSegment(command),
+      };
+    case 'abort-segments':
+      return {
+        type: segment.abortSegmentsType,
+        version: segment.segmentCommandVersion,
+        fields: segment.encodeAbortSegments(command),
+      };
   }
 }
 
@@ -172,4 +206,16 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
   [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],
   [dropProducersType, { version: dropProducersVersion, hasPayload: false, decode: decodeDropProducers }],
+  [
+    segment.beginSegmentType,
+    { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeBeginSegment },
+  ],
+  [
+    segment.sealSegmentType,
+    { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeSealSegment },
+  ],
+  [
+    segment.abortSegmentsType,
+    { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeAbortSegments },
+  ],
 ]);

@@ -1,6 +1,6 @@
 /** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
-import type { ProducerPosition, Sharding, StreamConfig } from '../common/types.js';
+import type { ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';
@@ -76,6 +76,27 @@ export interface AppendCommand {
   readonly payload: Uint8Array;
   /** Only with a producer. */
   readonly checkpoint?: CheckpointChange | undefined;
+  /** Only after apply has answered `maybe-sealed`. */
+  readonly repeat?: SealedRepeat | undefined;
+}
+
+/** What the leader has found in the segments of a producer's batch that begins with an append's first record number. */
+export interface SealedRepeat {
+  readonly producerLsn: number;
+  /** It has looked at all retained batches below this seq. */
+  readonly belowSeq: number;
+  /** Undefined if there is none. */
+  readonly batch: RepeatedBatch | undefined;
+}
+
+export interface RepeatedBatch {
+  readonly firstSeq: number;
+  readonly recordCount: number;
+  readonly contentCrc: number;
+  readonly uncompressedBytes: number;
+  readonly lsn: number;
+  /** As it was stored. */
+  readonly appendTimeMs: number;
 }
 
 /** A change of a producer's checkpoint that admission has checked. */
@@ -107,6 +128,8 @@ export interface SetFirstSeqCommand {
   readonly streamId: number;
   /** First record of a stored batch, or the end of the stream. */
   readonly firstSeq: number;
+  /** The stream's cumulative stored bytes below it. Apply needs them for a batch inside of a segment; feature level 3. */
+  readonly bytesBefore?: number | undefined;
 }
 
 /** Expiry: drops the state of each named producer that has no retained record and has been idle long enough. */
@@ -126,6 +149,24 @@ export interface ResetTimeCommand {
   readonly callerTimeMs: number;
 }
 
+/** Reserves the name of a file: the entry's LSN. */
+export interface BeginSegmentCommand {
+  readonly type: 'begin-segment';
+  readonly streamId: number;
+}
+
+/** A quorum has the file synced. */
+export interface SealSegmentCommand {
+  readonly type: 'seal-segment';
+  readonly segment: SealedSegment;
+}
+
+/** Gives up begun segments, so that their files can be deleted. */
+export interface AbortSegmentsCommand {
+  readonly type: 'abort-segments';
+  readonly ids: readonly number[];
+}
+
 export type StreamsCommand =
   | CreateStreamCommand
   | UpdateStreamCommand
@@ -137,4 +178,7 @@ export type StreamsCommand =
   | UpdateProducerCommand
   | ResetTimeCommand
   | SetFirstSeqCommand
-  | DropProducersCommand;
+  | DropProducersCommand
+  | BeginSegmentCommand
+  | SealSegmentCommand
+  | AbortSegmentsCommand;

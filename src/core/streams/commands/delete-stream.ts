@@ -2,6 +2,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { epochMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
+import { retireSegments } from './segment-commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import { deletedStreamKey, streamKey, timeResetsKey } from '../format/keys.js';
@@ -28,13 +29,14 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
   return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
 }
 
-/** Constant work, however large the stream: its batches and producers are left to physical deletion. */
+/** Constant writes, however large the stream: its batches, segments and producers are left to physical deletion. */
 export function removeStream(stream: StreamState, context: ApplyContext): StreamsResult {
   const { streams, transaction, lsn } = context;
   transaction.deleteIndex(streamKey(stream.id));
   if (stream.timeResets.length > 0) transaction.deleteIndex(timeResetsKey(stream.id));
   transaction.putIndex(deletedStreamKey(stream.id), encodeNumberValue(lsn));
   streams.remove(stream);
+  retireSegments(stream.id, stream.nextSeq, context);
   context.clearing.streamDeleted(lsn, stream.id);
   return { type: 'stream-deleted', firstSeq: asSeq(stream.firstSeq), nextSeq: asSeq(stream.nextSeq) };
 }

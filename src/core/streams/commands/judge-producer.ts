@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { asLsn, asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
-import type { ProducerBatchValue, ProducerValue } from '../format/index-values.js';
+import type { ProducerValue } from '../format/index-values.js';
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { ProducerPosition, RefusedResult, StreamsResult } from '../common/types.js';
@@ -10,7 +10,7 @@ import { refused } from './apply-context.js';
 import { appendTimeOf } from '../common/time-reset.js';
 import type { ApplyContext } from './apply-context.js';
 import { checkpointMismatch, isRepeatedChange } from './change-checkpoint.js';
-import type { AppendCommand } from './commands.js';
+import type { AppendCommand, RepeatedBatch } from './commands.js';
 
 export type ProducerVerdict =
   | { readonly type: 'no-producer' }
@@ -31,7 +31,7 @@ export type ProducerVerdict =
  *     first + count <= next otherwise            PRODUCER_OVERLAP: stored with other batch boundaries, or since deleted
  *                                                by retention, so the content cannot be compared
  *
- * Every rejection includes `next_record_number`.
+ * Every rejection includes `next_record_number`. If the last two cases depend on a sealed batch, the answer is `maybe-sealed`.
  */
 export function judgeProducer(stream: StreamState, command: AppendCommand, context: ApplyContext): ProducerVerdict {
   const position = command.producer;
@@ -58,7 +58,11 @@ function judgeStored(
   producer: ProducerValue,
   context: ApplyContext,
 ): StreamsResult {
-  const stored = retainedBatch(stream, position, producer, context);
+  if (position.firstRecordNumber + command.recordCount > producer.nextNumber) {
+    return overlap(command, position, producer, false);
+  }
+  const stored = retainedBatch(stream, command, position.firstRecordNumber, producer, context);
+  if (stored === 'maybe-sealed') return { type: stored, producerLsn: producer.lsn, lastSeq: producer.lastSeq };
   if (stored?.recordCount !== command.recordCount) return overlap(command, position, producer, stored !== undefined);
   if (stored.contentCrc !== command.contentCrc || stored.uncompressedBytes !== command.uncompressedBytes) {
     return refused(
@@ -75,35 +79,46 @@ function judgeStored(
   if (position.epoch > producer.epoch) {
     context.producers.put(stream.id, position.id, { ...producer, epoch: position.epoch }, context.transaction);
   }
-  return repeated(stream, stored, context);
+  return repeated(stream, stored);
 }
 
 /**
- * The stored batch that begins with this record number. A batch below the first seq counts as absent even if it is
- * still stored, because physical deletion progresses differently on each replica.
+ * The retained batch that begins with the append's first record number. A batch below the tail counts as absent from the store
+ * even if it is still there, because physical deletion progresses differently on each replica. Of a sealed one, apply knows only
+ * what the command says.
  */
 function retainedBatch(
   stream: StreamState,
-  position: ProducerPosition,
+  { repeat }: AppendCommand,
+  firstNumber: number,
   producer: ProducerValue,
-  { transaction }: ApplyContext,
-): ProducerBatchValue | undefined {
-  const bytes = transaction.getIndex(producerBatchKey(stream.id, producer.lsn, position.firstRecordNumber));
-  if (bytes === undefined) return undefined;
-  const stored = decodeProducerBatchValue(bytes);
-  return stored.firstSeq >= stream.firstSeq ? stored : undefined;
+  { transaction, segments }: ApplyContext,
+): RepeatedBatch | 'maybe-sealed' | undefined {
+  const tailSeq = segments.tailSeq(stream);
+  const entry = transaction.getIndex(producerBatchKey(stream.id, producer.lsn, firstNumber));
+  const stored = entry && decodeProducerBatchValue(entry);
+  if (stored !== undefined && stored.firstSeq >= tailSeq) {
+    const bytes = transaction.getIndex(batchKey(stream.id, stored.firstSeq));
+    assert(
+      bytes !== undefined,
+      () => `stream ${stream.id} has no batch at seq ${stored.firstSeq}, but its producer has`,
+    );
+    return { ...stored, appendTimeMs: decodeBatchValue(bytes).appendTimeMs };
+  }
+  if (tailSeq === stream.firstSeq || producer.lastSeq < stream.firstSeq) return undefined;
+  if (repeat?.producerLsn !== producer.lsn) return 'maybe-sealed';
+  if (repeat.batch !== undefined) return repeat.batch.firstSeq >= stream.firstSeq ? repeat.batch : undefined;
+  return repeat.belowSeq >= tailSeq ? undefined : 'maybe-sealed';
 }
 
-function repeated(stream: StreamState, stored: ProducerBatchValue, { transaction }: ApplyContext): StreamsResult {
-  const bytes = transaction.getIndex(batchKey(stream.id, stored.firstSeq));
-  assert(bytes !== undefined, () => `stream ${stream.id} has no batch at seq ${stored.firstSeq}, but its producer has`);
+function repeated(stream: StreamState, stored: RepeatedBatch): StreamsResult {
   return {
     type: 'appended',
     streamEpoch: stream.epoch,
     firstSeq: asSeq(stored.firstSeq),
     lastSeq: asSeq(stored.firstSeq + stored.recordCount - 1),
     lsn: asLsn(stored.lsn),
-    appendTimeMs: appendTimeOf(stream, stored.firstSeq, decodeBatchValue(bytes).appendTimeMs),
+    appendTimeMs: appendTimeOf(stream, stored.firstSeq, stored.appendTimeMs),
     repeated: true,
   };
 }

@@ -5,6 +5,8 @@ import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import { batchKey } from '../format/keys.js';
+import { retireSegments } from './segment-commands.js';
+import { indexAbove } from '../state/segment-table.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
@@ -12,11 +14,13 @@ export const setFirstSeqType = 5;
 export const setFirstSeqVersion = 1;
 
 export function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
-  return [command.streamId, command.firstSeq];
+  const { streamId, firstSeq, bytesBefore } = command;
+  return bytesBefore === undefined ? [streamId, firstSeq] : [streamId, firstSeq, bytesBefore];
 }
 
 export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
-  return { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() };
+  const command = { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() } as const;
+  return header.isAtEnd ? command : { ...command, bytesBefore: header.integer() };
 }
 
 /** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
@@ -25,7 +29,15 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (command.firstSeq > stream.firstSeq) {
-    const bytesBefore = bytesBelow(stream, command.firstSeq, context);
+    const segments = context.segments.applying(stream.id);
+    const segment = segments[indexAbove(segments, command.firstSeq)];
+    const isInside = segment !== undefined && segment.fromSeq < command.firstSeq;
+    if (isInside && command.bytesBefore === undefined) {
+      return refused('SEGMENT_UNAVAILABLE', `Seq ${command.firstSeq} was sealed meanwhile; try again.`);
+    }
+    const bytesBefore = isInside
+      ? command.bytesBefore
+      : (segment?.bytesBefore ?? bytesBelow(stream, command.firstSeq, context));
     if (bytesBefore === undefined) {
       return refused(
         'INVALID_ARGUMENT',
@@ -36,13 +48,14 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
     stream.firstSeq = command.firstSeq;
     stream.bytesBefore = bytesBefore;
     streams.store(stream, transaction);
+    retireSegments(stream.id, stream.firstSeq, context);
     context.clearing.firstSeqSet(context.lsn, stream.id, stream.firstSeq);
   }
   return { type: 'first-seq-set', firstSeq: asSeq(stream.firstSeq) };
 }
 
 /**
- * Stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. Reads only at or above the first seq,
+ * Stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. It is asked only for the tail,
  * which physical deletion never touches, so the result is the same on all replicas.
  */
 function bytesBelow(stream: StreamState, seq: number, { transaction }: ApplyContext): number | undefined {

@@ -2,6 +2,7 @@
 import type { Reason, ErrorFacts } from '../../../lib/base/errors.js';
 import type { Lsn, Seq } from '../../../lib/base/ids.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
+import type { SearchFacts, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StreamFork } from './fork.js';
 import type { StreamWithResets } from './time-reset.js';
 
@@ -51,12 +52,41 @@ export interface StreamView extends StreamWithResets {
   readonly nextSeq: Seq;
   /** Payload bytes of the retained batches, as stored. */
   readonly storedBytes: number;
+  /** Those of all batches that the stream ever had. */
+  readonly bytesThrough: number;
   readonly createdMs: number;
   /** 0 before the first append. */
   readonly lastAppendMs: number;
   readonly producerCount: number;
   /** Undefined for a topic of one shard. */
   readonly sharding?: Sharding | undefined;
+}
+
+/** The descriptor of a file that holds a range of a stream's batches in place of the store. */
+export interface SealedSegment extends SegmentRef {
+  /** Of the entry that sealed it; 0 in that entry itself. */
+  readonly sealLsn: number;
+  /** How often the range was written anew. Nothing does that yet. */
+  readonly generation: number;
+  readonly streamId: number;
+  readonly fromSeq: number;
+  /** One above its last record. */
+  readonly toSeq: number;
+  readonly batchCount: number;
+  /** The stream's cumulative stored bytes before its first batch, and with its last. */
+  readonly bytesBefore: number;
+  readonly bytesThrough: number;
+  /** All times here are as they were stored. After a time reset, the last is not the greatest. */
+  readonly firstAppendTimeMs: number;
+  readonly appendTimeMsMax: number;
+  readonly last: {
+    readonly lsn: number;
+    readonly recordCount: number;
+    readonly storedBytes: number;
+    readonly appendTimeMs: number;
+  };
+  /** Undefined for a plain file. */
+  readonly search: SearchFacts | undefined;
 }
 
 /** The fields needed to validate a position in a stream. */
@@ -97,8 +127,20 @@ export type StreamsResult =
   | { readonly type: 'stream-deleted'; readonly firstSeq: Seq; readonly nextSeq: Seq }
   | { readonly type: 'first-seq-set'; readonly firstSeq: Seq }
   | { readonly type: 'producers-dropped'; readonly count: number }
+  | { readonly type: 'segment-begun'; readonly id: number }
+  | { readonly type: 'segment-sealed' }
+  | { readonly type: 'segments-aborted' }
+  | MaybeSealedResult
   | ProducerUpdatedResult
   | RefusedResult;
+
+/** The append repeats record numbers that may be in a segment. The leader looks them up there, and proposes it again. */
+interface MaybeSealedResult {
+  readonly type: 'maybe-sealed';
+  readonly producerLsn: number;
+  /** Of the producer's last record. */
+  readonly lastSeq: number;
+}
 
 interface ProducerUpdatedResult {
   readonly type: 'producer-updated';

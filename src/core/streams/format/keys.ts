@@ -12,6 +12,8 @@
  *     0x17 | stream id u64                                             time resets of a stream
  *     0x18 | stream id u64 | producer LSN u64 | key length u16 | key | piece u16      piece of a checkpoint's entry
  *     0x19 | stream id u64 | producer LSN u64                          checkpoint of a dropped producer, to be cleared
+ *     0x1a | stream id u64 | end seq u64                               sealed segment
+ *     0x1b | segment id u64                                            segment that is begun
  *
  * Stream ids and producer LSNs (the LSN that created the producer's state) are never reused. So physical deletion,
  * which runs concurrently with apply, never deletes a key that apply may write again.
@@ -29,6 +31,8 @@ export const Keyspace = {
   timeResets: 0x17,
   checkpointPiece: 0x18,
   droppedCheckpoint: 0x19,
+  segment: 0x1a,
+  begunSegment: 0x1b,
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
@@ -48,6 +52,9 @@ export const producerBatchKey = (streamId: number, producerLsn: number, firstNum
 export const deletedStreamKey = (streamId: number): Uint8Array => integerKey(Keyspace.deletedStream, streamId);
 export const clearedKey = (streamId: number): Uint8Array => integerKey(Keyspace.cleared, streamId);
 export const timeResetsKey = (streamId: number): Uint8Array => integerKey(Keyspace.timeResets, streamId);
+export const segmentKey = (streamId: number, toSeq: number): Uint8Array =>
+  integerKey(Keyspace.segment, streamId, toSeq);
+export const begunSegmentKey = (id: number): Uint8Array => integerKey(Keyspace.begunSegment, id);
 
 export function producerKey(streamId: number, producerId: string): Uint8Array {
   const id = encodeUtf8(producerId);
@@ -106,10 +113,13 @@ export function producerBatchRange(streamId: number, producerLsn: number, from: 
   return { from: producerBatchKey(streamId, producerLsn, from), to: producerBatchKey(streamId, producerLsn, to) };
 }
 
-/** The stream of any key but `entryTimeKey`. */
+/** The stream of any key but `entryTimeKey` and that of a begun segment. */
 export const keyStreamId = (key: Uint8Array): number => readUint64(key, 1);
 /** First seq of a batch key. */
 export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
+/** One above the last seq of a sealed segment. */
+export const keyEndSeq = (key: Uint8Array): number => readUint64(key, 9);
+export const keyBegunId = (key: Uint8Array): number => readUint64(key, 1);
 /** First record number of a producer's batch key. */
 export const keyFirstNumber = (key: Uint8Array): number => readUint64(key, 17);
 /** Producer LSN of a checkpoint's piece, or of a dropped checkpoint. */

@@ -4,11 +4,11 @@
  */
 import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
-import type { StateReader } from '../../../lib/base/state-machine.js';
-import { scanBatches, scanBatchesBackward } from '../state/batch-index.js';
+import type { HistoryReader } from './history.js';
+import { scanBatches, scanBatchesBackward } from './batch-source.js';
 import type { BatchEntry } from '../state/batch-index.js';
-import { decodeProducerBatchValue } from '../format/index-values.js';
-import { keyFirstNumber, producerBatchRange } from '../format/keys.js';
+import { scanProducerBatches, type ProducerScan } from './producer-batches.js';
+import type { SealedEntry } from './sealed-batches.js';
 import type { StreamView } from '../common/types.js';
 
 export interface BatchRef {
@@ -96,21 +96,24 @@ export abstract class BatchCursor {
   }
 }
 
-const refOf = (entry: BatchEntry): BatchRef => ({
+/** A sealed batch may come back uncompressed. So it counts at least with its content divided by this, which bounds a load. */
+const sealedShrinkMax = 8;
+
+const refOf = (entry: BatchEntry & Partial<SealedEntry>): BatchRef => ({
   lsn: asLsn(entry.lsn),
   firstSeq: entry.firstSeq,
   recordCount: entry.recordCount,
-  bytes: entry.storedBytes,
+  bytes: Math.max(entry.storedBytes, (entry.uncompressedBytes ?? 0) / sealedShrinkMax),
 });
 
 /** Batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
 export class ForwardCursor extends BatchCursor {
-  readonly #reader: StateReader;
+  readonly #reader: HistoryReader;
   readonly #stream: StreamView;
   #position: number;
   #isInside = true;
 
-  constructor(reader: StateReader, stream: StreamView, from: number) {
+  constructor(reader: HistoryReader, stream: StreamView, from: number) {
     super();
     this.#reader = reader;
     this.#stream = stream;
@@ -141,12 +144,12 @@ export class ForwardCursor extends BatchCursor {
 
 /** Batches from the one that holds `upTo - 1` down to the one that holds `downTo`. Checks for gaps. */
 export class BackwardCursor extends BatchCursor {
-  readonly #reader: StateReader;
+  readonly #reader: HistoryReader;
   readonly #streamId: number;
   readonly #downTo: number;
   #position: number;
 
-  constructor(reader: StateReader, stream: StreamView, upTo: number, downTo: number) {
+  constructor(reader: HistoryReader, stream: StreamView, upTo: number, downTo: number) {
     super();
     this.#reader = reader;
     this.#streamId = stream.id;
@@ -169,41 +172,26 @@ export class BackwardCursor extends BatchCursor {
   }
 }
 
-/** The retained batches of one producer, by its own numbering, up or down from a record number. */
+/** The retained batches of one producer, by its own numbering, up or down from one of them. */
 export class ProducerCursor extends BatchCursor {
-  readonly #reader: StateReader;
+  readonly #reader: HistoryReader;
   readonly #stream: StreamView;
-  readonly #producerLsn: number;
-  readonly #isReverse: boolean;
-  /** The scan's bound. Upward: at most the next batch's first record number. Downward: above it. */
-  #number: number;
+  #from: Omit<ProducerScan, 'limit'>;
 
-  /** Upward batches that begin at `number` or above, downward those that begin below it. */
-  constructor(reader: StateReader, stream: StreamView, producerLsn: number, number: number, isReverse: boolean) {
+  constructor(reader: HistoryReader, stream: StreamView, from: Omit<ProducerScan, 'streamId' | 'limit'>) {
     super();
     this.#reader = reader;
     this.#stream = stream;
-    this.#producerLsn = producerLsn;
-    this.#number = number;
-    this.#isReverse = isReverse;
+    this.#from = { ...from, streamId: stream.id };
   }
 
   protected override async scan(limit: number): Promise<readonly BatchRef[]> {
-    const from = this.#isReverse ? 0 : this.#number;
-    const to = this.#isReverse ? this.#number : Number.MAX_SAFE_INTEGER;
-    if (from >= to) return [];
-    const range = producerBatchRange(this.#stream.id, this.#producerLsn, from, to);
     const refs: BatchRef[] = [];
-    for (const { key, value } of await this.#reader.scanIndex({ ...range, reverse: this.#isReverse, limit })) {
-      const batch = decodeProducerBatchValue(value);
-      if (batch.firstSeq < this.#stream.firstSeq || batch.firstSeq >= this.#stream.nextSeq) break;
-      refs.push({
-        lsn: asLsn(batch.lsn),
-        firstSeq: batch.firstSeq,
-        recordCount: batch.recordCount,
-        bytes: batch.uncompressedBytes,
-      });
-      this.#number = keyFirstNumber(key) + (this.#isReverse ? 0 : 1);
+    for (const batch of await scanProducerBatches(this.#reader, { ...this.#from, limit })) {
+      const { lsn, firstSeq, recordCount, firstNumber } = batch;
+      if (firstSeq < this.#stream.firstSeq || firstSeq >= this.#stream.nextSeq) break;
+      refs.push({ lsn: asLsn(lsn), firstSeq, recordCount, bytes: batch.uncompressedBytes });
+      this.#from = { ...this.#from, number: firstNumber + (this.#from.isReverse ? 0 : 1), seq: firstSeq };
     }
     return refs;
   }

@@ -1,26 +1,26 @@
 /** Reads the values of batches that a cursor found. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { StateReader } from '../../../lib/base/state-machine.js';
+import type { HistoryReader } from './history.js';
 import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchRef } from './batch-cursor.js';
 import type { LoadedBatch } from './slice-cutter.js';
 import { beyondEnd, trimmed } from './page-token.js';
-import { decodeStoredRecords, requireStoredFor, type StoredRecords } from '../format/stored-records.js';
+import { getBatches } from './batch-source.js';
+import { requireStoredFor, type StoredRecords } from '../format/stored-records.js';
 import { requireStreamById, type StreamLookup } from '../state/stream-table.js';
 import { appendTimeOf } from '../common/time-reset.js';
 import type { StreamView } from '../common/types.js';
 
-/** @throws RecordsGone, LogboomError DATA_CORRUPT */
+/** @throws RecordsGone, LogboomError DATA_CORRUPT, SEGMENT_UNAVAILABLE */
 export async function loadBatches(
-  reader: StateReader,
+  reader: HistoryReader,
   stream: StreamView,
   refs: readonly BatchRef[],
 ): Promise<LoadedBatch[]> {
-  const values = await reader.getRecords(refs.map((ref) => ref.lsn));
+  const found = await getBatches(reader, stream.id, refs);
   return refs.map((ref, index) => {
-    const value = values[index];
-    if (value === undefined) throw new RecordsGone(ref.firstSeq);
-    const records = decodeStoredRecords(value);
+    const records = found[index];
+    if (records === undefined) throw new RecordsGone(ref.firstSeq);
     requireStoredFor(records, stream.id, ref.firstSeq, ref.recordCount);
     const appendTimeMs = appendTimeOf(stream, ref.firstSeq, records.appendTimeMs);
     return { lsn: ref.lsn, records: appendTimeMs === records.appendTimeMs ? records : { ...records, appendTimeMs } };
@@ -44,7 +44,7 @@ interface BatchesWanted {
  */
 export async function readBatches(
   streams: StreamLookup,
-  reader: StateReader,
+  reader: HistoryReader,
   streamId: number,
   { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
 ): Promise<StoredRecords[]> {
@@ -69,7 +69,7 @@ export async function readBatches(
  */
 export async function readBatchesBackward(
   streams: StreamLookup,
-  reader: StateReader,
+  reader: HistoryReader,
   streamId: number,
   { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
 ): Promise<LoadedBatch[]> {

@@ -6,10 +6,10 @@
  * need.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { StateReader } from '../../../lib/base/state-machine.js';
+import type { HistoryReader } from './history.js';
 import { BackwardCursor, ForwardCursor, ProducerCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchCursor } from './batch-cursor.js';
-import { scanBatchesBackward } from '../state/batch-index.js';
+import { scanBatchesBackward } from './batch-source.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import { loadBatches } from './batch-loader.js';
 import { readLimits } from '../common/limits.js';
@@ -20,7 +20,7 @@ import type { ContextPage, ContextRequest, PageSlice, StreamView } from '../comm
 import { asLsn } from '../../../lib/base/ids.js';
 
 export interface ContextSource {
-  readonly reader: StateReader;
+  readonly reader: HistoryReader;
   readonly stream: StreamView;
   readonly cutter: SliceCutter;
 }
@@ -101,9 +101,10 @@ function cursorsAround(
   if (scope === 'stream' || producer === undefined) {
     return [new BackwardCursor(reader, stream, firstSeq, stream.firstSeq), new ForwardCursor(reader, stream, endSeq)];
   }
+  const { lsn: producerLsn, firstNumber: number } = producer;
   return [
-    new ProducerCursor(reader, stream, producer.lsn, producer.firstNumber, true),
-    new ProducerCursor(reader, stream, producer.lsn, producer.firstNumber + recordCount, false),
+    new ProducerCursor(reader, stream, { producerLsn, number, seq: firstSeq, isReverse: true }),
+    new ProducerCursor(reader, stream, { producerLsn, number: number + recordCount, seq: endSeq, isReverse: false }),
   ];
 }
 

@@ -5,7 +5,7 @@ import type { Seq } from '../../../lib/base/ids.js';
 import type { Compressor } from '../../../lib/base/ports/compressor.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import type { StateReader } from '../../../lib/base/state-machine.js';
+import type { HistoryReader } from './history.js';
 import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchCursor } from './batch-cursor.js';
 import { goneError, loadBatches } from './batch-loader.js';
@@ -14,7 +14,7 @@ import { beyondEnd, encodePageToken, requireReadable, trimmed } from './page-tok
 import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
-import { seqAtTime } from '../state/batch-index.js';
+import { seqAtTime } from './batch-search.js';
 import { requireEpoch, requireStream, requireStreamById } from '../state/stream-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
 import type {
@@ -70,7 +70,7 @@ export class PageReader {
    * @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM,
    * PAGE_TOKEN_WRONG_DIRECTION, and the errors of `readPageAt`
    */
-  async readPage(reader: StateReader, name: string, request: ReadPageRequest): Promise<Page> {
+  async readPage(reader: HistoryReader, name: string, request: ReadPageRequest): Promise<Page> {
     const { start, direction, expectedEpoch } = request;
     const isRelative = start.type === 'edge' || start.type === 'last' || start.type === 'since';
     for (let restarts = 0; ; restarts++) {
@@ -92,7 +92,12 @@ export class PageReader {
    *
    * @throws LogboomError STREAM_NOT_FOUND, RECORD_TRIMMED, SEQ_BEYOND_END, INVALID_ARGUMENT, DATA_CORRUPT
    */
-  async readPageAt(reader: StateReader, streamId: number, position: ReadPosition, options: PageOptions): Promise<Page> {
+  async readPageAt(
+    reader: HistoryReader,
+    streamId: number,
+    position: ReadPosition,
+    options: PageOptions,
+  ): Promise<Page> {
     const limit = pageLimit(options.limit);
     const bytesMax = pageBytes(options.maxBytes);
     const stream = requireStreamById(this.#machine, streamId);
@@ -124,7 +129,7 @@ export class PageReader {
    * INVALID_ARGUMENT, DATA_CORRUPT
    */
   async getContext(
-    reader: StateReader,
+    reader: HistoryReader,
     name: string,
     request: ContextRequest & { readonly expectedEpoch?: number | undefined },
   ): Promise<ContextPage> {
@@ -141,7 +146,7 @@ export class PageReader {
   }
 
   /** Takes batches until the page is full or the stream is read. */
-  async #fill(page: PageInProgress, reader: StateReader, cutter: SliceCutter, options: PageOptions): Promise<void> {
+  async #fill(page: PageInProgress, reader: HistoryReader, cutter: SliceCutter, options: PageOptions): Promise<void> {
     const cursor = page.cursor(reader);
     const acceptsAll = acceptedCodecs(options.acceptCodecs).includes(Codec.zstd);
     while (page.recordsLeft > 0 && page.bytesLeft > 0 && !page.isAtEnd) {
@@ -192,7 +197,7 @@ class PageInProgress {
     return { bytesLeft: this.bytesLeft, bytesMax: this.#bytesMax, fromEnd: this.#isBackward };
   }
 
-  cursor(reader: StateReader): BatchCursor {
+  cursor(reader: HistoryReader): BatchCursor {
     return this.#isBackward
       ? new BackwardCursor(reader, this.stream, this.seq, this.#lowest)
       : new ForwardCursor(reader, this.stream, this.seq);

@@ -1,7 +1,7 @@
 /**
  * Reclaims the space of data that no reader can see any more: batches below a stream's first seq, deleted streams, and
- * the checkpoints of dropped producers. It is local to a replica, and outside the replicated state and its hash. It
- * runs in bounded steps:
+ * the checkpoints of dropped producers. It also releases sealed batches. It is local to a replica, and outside the
+ * replicated state and its hash. It runs in bounded steps:
  *
  *     for (;;) {
  *       const step = await nextPhysicalDeletion(machine, store, { persistedLsn: store.persistedLsn });
@@ -17,9 +17,11 @@
 import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { IndexWrite, PhysicalDeletion, StateReader } from '../../../lib/base/state-machine.js';
-import { scanBatches } from '../state/batch-index.js';
+import { scanStoredBatches } from '../state/batch-index.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { ClearingTask, ClearingWork } from '../state/clearing-work.js';
+import { indexAbove, type PublishedSegments } from '../state/segment-table.js';
+import type { SealedSegment } from '../common/types.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import {
   batchKey,
@@ -29,6 +31,7 @@ import {
   droppedCheckpointKey,
   Keyspace,
   producerBatchKey,
+  segmentKey,
   streamRange,
 } from '../format/keys.js';
 
@@ -42,6 +45,8 @@ export interface PhysicalDeletionStep {
 export interface PhysicalDeletionBudget {
   /** The store's persisted LSN. Only data that became garbage at or below it is deleted. */
   readonly persistedLsn: Lsn;
+  /** Whether this replica has the file, synced and sound. It keeps the batches of all other segments. */
+  readonly hasFile?: (segment: SealedSegment) => boolean;
   /** Batches of one step; 1,000 when not set. */
   readonly batchesMax?: number;
 }
@@ -52,16 +57,19 @@ const batchesMaxDefault = 1000;
  * The next step; undefined if there is nothing to delete (yet). After a failure, the next call tries another stream.
  */
 export async function nextPhysicalDeletion(
-  machine: { readonly clearing: ClearingWork },
+  machine: { readonly clearing: ClearingWork; readonly segments: PublishedSegments },
   reader: StateReader,
   budget: PhysicalDeletionBudget,
 ): Promise<PhysicalDeletionStep | undefined> {
   const { clearing } = machine;
-  const task = clearing.next(budget.persistedLsn);
+  const task = clearing.next(budget.persistedLsn, (streamId, clearedSeq) =>
+    releasableSeq(machine.segments.of(streamId), clearedSeq, budget),
+  );
   if (task === undefined) return undefined;
   const batchesMax = budget.batchesMax ?? batchesMaxDefault;
   try {
     if (task.type === 'dropped-checkpoint') return await droppedCheckpointStep(clearing, reader, task, batchesMax);
+    if (task.type === 'retired-segments') return await retiredSegmentsStep(clearing, reader, task, batchesMax);
     return task.type === 'retention'
       ? await retentionStep(clearing, reader, task, batchesMax)
       : await deletedStreamStep(clearing, reader, task, batchesMax);
@@ -69,6 +77,13 @@ export async function nextPhysicalDeletion(
     clearing.postpone(task);
     throw error;
   }
+}
+
+/** One segment at a time, and only once all before it is gone: what lies there may be hidden by an entry that is not persisted. */
+function releasableSeq(segments: readonly SealedSegment[], clearedSeq: number, budget: PhysicalDeletionBudget): number {
+  const segment = segments[indexAbove(segments, clearedSeq)];
+  if (segment === undefined || segment.fromSeq > clearedSeq) return clearedSeq;
+  return segment.sealLsn <= budget.persistedLsn && budget.hasFile?.(segment) === true ? segment.toSeq : clearedSeq;
 }
 
 type TaskOf<Type extends ClearingTask['type']> = Extract<ClearingTask, { readonly type: Type }>;
@@ -80,9 +95,10 @@ async function retentionStep(
   batchesMax: number,
 ): Promise<PhysicalDeletionStep> {
   const { streamId, fromSeq, toSeq } = task;
-  const batches = await scanBatches(reader, streamId, fromSeq, toSeq, batchesMax);
+  const batches = await scanStoredBatches(reader, streamId, fromSeq, toSeq, batchesMax);
   const last = batches.at(-1);
   const clearedBelow = last !== undefined && batches.length === batchesMax ? last.endSeq : toSeq;
+  clearing.clearsBelow(task, clearedBelow);
   const progress = { key: clearedKey(streamId), value: encodeNumberValue(clearedBelow) };
   return {
     streamId,
@@ -99,7 +115,7 @@ async function deletedStreamStep(
   batchesMax: number,
 ): Promise<PhysicalDeletionStep> {
   const { streamId, fromSeq } = task;
-  const batches = await scanBatches(reader, streamId, fromSeq, Number.MAX_SAFE_INTEGER, batchesMax);
+  const batches = await scanStoredBatches(reader, streamId, fromSeq, Number.MAX_SAFE_INTEGER, batchesMax);
   const last = batches.at(-1);
   if (last !== undefined) {
     return {
@@ -121,6 +137,23 @@ async function deletedStreamStep(
     deletion: { recordLsns: [], index },
     done: () => {
       if (isLast) clearing.deletedStreamCleared(task, undefined);
+    },
+  };
+}
+
+async function retiredSegmentsStep(
+  clearing: ClearingWork,
+  reader: StateReader,
+  task: TaskOf<'retired-segments'>,
+  limit: number,
+): Promise<PhysicalDeletionStep> {
+  const { streamId, toSeq } = task;
+  const found = await reader.scanIndex({ from: segmentKey(streamId, 0), to: segmentKey(streamId, toSeq + 1), limit });
+  return {
+    streamId,
+    deletion: { recordLsns: [], index: found.map(({ key }) => remove(key)) },
+    done: () => {
+      if (found.length < limit) clearing.segmentsCleared(task);
     },
   };
 }

@@ -1,6 +1,9 @@
 /** The leader's background proposals: advancing the first seq of streams, and dropping expired producers. */
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import { findBatch, scanBatches, seqAtTime } from '../state/batch-index.js';
+import { batchHolding, findBatch, seqAtTime, type BatchBounds } from '../read/batch-search.js';
+import { isUnreadable, scanBatches } from '../read/batch-source.js';
+import { boundaryOf, type HistoryReader } from '../read/history.js';
+import { indexAbove } from '../state/segment-table.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { DropProducersCommand, SetFirstSeqCommand } from '../commands/commands.js';
 import { isExpired, isIdle } from '../commands/drop-producers.js';
@@ -22,7 +25,7 @@ export type OldestBatches = Map<number, { readonly firstSeq: number; readonly ap
  * @param nowMs the leader's wall time; do not call while it cannot be trusted
  */
 export async function retentionCommand(
-  reader: StateReader,
+  reader: HistoryReader,
   stream: StreamView,
   nowMs: number,
   known: OldestBatches = new Map(),
@@ -33,30 +36,37 @@ export async function retentionCommand(
   const before = known.get(stream.id);
   const isYoung = before?.firstSeq === stream.firstSeq && timeOf(stream, before) >= nowMs - retentionAgeMs;
   if (isYoung && !isTooLarge) return undefined;
-  const [oldest] = await scanBatches(reader, stream.id, stream.firstSeq, stream.nextSeq, 1);
+  const oldest = await oldestBatch(reader, stream);
   // Another first seq was set meanwhile; the next round sees it.
   if (oldest?.firstSeq !== stream.firstSeq) return undefined;
   known.set(stream.id, { firstSeq: oldest.firstSeq, appendTimeMs: oldest.appendTimeMs });
-  const byAge =
-    retentionAgeMs === 0 ? stream.firstSeq : await firstSeqByAge(reader, stream, oldest, nowMs - retentionAgeMs);
+  const fromMs = nowMs - retentionAgeMs;
+  // The oldest batch usually has not expired.
+  const hasExpired = retentionAgeMs > 0 && timeOf(stream, oldest) < fromMs;
+  const byAge = hasExpired ? await seqAtTime(reader, stream, fromMs, { mayFallShort: true }) : stream.firstSeq;
   const byBytes = isTooLarge
-    ? await firstSeqByBytes(reader, stream, oldest, [{ seq: 0, bytes: retentionBytes }])
+    ? await firstSeqHeld(reader, stream, [{ seq: 0, bytes: retentionBytes }])
     : stream.firstSeq;
   const firstSeq = Math.max(byAge, byBytes);
   return firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, firstSeq } : undefined;
 }
 
-const timeOf = (stream: StreamView, batch: Pick<BatchEntry, 'firstSeq' | 'appendTimeMs'>): number =>
+type TimedBatch = Pick<BatchEntry, 'firstSeq' | 'appendTimeMs'>;
+
+const timeOf = (stream: StreamView, batch: TimedBatch): number =>
   appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs);
 
-/** Checks the oldest batch first, because it usually has not expired. */
-async function firstSeqByAge(
-  reader: StateReader,
-  stream: StreamView,
-  oldest: BatchEntry,
-  fromMs: number,
-): Promise<number> {
-  return timeOf(stream, oldest) >= fromMs ? stream.firstSeq : seqAtTime(reader, stream, fromMs);
+/** A segment that cannot be read must expire all the same. It is as old as its last batch then. */
+async function oldestBatch(reader: HistoryReader, stream: StreamView): Promise<TimedBatch | undefined> {
+  const { id, firstSeq, nextSeq } = stream;
+  const [segment] = boundaryOf(reader, id).segments;
+  if (segment?.fromSeq === firstSeq) return { firstSeq, appendTimeMs: segment.firstAppendTimeMs };
+  try {
+    return (await scanBatches(reader, id, firstSeq, nextSeq, 1))[0];
+  } catch (error) {
+    if (segment === undefined || !isUnreadable(error)) throw error;
+    return { firstSeq, appendTimeMs: segment.last.appendTimeMs };
+  }
 }
 
 /** Keeps the records from `seq` on, but at most the newest `bytes` of them. */
@@ -66,24 +76,28 @@ export interface Hold {
 }
 
 /** The first seq of the oldest batch that one of the holds keeps, or the end of the stream. */
-export async function firstSeqHeld(reader: StateReader, stream: StreamView, holds: readonly Hold[]): Promise<number> {
-  const [oldest] = await scanBatches(reader, stream.id, stream.firstSeq, stream.nextSeq, 1);
-  if (oldest?.firstSeq !== stream.firstSeq) return stream.firstSeq;
-  return firstSeqByBytes(reader, stream, oldest, holds);
+export function firstSeqHeld(reader: HistoryReader, stream: StreamView, holds: readonly Hold[]): Promise<number> {
+  const bytesFrom = (batch: BatchBounds): number => stream.bytesThrough - (batch.bytesThrough - batch.storedBytes);
+  const isHeld = (batch: BatchBounds): boolean =>
+    holds.some(({ seq, bytes }) => batch.endSeq > seq && bytesFrom(batch) <= bytes);
+  return findBatch(reader, stream, isHeld, { mayFallShort: true });
 }
 
-async function firstSeqByBytes(
-  reader: StateReader,
+/**
+ * The command that deletes the records below a batch. Inside of a segment it carries what apply cannot look up.
+ *
+ * @param firstSeq of a retained batch, or the end of the stream
+ */
+export async function firstSeqCommand(
+  reader: HistoryReader,
   stream: StreamView,
-  oldest: BatchEntry,
-  kept: readonly Hold[],
-): Promise<number> {
-  /** Counted like `bytesThrough`, over all batches that the stream ever had. */
-  const bytesThroughEnd = oldest.bytesThrough - oldest.storedBytes + stream.storedBytes;
-  const bytesFrom = (batch: BatchEntry): number => bytesThroughEnd - (batch.bytesThrough - batch.storedBytes);
-  return findBatch(reader, stream, (batch) =>
-    kept.some(({ seq, bytes }) => batch.endSeq > seq && bytesFrom(batch) <= bytes),
-  );
+  firstSeq: number,
+): Promise<SetFirstSeqCommand> {
+  const command = { type: 'set-first-seq', streamId: stream.id, firstSeq } as const;
+  const { segments } = boundaryOf(reader, stream.id);
+  const isInside = (segments[indexAbove(segments, firstSeq)]?.fromSeq ?? Infinity) < firstSeq;
+  const batch = isInside ? await batchHolding(reader, stream, firstSeq) : undefined;
+  return batch?.firstSeq === firstSeq ? { ...command, bytesBefore: batch.bytesThrough - batch.storedBytes } : command;
 }
 
 export interface ExpiredProducers {

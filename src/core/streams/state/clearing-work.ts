@@ -1,6 +1,6 @@
 /**
- * The pending work of physical deletion: batches below a stream's first seq, deleted streams, and the checkpoints of
- * dropped producers.
+ * The pending work of physical deletion: batches below a stream's first seq, sealed batches, deleted streams, the descriptors
+ * of retired segments, and the checkpoints of dropped producers.
  *
  * Not part of the replicated state. Invariant: data is offered for deletion only after the entry that made it garbage
  * is persisted here (its LSN is at or below the persisted LSN). So after any crash, the replayed state never points to
@@ -9,6 +9,9 @@
 interface Retained {
   /** Batches below this are physically gone. */
   clearedBelow: number;
+  /** The deletion of batches below this has begun. It is never below `clearedBelow`. */
+  storedFrom: number;
+  sealedBelow: number;
   /**
    * First seqs to clear up to, ascending. At most two: the oldest pending one and the newest. The oldest is never
    * replaced, so deletion makes progress however often the first seq moves.
@@ -23,13 +26,21 @@ export type ClearingTask = {
 } & (
   | { readonly type: 'retention'; readonly fromSeq: number; readonly toSeq: number }
   | { readonly type: 'deleted-stream'; readonly fromSeq: number }
+  | { readonly type: 'retired-segments'; readonly toSeq: number }
   | { readonly type: 'dropped-checkpoint'; readonly producerLsn: number }
 );
+
+/** The seq below which a stream's sealed batches may be deleted, given that those below `clearedSeq` are. */
+export type Releasable = (streamId: number, clearedSeq: number) => number;
 
 export class ClearingWork {
   readonly #retained = new Map<number, Retained>();
   /** Streams with targets. */
   readonly #pending = new Set<number>();
+  /** Streams with sealed batches in the store. */
+  readonly #sealed = new Set<number>();
+  /** By stream: the segments that end at or below `toSeq`. Like `Retained.targets`, the oldest pending one and the newest. */
+  readonly #retired = new Map<number, { lsn: number; toSeq: number }[]>();
   readonly #deleted = new Map<number, { lsn: number; fromSeq: number }>();
   /** By producer LSN. */
   readonly #dropped = new Map<number, { lsn: number; streamId: number }>();
@@ -44,14 +55,38 @@ export class ClearingWork {
     this.#generation += 1;
     this.#retained.clear();
     this.#pending.clear();
+    this.#sealed.clear();
+    this.#retired.clear();
     this.#deleted.clear();
     this.#dropped.clear();
     this.#postponed.clear();
   }
 
-  /** Restores the progress of an earlier run. Call it on load, before `firstSeqSet`. */
+  /** Restores the progress of an earlier run. Call it on load. */
   clearedBelow(streamId: number, seq: number): void {
-    this.#retainedOf(streamId).clearedBelow = seq;
+    this.#retainedOf(streamId);
+    this.retentionCleared({ generation: this.#generation, streamId }, seq);
+  }
+
+  /** The store has the stream's batches from this seq on. */
+  storedFrom(streamId: number): number {
+    return this.#retained.get(streamId)?.storedFrom ?? 0;
+  }
+
+  /** Call it before batches below `seq` are deleted, so that readers turn to the segments first. */
+  clearsBelow({ generation, streamId }: Pick<ClearingTask, 'generation' | 'streamId'>, seq: number): void {
+    const retained = generation === this.#generation ? this.#retained.get(streamId) : undefined;
+    if (retained !== undefined) retained.storedFrom = Math.max(retained.storedFrom, seq);
+  }
+
+  sealedBelow(streamId: number, seq: number): void {
+    const retained = this.#retainedOf(streamId);
+    retained.sealedBelow = seq;
+    if (seq > retained.clearedBelow) this.#sealed.add(streamId);
+  }
+
+  segmentsRetired(lsn: number, streamId: number, toSeq: number): void {
+    this.#retired.set(streamId, [...(this.#retired.get(streamId)?.slice(0, 1) ?? []), { lsn, toSeq }]);
   }
 
   firstSeqSet(lsn: number, streamId: number, firstSeq: number): void {
@@ -65,6 +100,7 @@ export class ClearingWork {
   streamDeleted(lsn: number, streamId: number): void {
     this.#retained.delete(streamId);
     this.#pending.delete(streamId);
+    this.#sealed.delete(streamId);
     this.#deleted.set(streamId, { lsn, fromSeq: 0 });
   }
 
@@ -78,8 +114,8 @@ export class ClearingWork {
   }
 
   /** A task for data that became garbage at or below `persistedLsn`; undefined if there are none but postponed ones. */
-  next(persistedLsn: number): ClearingTask | undefined {
-    const task = this.#find(persistedLsn);
+  next(persistedLsn: number, releasable: Releasable): ClearingTask | undefined {
+    const task = this.#find(persistedLsn) ?? this.#findSealed(persistedLsn, releasable);
     if (task === undefined) this.#postponed.clear();
     return task;
   }
@@ -104,6 +140,30 @@ export class ClearingWork {
     return undefined;
   }
 
+  #findSealed(persistedLsn: number, releasable: Releasable): ClearingTask | undefined {
+    const generation = this.#generation;
+    for (const [streamId, targets] of this.#retired) {
+      const toSeq = targets.findLast(({ lsn }) => lsn <= persistedLsn)?.toSeq;
+      if (toSeq !== undefined && !this.#postponed.has(streamId))
+        return { type: 'retired-segments', generation, streamId, toSeq };
+    }
+    for (const streamId of this.#sealed) {
+      if (this.#postponed.has(streamId)) continue;
+      const { clearedBelow: fromSeq } = this.#retainedOf(streamId);
+      const toSeq = releasable(streamId, fromSeq);
+      if (toSeq > fromSeq) return { type: 'retention', generation, streamId, fromSeq, toSeq };
+    }
+    return undefined;
+  }
+
+  /** The descriptors of the segments that end at or below `toSeq` are physically gone. */
+  segmentsCleared({ generation, streamId, toSeq }: Extract<ClearingTask, { type: 'retired-segments' }>): void {
+    if (generation !== this.#generation) return;
+    const left = this.#retired.get(streamId)?.filter((target) => target.toSeq > toSeq) ?? [];
+    if (left.length === 0) this.#retired.delete(streamId);
+    else this.#retired.set(streamId, left);
+  }
+
   /** The whole checkpoint is physically gone. */
   checkpointCleared({ generation, producerLsn }: { readonly generation: number; readonly producerLsn: number }): void {
     if (generation === this.#generation) this.#dropped.delete(producerLsn);
@@ -115,6 +175,8 @@ export class ClearingWork {
     // The stream was deleted, or the store reloaded, meanwhile.
     if (retained === undefined || generation !== this.#generation) return;
     retained.clearedBelow = Math.max(retained.clearedBelow, seq);
+    retained.storedFrom = Math.max(retained.storedFrom, seq);
+    if (retained.clearedBelow >= retained.sealedBelow) this.#sealed.delete(streamId);
     retained.targets = retained.targets.filter((target) => target.firstSeq > retained.clearedBelow);
     if (retained.targets.length === 0) this.#pending.delete(streamId);
   }
@@ -133,7 +195,7 @@ export class ClearingWork {
   #retainedOf(streamId: number): Retained {
     let retained = this.#retained.get(streamId);
     if (retained === undefined) {
-      retained = { clearedBelow: 0, targets: [] };
+      retained = { clearedBelow: 0, storedFrom: 0, sealedBelow: 0, targets: [] };
       this.#retained.set(streamId, retained);
     }
     return retained;

@@ -1,10 +1,22 @@
 /** Loads the in-memory tables from the state store. */
 import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
+import { scanStoredBatches } from './batch-index.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
-import { keyFirstSeq, keyProducerLsn, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
+import {
+  keyBegunId,
+  keyFirstSeq,
+  keyProducerLsn,
+  Keyspace,
+  keyspaceRange,
+  keyStreamId,
+  streamRange,
+} from '../format/keys.js';
+import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
 import type { TimeReset } from '../common/time-reset.js';
+import type { SealedSegment } from '../common/types.js';
+import type { SegmentTable } from './segment-table.js';
 import type { StreamState, StreamTable } from './stream-table.js';
 
 const scanLimit = 1000;
@@ -40,6 +52,34 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
     for (const { key } of entries) clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key));
   });
   return lastAppendMs;
+}
+
+/** After the streams. */
+export async function loadSegments(
+  reader: StateReader,
+  streams: StreamTable,
+  segments: SegmentTable,
+  clearing: ClearingWork,
+): Promise<void> {
+  await forEachEntry(reader, Keyspace.begunSegment, async (entries) => {
+    for (const { key } of entries) segments.setBegun(keyBegunId(key), true);
+  });
+  const byStream = new Map<number, SealedSegment[]>();
+  await forEachEntry(reader, Keyspace.segment, async (entries) => {
+    for (const segment of entries.map(({ value }) => decodeSegmentValue(value))) {
+      const { streamId, toSeq } = segment;
+      if (toSeq <= (streams.applyingById(streamId)?.firstSeq ?? Infinity)) clearing.segmentsRetired(0, streamId, toSeq);
+      else if (byStream.get(streamId)?.push(segment) === undefined) byStream.set(streamId, [segment]);
+    }
+  });
+  for (const [streamId, sealed] of byStream) {
+    const { toSeq } = sealed.at(-1) as SealedSegment;
+    segments.set(streamId, sealed);
+    // A store that was installed from a snapshot never had the sealed batches, and has no record of clearing them.
+    const [oldest] = await scanStoredBatches(reader, streamId, clearing.storedFrom(streamId), toSeq, 1);
+    clearing.clearedBelow(streamId, oldest?.firstSeq ?? toSeq);
+    clearing.sealedBelow(streamId, toSeq);
+  }
 }
 
 /** The stored stream, brought up to its newest batch. */

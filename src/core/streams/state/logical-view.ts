@@ -3,15 +3,20 @@ import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
-import { batchKey, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
+import { batchKey, keyEndSeq, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
+import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
 import { forEachEntry } from './load.js';
 
-/** Holds the first seq of every stream, about 100 bytes each. */
+/** Holds two seqs of every stream, about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const firstSeqs = new Map<number, number>();
   await forEachEntry(state, Keyspace.stream, async (entries) => {
     for (const { key, value } of entries) firstSeqs.set(keyStreamId(key), decodeStreamValue(value).firstSeq);
+  });
+  const sealedSeqs = new Map<number, number>();
+  await forEachEntry(state, Keyspace.segment, async (entries) => {
+    for (const { key } of entries) sealedSeqs.set(keyStreamId(key), keyEndSeq(key));
   });
   // Physical deletion removes a dropped checkpoint's tombstone only after its last piece.
   const dropped = new Set<number>();
@@ -20,21 +25,27 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   });
   /** Undefined: there is no such stream, or none any more. */
   const firstSeqOf = (key: Uint8Array): number | undefined => firstSeqs.get(keyStreamId(key));
+  /** Batches below it are deleted, or sealed. */
+  const tailSeqOf = (key: Uint8Array): number =>
+    Math.max(firstSeqOf(key) ?? Infinity, sealedSeqs.get(keyStreamId(key)) ?? 0);
   return {
     isLive(key, value) {
       switch (key[0]) {
         case Keyspace.entryTime:
         case Keyspace.stream:
         case Keyspace.timeResets:
+        case Keyspace.begunSegment:
           return true;
         case Keyspace.batch:
-          return keyFirstSeq(key) >= (firstSeqOf(key) ?? Infinity);
+          return keyFirstSeq(key) >= tailSeqOf(key);
+        case Keyspace.segment:
+          return keyEndSeq(key) > (firstSeqOf(key) ?? Infinity);
         case Keyspace.producer:
           return firstSeqOf(key) !== undefined;
         case Keyspace.checkpointPiece:
           return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));
         case Keyspace.producerBatch:
-          return decodeProducerBatchValue(value).firstSeq >= (firstSeqOf(key) ?? Infinity);
+          return decodeProducerBatchValue(value).firstSeq >= tailSeqOf(key);
         // Deletion bookkeeping is local to a store. A copy of the live entries has nothing to clear.
         default:
           return false;
@@ -46,6 +57,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
     recordsBytes(key, value) {
       return key[0] === Keyspace.batch ? storedRecordsBytes(decodeBatchValue(value).storedBytes) : 0;
     },
+    segmentOf: (key, value) => (key[0] === Keyspace.segment ? decodeSegmentValue(value) : undefined),
     ownerOf(_lsn, records) {
       const { streamId, firstSeq } = decodeStoredRecords(records);
       return batchKey(streamId, firstSeq);

@@ -145,6 +145,7 @@ export function viewOf(state: StreamState): StreamView {
     firstSeq: asSeq(state.firstSeq),
     nextSeq: asSeq(state.nextSeq),
     storedBytes: state.bytesThrough - state.bytesBefore,
+    bytesThrough: state.bytesThrough,
     createdMs: state.createdMs,
     lastAppendMs: state.lastAppendMs,
     timeResets: state.timeResets,

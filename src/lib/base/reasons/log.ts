@@ -353,6 +353,12 @@ export const logReasons = {
     explanation:
       "The replica has not yet applied the read's minimum LSN, or is installing a snapshot. Another replica may be able to answer.",
   },
+  SEGMENT_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation:
+      "This node's copy of a sealed segment is damaged or missing, and is being fetched from another replica or the repository.",
+  },
   TRANSFER_IN_PROGRESS: {
     status: GrpcStatus.aborted,
     retryable: true,

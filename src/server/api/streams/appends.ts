@@ -1,5 +1,6 @@
 /** The path of an append on this node: parse in place, check, verify, route, propose. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
+import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
@@ -8,9 +9,11 @@ import {
   appendCommand,
   encodeCommand,
   expectResult,
+  findSealedRepeat,
+  historyReader,
   parseRecordBatch,
-  requireStream,
   requireCheckpointsLevel,
+  requireStream,
   updateProducerCommand,
   verifyBatch,
   verifyCheckpointChange,
@@ -19,6 +22,7 @@ import { decodeAppendRequest } from '../wire/requests.js';
 import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter, Histogram } from '../../../lib/base/ports/metrics.js';
 import type {
@@ -52,6 +56,8 @@ type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
 /** The bytes of checkpoint changes that one turn of the event loop verifies. They take a few milliseconds if all keys are short. */
 const turnChangeBytes = 64 * 1024;
+/** A lookup is out of date only if another segment was sealed meanwhile. */
+const repeatLookupsMax = 5;
 
 export class Appender {
   readonly #environment: Environment;
@@ -215,10 +221,49 @@ export class Appender {
         producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
       };
     }
-    const stamp = { timeMs: this.#environment.clock.wallMs(), featureLevel: this.#featureLevel() };
-    const proposed = replica.propose(encodeCommand(command, stamp));
+    const proposed = replica.propose(this.#encode(command));
     turn?.done();
-    return (await proposed).result;
+    const { result } = await proposed;
+    return result.type === 'maybe-sealed'
+      ? this.#proposeRepeat(replica, command as AppendCommand, result, signal)
+      : result;
+  }
+
+  /**
+   * Looks up a repeated batch in the segments, and proposes the append again with what it has found, because a repeat may also
+   * fence. It cannot store records, so it may overtake the later appends of its session.
+   */
+  async #proposeRepeat(
+    replica: StreamsReplica,
+    command: AppendCommand,
+    first: StreamsResult,
+    signal: AbortSignal,
+  ): Promise<StreamsResult> {
+    const { streamId, producer } = command;
+    let result = first;
+    for (let lookups = 0; result.type === 'maybe-sealed'; lookups += 1) {
+      if (lookups === repeatLookupsMax) {
+        throw new LogboomError(
+          'SEGMENT_UNAVAILABLE',
+          'The stream was sealed while a repeated batch was looked up; try again.',
+        );
+      }
+      const repeat = await findSealedRepeat(
+        historyReader(replica, { signal }),
+        streamId,
+        result,
+        producer?.firstRecordNumber ?? 0,
+      );
+      ({ result } = await replica.propose(this.#encode({ ...command, repeat })));
+    }
+    return result;
+  }
+
+  #encode(command: ProducerCommand): Uint8Array {
+    // A log with segments has that level, also if this node has not heard of it yet.
+    const isSealed = command.type === 'append' && command.repeat !== undefined;
+    const featureLevel = Math.max(this.#featureLevel(), isSealed ? thirdFeatureLevel : 0);
+    return encodeCommand(command, { timeMs: this.#environment.clock.wallMs(), featureLevel });
   }
 }
 

@@ -5,6 +5,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import {
   checkpointPageBytesMax,
+  historyReader,
   PageReader,
   readCheckpointPage,
   readLimits,
@@ -146,7 +147,9 @@ export class Reads {
     };
     const answer = (maxBytes: number | undefined, bytesMax: number): Promise<Buffer> =>
       this.#answer(replica, { ...request, maxBytes }, context, async (appliedLsn) => {
-        const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
+        const page = await this.#pages
+          .readerOf(replica)
+          .readPage(historyReader(replica, { signal: context.signal, isCompact: true }), request.stream, wanted);
         const size = sizeOf(page.slices);
         if (size.bytes > bytesMax) throw new ShareTooSmall(size.bytes);
         this.#pages.count(replica, size);
@@ -165,7 +168,9 @@ export class Reads {
     const request = decodeGetContextRequest(bytes);
     const replica = await this.#replicaFor(request, context);
     return this.#answer(replica, request, context, async (appliedLsn) => {
-      const page = await this.#pages.readerOf(replica).getContext(replica.reader, request.stream, request);
+      const page = await this.#pages
+        .readerOf(replica)
+        .getContext(historyReader(replica, { signal: context.signal, isCompact: true }), request.stream, request);
       this.#pages.count(replica, sizeOf(page.slices));
       return encodeGetContextResponse(page, appliedLsn);
     });

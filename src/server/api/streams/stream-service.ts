@@ -1,6 +1,6 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
@@ -12,6 +12,7 @@ import {
   expectResult,
   forkSeqOf,
   getProducer,
+  historyReader,
   requireStream,
   resetTimeCommand,
   restoreTimeMs,
@@ -205,8 +206,17 @@ export class StreamMethods {
         facts: { stream: name, seq, next_seq: stream.nextSeq },
       });
     }
-    const firstSeq = seq === stream.nextSeq ? seq : ((await batchHolding(replica.reader, stream, seq))?.firstSeq ?? 0);
-    return firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, firstSeq } : undefined;
+    const batch =
+      seq < stream.nextSeq && seq > stream.firstSeq
+        ? await batchHolding(historyReader(replica, { signal }), stream, seq)
+        : undefined;
+    const firstSeq = seq === stream.nextSeq ? seq : (batch?.firstSeq ?? 0);
+    // The batch may be sealed by the time that the command is applied.
+    const maySeal = this.#parts.featureLevel() >= thirdFeatureLevel;
+    const bytesBefore = batch && maySeal ? batch.bytesThrough - batch.storedBytes : undefined;
+    return firstSeq > stream.firstSeq
+      ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore }
+      : undefined;
   }
 
   /** Level 1 has no switch of the index, and needs none to leave the index on. */

@@ -7,7 +7,7 @@ import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { ProtobufReader, ProtobufWriter } from '../../../lib/base/protobuf.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import { appendCommand, encodeCommand, expectResult, PageReader } from '../../../core/streams/index.js';
+import { appendCommand, encodeCommand, expectResult, historyReader, PageReader } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsLimits, StreamsResult, StreamView } from '../../../core/streams/index.js';
 import type { Router } from '../common/routing.js';
 
@@ -53,7 +53,7 @@ export class SystemRecords<Value> {
     // A page may end inside a batch; the stream never does.
     for (let next = seq; ;) {
       const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: chunkBytes } as const;
-      const page = await pages.readPage(replica.reader, this.#name, request);
+      const page = await pages.readPage(historyReader(replica), this.#name, request);
       for (const { payload } of page.slices) for (const edit of editsOf<Value>(payload)) visit(edit);
       next += page.recordCount;
       if (page.end === 'stream') return next;

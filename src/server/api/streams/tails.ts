@@ -10,7 +10,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
-import { readLimits } from '../../../core/streams/index.js';
+import { historyReader, readLimits, type HistoryReader } from '../../../core/streams/index.js';
 import { decodeTailRequest } from '../wire/requests.js';
 import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -88,6 +88,7 @@ export class Tails {
     };
     // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
     const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
+    const history = (): HistoryReader => historyReader(replica, { signal, isCompact: true });
     const load = (readPage: () => Promise<Page>): Promise<TailMessage> =>
       pages.load(signal, async () => {
         const appliedLsn = replica.lsns.applied;
@@ -96,7 +97,7 @@ export class Tails {
         return { stream, next, end, size: sizeOf(slices), encoded: encodeTailResponse(page, appliedLsn) };
       });
     let read = (): Promise<TailMessage> =>
-      bounds.look(replica, minLsn, context, () => load(() => reader.readPage(replica.reader, request.stream, first)));
+      bounds.look(replica, minLsn, context, () => load(() => reader.readPage(history(), request.stream, first)));
     let news: News | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
     /** Gives back the share of the read budget. */
@@ -118,7 +119,7 @@ export class Tails {
       return end;
     };
     const readerAt = (streamId: number, next: Page['next']) => (): Promise<TailMessage> =>
-      load(() => reader.readPageAt(replica.reader, streamId, next, options));
+      load(() => reader.readPageAt(history(), streamId, next, options));
     try {
       for (;;) {
         if (signal.aborted) throw signal.reason;

@@ -9,6 +9,7 @@ import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
 import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
+import type { SealingOptions } from '../../../core/sealing/types.js';
 import type { OrderedStoreProvider } from '../../../core/state-store/index.js';
 import type { StreamsLimits, StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
 import type { Configuration } from '../../config/index.js';
@@ -29,6 +30,18 @@ export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLi
     streamsMax: limits.streams,
     producersPerStreamMax: limits.producersPerStream,
     producerIdleMs: producers.expiryMs,
+  };
+}
+
+export function sealingOptionsOf({ sealing, query, disk }: Configuration): SealingOptions {
+  const { enabled: isEnabled, ...sizes } = sealing;
+  // Sealing frees space in the end, so it goes on for a while when appends are refused.
+  return {
+    ...sizes,
+    isEnabled,
+    blockBytes: query.blockBytes,
+    builds: query.threads,
+    reserveBytes: disk.lowWaterMarkBytes / 2,
   };
 }
 

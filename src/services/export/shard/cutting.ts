@@ -5,7 +5,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import { seqIn } from '../../groups/shards/positions.js';
 import { localShard } from '../../query/common/local-shard.js';
 import type { Batch } from '../../query/common/records.js';
-import { batchHolding, type StreamView } from '../../../core/streams/index.js';
+import { batchHolding, historyReader, type StreamView } from '../../../core/streams/index.js';
 import type { ShardOrder } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
 import { objectName, prefixEndMs } from '../files/names.js';
@@ -54,8 +54,8 @@ export async function assess(
     needsRecovery(state, stream.epoch, tableEpoch);
   const seq = Math.max(position, stream.firstSeq);
   if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
-  const oldest = await batchHolding(replica.reader, stream, seq);
-  const newest = await batchHolding(replica.reader, stream, stream.nextSeq - 1);
+  const oldest = await batchHolding(historyReader(replica), stream, seq);
+  const newest = await batchHolding(historyReader(replica), stream, stream.nextSeq - 1);
   // Retention was faster.
   if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
   const { fileBytes, fileAgeMs, holdBytes, spec } = definition;

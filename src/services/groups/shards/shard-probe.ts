@@ -7,7 +7,7 @@ import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { batchHolding, seqAtTime } from '../../../core/streams/index.js';
+import { batchHolding, historyReader, seqAtTime } from '../../../core/streams/index.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from './leader-call.js';
 import { seqIn } from './positions.js';
 
@@ -128,10 +128,10 @@ export class ShardProbe {
     const { epoch, forks, firstSeq, nextSeq: endSeq } = stream;
     const report: ShardReport = { epoch, forks, firstSeq, endSeq, shardCount: stream.sharding?.shardCount ?? 1 };
     if (question.sinceUnixMs !== undefined)
-      report.seqSince = await seqAtTime(replica.reader, stream, question.sinceUnixMs);
+      report.seqSince = await seqAtTime(historyReader(replica), stream, question.sinceUnixMs);
     if (question.lagOf !== undefined) {
       const seq = Math.max(firstSeq, seqIn(stream, question.lagOf ?? undefined) ?? 0);
-      const batch = seq < endSeq ? await batchHolding(replica.reader, stream, seq) : undefined;
+      const batch = seq < endSeq ? await batchHolding(historyReader(replica), stream, seq) : undefined;
       report.lagMs = batch ? Math.max(0, Math.floor(this.#parts.environment.clock.wallMs()) - batch.appendTimeMs) : 0;
     }
     return report;

@@ -1,5 +1,5 @@
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { readBatches, requireStreamById } from '../../../core/streams/index.js';
+import { historyReader, readBatches, requireStreamById } from '../../../core/streams/index.js';
 import type { LocalShard } from './shard-search.js';
 
 /** The stream with this id, in whatever state the replica has: whoever needs the newest awaits that first. */
@@ -7,7 +7,10 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
   return {
     stream: () => requireStreamById(replica.machine, streamId),
     async load(range, storedBytesMax) {
-      const batches = await readBatches(replica.machine, replica.reader, streamId, { ...range, storedBytesMax });
+      const batches = await readBatches(replica.machine, historyReader(replica), streamId, {
+        ...range,
+        storedBytesMax,
+      });
       return batches.map(({ firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, payload }) => ({
         firstSeq,
         recordCount,

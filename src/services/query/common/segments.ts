@@ -21,12 +21,6 @@ export interface Segment extends Span {
 /** The weight of a whole segment is that of 32 blocks. Large blocks do not raise it further, because a build holds all of it in memory. */
 export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blockBytes, 2 ** 20);
 
-/** Loading a batch, and each record's place in the columns, cost about as much as so many bytes of text do. */
-const weights = { batch: 256, record: 16 };
-
-export const weightOf = (batch: { readonly uncompressedBytes: number; readonly recordCount: number }): number =>
-  batch.uncompressedBytes + weights.batch + weights.record * batch.recordCount;
-
 export interface SegmentIndex {
   /**
    * Ascending and without overlap. They need not cover the stream, and may begin below its `firstSeq` or end above its `nextSeq`.

@@ -1,9 +1,15 @@
 /** Loads the batches for one segment, on the main thread. It decodes none. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { batchHolding, readBatchesBackward, type LoadedBatch, type StreamView } from '../../../core/streams/index.js';
+import {
+  batchHolding,
+  historyReader,
+  readBatchesBackward,
+  type LoadedBatch,
+  type StreamView,
+} from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
-import { weightOf } from '../common/segments.js';
+import { weightOf } from '../../../lib/base/ports/segment-codec.js';
 import { packStored, storedBatchOf, type StoredBatch } from '../segment/batch-facts.js';
 import type { DamagedBatches } from './segment-order.js';
 
@@ -37,7 +43,7 @@ export async function loadPiece(
     let loaded: LoadedBatch[];
     try {
       const wanted = { fromSeq: lowSeq, toSeq: fromSeq, storedBytesMax };
-      loaded = await readBatchesBackward(replica.machine, replica.reader, stream.id, wanted);
+      loaded = await readBatchesBackward(replica.machine, historyReader(replica), stream.id, wanted);
     } catch (error) {
       const firstSeq = isLogboomError(error, 'RECORD_TRIMMED')
         ? replica.machine.streamById(stream.id)?.firstSeq
@@ -53,7 +59,7 @@ export async function loadPiece(
         continue;
       }
       if (weight > 0) break;
-      const entry = await batchHolding(replica.reader, stream, fromSeq - 1);
+      const entry = await batchHolding(historyReader(replica), stream, fromSeq - 1);
       if (entry === undefined) throw error;
       return { fromSeq: entry.firstSeq, toSeq: fromSeq, damage: error.message };
     }

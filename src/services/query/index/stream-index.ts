@@ -8,7 +8,7 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import { batchHolding, type StreamView } from '../../../core/streams/index.js';
+import { batchHolding, historyReader, type StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
 import { segmentWeightOf, type Segment } from '../common/segments.js';
 import { overlaps } from '../common/spans.js';
@@ -258,7 +258,7 @@ export class StreamIndex {
   }
 
   async #verify(reader: StateReader, stream: StreamView, segment: Segment): Promise<FiledSegment | undefined> {
-    const origin = await originOf(reader, stream, segment.toSeq);
+    const origin = await originOf(this.#replica, reader, stream, segment.toSeq);
     if (origin === undefined || segmentName(segment, origin) !== basename(segment.path)) return undefined;
     const status = await this.#parts.environment.disk.status(segment.path).catch(() => undefined);
     return status && { ...segment, fileBytes: status.sizeBytes };
@@ -299,7 +299,7 @@ export class StreamIndex {
     { endWeight, ...sources }: Pick<Build, 'endWeight'> & Pick<SegmentOrder, 'loads' | 'merged'>,
   ): Promise<Build> {
     await this.#parts.requireSpace();
-    const origin = await originOf(checked.reader, stream, toSeq);
+    const origin = await originOf(this.#replica, checked.reader, stream, toSeq);
     const now = this.#replica.machine.streamById(stream.id);
     // The batches may be of another store, or have other times, than the origin says.
     if (origin === undefined || now === undefined || this.#checkedFor(now) !== checked) throw new Interrupted();
@@ -373,8 +373,13 @@ export class Interrupted extends Error {}
  * Tells the batch that ends at `toSeq` from any other. Logs that agree in an entry agree in all before it, and append times ascend,
  * so it stands for the earlier batches and their times as well.
  */
-async function originOf(reader: StateReader, stream: StreamView, toSeq: number): Promise<string | undefined> {
-  const batch = await batchHolding(reader, stream, toSeq - 1);
+async function originOf(
+  { machine, segments }: StreamsReplica,
+  reader: StateReader,
+  stream: StreamView,
+  toSeq: number,
+): Promise<string | undefined> {
+  const batch = await batchHolding(historyReader({ machine, reader, segments }), stream, toSeq - 1);
   if (batch?.endSeq !== toSeq) return undefined;
   return [stream.id, stream.epoch, batch.lsn, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
 }

@@ -1,5 +1,6 @@
 /** Makes a segment file of batches. */
-import { weightOf, type Segment } from '../common/segments.js';
+import { weightOf } from '../../../lib/base/ports/segment-codec.js';
+import type { Segment } from '../common/segments.js';
 import { stripeCount, type Filter } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/core/streams/index.js';
 import type { StateReader } from '../../../../src/lib/base/state-machine.js';
 import type { OldestBatches } from '../../../../src/core/streams/index.js';
-import { seqAtTime } from '../../../../src/core/streams/state/batch-index.js';
+import { seqAtTime } from '../../../../src/core/streams/read/batch-search.js';
 import { Keyspace } from '../../../../src/core/streams/format/keys.js';
 import { TestPartition } from '../support/partition.js';
 

@@ -1,5 +1,5 @@
 /** A cache of a bounded size whose values expire. When it is full, the value that was not used for longest goes. */
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Clock } from './ports/clock.js';
 
 export class LruCache<Value> {
   readonly #clock: Clock;

@@ -1,0 +1,124 @@
+/** The sealed segments of a replica: its files, reading them, and getting them from and to the other replicas. */
+import { assert } from '../../../lib/base/assert.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { ReplicaTransport } from '../common/types.js';
+import type { SegmentFiles } from './segment-files.js';
+import { decodeSegmentRequest, encodeSegmentRequest, rangeBytes } from './segment-messages.js';
+import { SegmentReads, type SegmentCache } from './segment-reads.js';
+
+export interface ReplicaSegmentsParts {
+  readonly partitionId: PartitionId;
+  readonly replicaId: ReplicaId;
+  readonly files: SegmentFiles;
+  /** Undefined on a node that seals nothing and reads no segment. */
+  readonly cache: SegmentCache | undefined;
+  readonly ask: ReplicaTransport['ask'];
+  /** The group's other members, the leader first. */
+  readonly peers: () => readonly ReplicaId[];
+  /** The file's bytes, unchecked. Undefined if no repository is configured. */
+  readonly fromRepository: ((segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>) | undefined;
+}
+
+/** Stores the segment that the leader is about to seal, from `holder`. */
+export type CopyHandler = (descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal) => Promise<void>;
+
+const timeoutsMs = { range: 30_000, copy: 120_000 };
+
+export class ReplicaSegments {
+  readonly files: SegmentFiles;
+  /** Set by whoever understands the state machine's descriptors. */
+  onCopy: CopyHandler | undefined;
+  readonly #parts: ReplicaSegmentsParts;
+  #reads: SegmentReads | undefined;
+
+  constructor(parts: ReplicaSegmentsParts) {
+    this.#parts = parts;
+    this.files = parts.files;
+  }
+
+  get codec(): SegmentCodec {
+    return this.#cache.codec;
+  }
+
+  get reads(): SegmentReader {
+    const { peers, fromRepository } = this.#parts;
+    this.#reads ??= new SegmentReads(this.files, this.#cache, () => peers().length > 0 || fromRepository !== undefined);
+    return this.#reads;
+  }
+
+  /**
+   * A sound copy of the file, from another replica or else from the repository.
+   *
+   * @param holder is asked first, even if this replica does not know it as a member yet
+   * @throws LogboomError SEGMENT_UNAVAILABLE, which says what each of them answered; the signal's reason
+   */
+  async fetch(segment: SegmentRef, signal: AbortSignal, holder?: ReplicaId): Promise<Uint8Array> {
+    const { partitionId, peers, fromRepository } = this.#parts;
+    const replicas = new Set(holder === undefined ? peers() : [holder, ...peers()]);
+    const sources = new Map(Array.from(replicas, (id) => [`replica ${id}`, () => this.#fromPeer(id, segment, signal)]));
+    if (fromRepository !== undefined) sources.set('the repository', () => fromRepository(segment, signal));
+    const problems: string[] = [];
+    for (const [source, read] of sources) {
+      try {
+        const bytes = await read();
+        if (await this.files.matches(segment, bytes)) return bytes;
+        problems.push(`${source}: its copy is damaged`);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isLogboomError(error)) throw error;
+        problems.push(`${source}: ${error.message}`);
+      }
+    }
+    const why = problems.join('; ') || 'there is no other replica and no snapshot repository';
+    throw new LogboomError(
+      'SEGMENT_UNAVAILABLE',
+      `segment ${segment.id} of partition ${partitionId} cannot be fetched: ${why}`,
+      {
+        facts: { partition: partitionId, segment: segment.id },
+        retryAfterMs: 1000,
+      },
+    );
+  }
+
+  /** Resolves when the other replica has the file synced. @throws LogboomError as `ReplicaTransport.ask` */
+  async askToCopy(to: ReplicaId, descriptor: Uint8Array, signal: AbortSignal): Promise<void> {
+    const { ask, partitionId, replicaId: holder } = this.#parts;
+    const request = encodeSegmentRequest({ type: 'copy', holder, descriptor });
+    await ask(partitionId, to, request, { signal, timeoutMs: timeoutsMs.copy, answerBytesMax: 16 });
+  }
+
+  /** @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ... */
+  async answer(bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const request = decodeSegmentRequest(bytes);
+    if (request.type === 'copy') {
+      if (this.onCopy === undefined) throw new LogboomError('SEGMENT_UNAVAILABLE', 'it is starting or stopping');
+      await this.onCopy(request.descriptor, request.holder, signal);
+      return new Uint8Array(0);
+    }
+    const { segment, offset } = request;
+    const range = await this.files.read(segment, offset, Math.max(0, Math.min(rangeBytes, segment.fileBytes - offset)));
+    if (range === undefined) throw new LogboomError('SEGMENT_UNAVAILABLE', 'it has no sound copy');
+    return range;
+  }
+
+  get #cache(): SegmentCache {
+    const { cache } = this.#parts;
+    assert(cache !== undefined, () => 'this node was started without a codec for segments');
+    return cache;
+  }
+
+  async #fromPeer(peer: ReplicaId, segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
+    const { ask, partitionId } = this.#parts;
+    const options = { signal, timeoutMs: timeoutsMs.range, answerBytesMax: rangeBytes };
+    const bytes = Buffer.allocUnsafeSlow(segment.fileBytes);
+    for (let offset = 0; offset < bytes.length;) {
+      const range = await ask(partitionId, peer, encodeSegmentRequest({ type: 'range', segment, offset }), options);
+      if (range.length === 0 || offset + range.length > bytes.length) return bytes.subarray(0, offset);
+      bytes.set(range, offset);
+      offset += range.length;
+    }
+    return bytes;
+  }
+}

@@ -1,0 +1,246 @@
+/**
+ * The files of one replica's sealed segments. They lie beside its state store, so that a snapshot can replace the store and keep them.
+ *
+ * Invariant: a file that has its final name is whole and was checked, and `has` is true only once that name is durable.
+ */
+import { orAborted } from '../../../lib/async/abort.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { isDiskError } from '../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+
+export const segmentsDirectory = (stateDirectory: string): string => `${stateDirectory}.segments`;
+
+const nameOf = ({ id, sha256 }: SegmentRef): string => `${id}-${sha256.slice(0, 16)}.seg`;
+const namePattern = /^(\d+)-[0-9a-f]{16}\.seg$/;
+const partSuffix = '.part';
+
+/** What the replica's state says of the files, at one applied LSN. */
+export interface SegmentClaims {
+  readonly appliedLsn: number;
+  readonly persistedLsn: number;
+  sealed(id: number): SegmentRef | undefined;
+  isBegun(id: number): boolean;
+}
+
+export interface SegmentDamage {
+  readonly segment: SegmentRef;
+  readonly problem: string;
+}
+
+export class SegmentFiles {
+  readonly directory: string;
+  readonly #environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>;
+  readonly #names = new Set<string>();
+  /** By name. They stay until a sound copy replaces them, because most of a damaged file can still be read. */
+  readonly #damaged = new Map<string, SegmentDamage>();
+  /** Files that the state may not name, each with the applied LSN at which it was found not to. */
+  readonly #doubted = new Map<string, number | undefined>();
+  readonly #storing = new Map<string, Promise<void>>();
+  readonly #pins = new Set<{ readonly lsn: number }>();
+
+  private constructor(environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>, directory: string) {
+    this.#environment = environment;
+    this.directory = directory;
+  }
+
+  /** @throws DiskError */
+  static async open(
+    environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>,
+    directory: string,
+  ): Promise<SegmentFiles> {
+    const { disk } = environment;
+    const files = new SegmentFiles(environment, directory);
+    const names = await files.#list();
+    // A process that was killed after a rename leaves a name that is visible but not durable.
+    if (names.length > 0) await files.#syncNames();
+    for (const name of names) {
+      if (namePattern.test(name)) files.#names.add(name);
+      else if (name.endsWith(partSuffix)) await disk.removeFile(`${directory}/${name}`);
+    }
+    files.doubtAll();
+    return files;
+  }
+
+  pathOf(segment: SegmentRef): string {
+    return `${this.directory}/${nameOf(segment)}`;
+  }
+
+  /** Whether the file is here, synced, and not known to be damaged. */
+  has(segment: SegmentRef): boolean {
+    const name = nameOf(segment);
+    return this.#names.has(name) && !this.#damaged.has(name);
+  }
+
+  /** Those that were here, and were found damaged or gone. */
+  get damaged(): readonly SegmentDamage[] {
+    return [...this.#damaged.values()];
+  }
+
+  noteDamage(segment: SegmentRef, problem: string): void {
+    if (!this.has(segment)) return;
+    this.#damaged.set(nameOf(segment), { segment, problem });
+    this.#environment.logger.error('a sealed segment is damaged or missing', { path: this.pathOf(segment), problem });
+  }
+
+  /** Whether the bytes are those of the segment. */
+  async matches(segment: SegmentRef, bytes: Uint8Array): Promise<boolean> {
+    return bytes.length === segment.fileBytes && (await this.#environment.sha256(bytes)) === segment.sha256;
+  }
+
+  /** The whole file, checked against its hash. Undefined if it is not here or not sound, which is noted. */
+  async readChecked(segment: SegmentRef): Promise<Uint8Array | undefined> {
+    const bytes = await this.read(segment, 0, segment.fileBytes + 1);
+    if (bytes === undefined || (await this.matches(segment, bytes))) return bytes;
+    this.noteDamage(segment, 'it has another hash than was sealed');
+    return undefined;
+  }
+
+  /** At most so many bytes, unchecked. Undefined as for `readChecked`. */
+  async read(segment: SegmentRef, offset: number, length: number): Promise<Uint8Array | undefined> {
+    if (!this.has(segment)) return undefined;
+    try {
+      const file = await this.#environment.disk.open(this.pathOf(segment), 'read');
+      try {
+        const bytes = Buffer.allocUnsafeSlow(length);
+        return bytes.subarray(0, await file.read(bytes, offset));
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      // Other failures, such as too many open files, say nothing about the file.
+      if (!isDiskError(error, 'ENOENT') && !isDiskError(error, 'EIO')) throw error;
+      this.noteDamage(segment, error.message);
+      return undefined;
+    }
+  }
+
+  /**
+   * Makes sure that the file is here. Concurrent calls for one segment share the work of the first.
+   *
+   * @param source `bytes` must have been checked against the hash. `check` may look at the synced file before it gets its name
+   * @throws LogboomError DISK_FULL; DiskError; as `source`; the signal's reason
+   */
+  async store(
+    segment: SegmentRef,
+    source: { bytes(): Promise<Uint8Array>; check?(path: string): Promise<void> },
+    signal?: AbortSignal,
+  ): Promise<void> {
+    if (this.has(segment)) return;
+    const name = nameOf(segment);
+    let storing = this.#storing.get(name);
+    if (storing === undefined) {
+      storing = this.#store(segment, source).finally(() => this.#storing.delete(name));
+      this.#storing.set(name, storing);
+    }
+    await orAborted(storing, signal);
+  }
+
+  /** Resolves when no file is being written. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#storing.values());
+  }
+
+  /** Keeps the files that the state named at `lsn`, for a snapshot of it. Answers what lets them go. */
+  pin(lsn: number): () => void {
+    const pin = { lsn };
+    this.#pins.add(pin);
+    return () => this.#pins.delete(pin);
+  }
+
+  /** The state may not name the segment any more. */
+  doubt(segment: SegmentRef): void {
+    const name = nameOf(segment);
+    if (this.#names.has(name)) this.#doubted.set(name, undefined);
+  }
+
+  doubtAll(): void {
+    for (const name of this.#names) this.#doubted.set(name, undefined);
+  }
+
+  /**
+   * Deletes the doubted files that the log has aborted or retired, once no crash can bring back a state that names them. A file
+   * whose entry is not applied yet stays: replay will need it, or the snapshot that is being installed.
+   *
+   * @param claimsNow asked anew after each wait
+   */
+  async sweep(claimsNow: () => SegmentClaims): Promise<void> {
+    for (const name of [...this.#doubted.keys()]) {
+      const claims = claimsNow();
+      const id = Number(namePattern.exec(name)?.[1]);
+      const sealed = claims.sealed(id);
+      if (sealed !== undefined && nameOf(sealed) === name) this.#doubted.delete(name);
+      else if (id <= claims.appliedLsn && !claims.isBegun(id) && !this.#storing.has(name))
+        await this.#retire(name, claims);
+    }
+  }
+
+  /** Notes the files that somebody else has deleted. */
+  async noteMissing(segments: Iterable<SegmentRef>): Promise<void> {
+    const known = [...segments].filter((segment) => this.has(segment));
+    const listed = new Set(await this.#list());
+    for (const segment of known) if (!listed.has(nameOf(segment))) this.noteDamage(segment, 'the file is gone');
+  }
+
+  async #retire(name: string, { appliedLsn, persistedLsn }: SegmentClaims): Promise<void> {
+    const unnamedLsn = this.#doubted.get(name) ?? appliedLsn;
+    this.#doubted.set(name, unnamedLsn);
+    if (unnamedLsn > Math.min(persistedLsn, ...Array.from(this.#pins, ({ lsn }) => lsn))) return;
+    this.#names.delete(name);
+    this.#damaged.delete(name);
+    await this.#environment.disk.removeTree(`${this.directory}/${name}`);
+    this.#doubted.delete(name);
+  }
+
+  async #store(segment: SegmentRef, source: Parameters<SegmentFiles['store']>[1]): Promise<void> {
+    const { disk } = this.#environment;
+    const [name, path] = [nameOf(segment), this.pathOf(segment)];
+    const part = `${path}${partSuffix}`;
+    const bytes = await source.bytes();
+    try {
+      await this.#write(part, bytes);
+      await source.check?.(part);
+      await disk.rename(part, path);
+      this.#doubted.set(name, undefined);
+      await this.#syncNames();
+    } catch (error) {
+      await disk.removeTree(part).catch(() => {});
+      if (!isDiskError(error, 'ENOSPC')) throw error;
+      throw new LogboomError('DISK_FULL', `the disk has no room for the segment ${path}; enlarge it`, { cause: error });
+    }
+    this.#names.add(name);
+    this.#damaged.delete(name);
+  }
+
+  async #write(path: string, bytes: Uint8Array): Promise<void> {
+    const { disk } = this.#environment;
+    if (!(await disk.exists(this.directory))) {
+      await disk.makeDirectory(this.directory).catch((error: unknown) => {
+        if (!isDiskError(error, 'EEXIST')) throw error;
+      });
+    }
+    await disk.removeTree(path);
+    const file = await disk.open(path, 'create');
+    try {
+      await file.write([bytes], 0);
+      await file.datasync();
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #syncNames(): Promise<void> {
+    const { disk } = this.#environment;
+    await disk.syncDirectory(this.directory);
+    await disk.syncDirectory(this.directory.slice(0, this.directory.lastIndexOf('/')));
+  }
+
+  async #list(): Promise<string[]> {
+    try {
+      return await this.#environment.disk.list(this.directory);
+    } catch (error) {
+      if (isDiskError(error, 'ENOENT')) return [];
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,153 @@
+/** Every replica's part of sealing: it gets the files that its state names, repairs them, and deletes the others. */
+import { withAnySignal } from '../../lib/async/abort.js';
+import { backoffMs } from '../../lib/async/backoff.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { asLsn, type ReplicaId } from '../../lib/base/ids.js';
+import { LogRate } from '../../lib/base/log-rate.js';
+import { SegmentUnreadable } from '../../lib/base/ports/segment-codec.js';
+import { topicOfStream } from '../../lib/base/shards.js';
+import { decodeSegmentValue, type SealedSegment } from '../streams/index.js';
+import { requireOwnBatches } from './copy-check.js';
+import { loadPiece } from './piece.js';
+import type { ReplicaSealingParts } from './types.js';
+
+export interface MissingSegment {
+  readonly segment: SealedSegment;
+  readonly failures: number;
+  readonly retryAtMs: number;
+  /** Why the last attempt to get it failed; empty before the first. */
+  readonly problem: string;
+}
+
+const retryIntervalsMax = 30;
+const logEveryMs = 60_000;
+
+export class Keeper {
+  readonly #parts: ReplicaSealingParts;
+  /** By id. */
+  readonly #missing = new Map<number, MissingSegment>();
+  readonly #logRate = new LogRate(logEveryMs);
+
+  constructor(parts: ReplicaSealingParts) {
+    this.#parts = parts;
+  }
+
+  /** The segments of which this replica has no sound file. */
+  get missing(): readonly MissingSegment[] {
+    return [...this.#missing.values()];
+  }
+
+  /** Copies a file that the leader is about to seal. @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ... */
+  async copy(descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal): Promise<void> {
+    const segment = decodeSegmentValue(descriptor);
+    // The entry that began it follows all of its batches.
+    await withAnySignal([signal, this.#parts.signal], (either) =>
+      this.#parts.replica.awaitApplied(asLsn(segment.id), either),
+    );
+    await this.#store(segment, () => this.#parts.replica.segments.fetch(segment, this.#parts.signal, holder));
+  }
+
+  /** One call at a time. @throws LogboomError while the replica cannot be read; DiskError */
+  async round(): Promise<void> {
+    const { replica, environment, signal } = this.#parts;
+    this.#takeNews();
+    await replica.segments.files.sweep(() => {
+      const { segments } = replica.machine;
+      const { applied: appliedLsn, persisted: persistedLsn } = replica.lsns;
+      return { appliedLsn, persistedLsn, sealed: (id) => segments.byId(id), isBegun: (id) => segments.begun.has(id) };
+    });
+    for (const missing of this.missing) {
+      if (signal.aborted) return;
+      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing);
+    }
+  }
+
+  #takeNews(): void {
+    const { machine, segments } = this.#parts.replica;
+    const { files } = segments;
+    const { isReloaded, sealed, retired } = machine.segments.takeNews();
+    if (isReloaded) files.doubtAll();
+    for (const segment of retired) files.doubt(segment);
+    const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
+    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...damaged]) {
+      if (this.#missing.has(segment.id) || files.has(segment)) continue;
+      this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
+    }
+    for (const [id, { segment }] of this.#missing) {
+      if (machine.segments.byId(id) === undefined || files.has(segment)) this.#missing.delete(id);
+    }
+  }
+
+  async #get({ segment, failures }: MissingSegment): Promise<void> {
+    const { replica, environment, options, signal } = this.#parts;
+    if (replica.machine.segments.byId(segment.id) === undefined) return;
+    try {
+      await this.#store(segment, () => this.#fetchOrRebuild(segment));
+      this.#missing.delete(segment.id);
+    } catch (error) {
+      if (error instanceof InvariantViolation) throw error;
+      if (signal.aborted) return;
+      const nowMs = environment.clock.monotonicMs();
+      const waitMs = backoffMs(
+        { minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs },
+        failures + 1,
+      );
+      const problem = (error as Error).message;
+      this.#missing.set(segment.id, { segment, failures: failures + 1, retryAtMs: nowMs + waitMs, problem });
+      const heldBack = failures > 0 ? this.#logRate.take(nowMs) : undefined;
+      if (heldBack === undefined) return;
+      const facts = { partition: replica.partitionId, segment: segment.id, problem, heldBack };
+      environment.logger.warn('a sealed segment cannot be fetched; this node keeps trying', facts);
+    }
+  }
+
+  /** @param bytesOf checks them against the hash */
+  async #store(segment: SealedSegment, bytesOf: () => Promise<Uint8Array>): Promise<void> {
+    const { replica, fetches, requireRoom, signal } = this.#parts;
+    const { files, codec } = replica.segments;
+    if (files.has(segment)) return;
+    const release = await fetches.acquire(1, signal);
+    try {
+      await requireRoom(segment.fileBytes);
+      const check = async (path: string): Promise<void> =>
+        requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
+      await files.store(segment, { bytes: bytesOf, check });
+    } catch (error) {
+      if (!(error instanceof SegmentUnreadable)) throw error;
+      throw new LogboomError('DATA_CORRUPT', `segment ${segment.id} cannot be read: ${error.message}`, {
+        cause: error,
+      });
+    } finally {
+      release();
+    }
+  }
+
+  async #fetchOrRebuild(segment: SealedSegment): Promise<Uint8Array> {
+    const { replica, signal } = this.#parts;
+    try {
+      return await replica.segments.fetch(segment, signal);
+    } catch (error) {
+      const rebuilt = isLogboomError(error, 'SEGMENT_UNAVAILABLE') ? await this.#rebuild(segment) : undefined;
+      if (rebuilt === undefined) throw error;
+      return rebuilt;
+    }
+  }
+
+  /** The last resort, for a replica that has kept the batches because it never had the file. Another version may build other bytes. */
+  async #rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
+    const { replica, signal } = this.#parts;
+    const { machine, reader, segments } = replica;
+    const stream = machine.streamById(segment.streamId);
+    if (stream === undefined || machine.clearing.storedFrom(stream.id) > segment.fromSeq) return undefined;
+    const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes: segment.search?.blockBytes });
+    await loadPiece(
+      reader,
+      { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity },
+      draft,
+      signal,
+    );
+    const { bytes } = await draft.finish(segment.id, signal);
+    return (await segments.files.matches(segment, bytes)) ? bytes : undefined;
+  }
+}

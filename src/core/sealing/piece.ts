@@ -1,0 +1,98 @@
+/** Loads the batches of one segment from the store into a draft, on the main thread. It decodes none. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { weightOf, type SegmentDraft, type SegmentRef, type TailBatch } from '../../lib/base/ports/segment-codec.js';
+import type { StateReader } from '../../lib/base/state-machine.js';
+import { readTailBatches, scanStoredBatches, type BatchEntry, type SealedSegment } from '../streams/index.js';
+
+export type PieceFacts = Omit<SealedSegment, keyof SegmentRef | 'sealLsn' | 'generation' | 'search'>;
+
+export interface Piece {
+  readonly facts: PieceFacts;
+  readonly weight: number;
+}
+
+export interface PieceBounds {
+  readonly streamId: number;
+  readonly fromSeq: number;
+  readonly toSeq: number;
+  /** The piece ends with the batch that reaches either. */
+  readonly weightMax: number;
+  readonly batchesMax: number;
+  /** It ends before a batch that was appended more than so long after its first. */
+  readonly spanMsMax: number;
+}
+
+/** A load of many small batches holds up the main thread for some milliseconds. */
+const load = { bytes: 2 ** 19, batches: 1024 };
+
+/**
+ * The stored batches of a range, some at a time.
+ *
+ * @throws LogboomError RECORD_TRIMMED when one is not there; DATA_CORRUPT
+ */
+export async function* storedBatches(
+  reader: StateReader,
+  { streamId, fromSeq, toSeq }: Pick<PieceBounds, 'streamId' | 'fromSeq' | 'toSeq'>,
+  signal: AbortSignal,
+): AsyncIterable<{ readonly entries: readonly BatchEntry[]; readonly batches: readonly TailBatch[] }> {
+  for (let seq = fromSeq; seq < toSeq;) {
+    const scanned = await scanStoredBatches(reader, streamId, seq, toSeq, load.batches);
+    if (scanned.length === 0) throw gone(streamId, seq);
+    while (scanned.length > 0) {
+      signal.throwIfAborted();
+      let bytes = 0;
+      const entries = scanned.splice(
+        0,
+        scanned.findIndex(({ storedBytes }) => (bytes += storedBytes) >= load.bytes) + 1 || Infinity,
+      );
+      const batches = (await readTailBatches(reader, streamId, entries)).map((batch) => {
+        if (batch?.header.firstSeq !== seq) throw gone(streamId, seq);
+        seq += batch.header.recordCount;
+        return batch;
+      });
+      yield { entries, batches };
+    }
+  }
+}
+
+const gone = (streamId: number, seq: number): LogboomError =>
+  new LogboomError('RECORD_TRIMMED', `the store has no batch at seq ${seq} of stream ${streamId}`, { facts: { seq } });
+
+/** @throws LogboomError as `storedBatches` */
+export async function loadPiece(
+  reader: StateReader,
+  bounds: PieceBounds,
+  draft: SegmentDraft,
+  signal: AbortSignal,
+): Promise<Piece> {
+  let [first, last]: (BatchEntry | undefined)[] = [];
+  let [weight, batchCount, appendTimeMsMax] = [0, 0, 0];
+  for await (const { entries, batches } of storedBatches(reader, bounds, signal)) {
+    let taken = 0;
+    for (const entry of entries) {
+      first ??= entry;
+      if (weight >= bounds.weightMax || batchCount >= bounds.batchesMax) break;
+      if (entry.appendTimeMs - first.appendTimeMs > bounds.spanMsMax) break;
+      weight += weightOf((batches[taken++] as TailBatch).header);
+      batchCount += 1;
+      appendTimeMsMax = Math.max(appendTimeMsMax, entry.appendTimeMs);
+      last = entry;
+    }
+    if (taken > 0) draft.add(batches.slice(0, taken));
+    if (taken < entries.length) break;
+  }
+  if (first === undefined || last === undefined) throw gone(bounds.streamId, bounds.fromSeq);
+  const { lsn, recordCount, storedBytes, appendTimeMs } = last;
+  const facts = {
+    streamId: bounds.streamId,
+    fromSeq: first.firstSeq,
+    toSeq: last.endSeq,
+    batchCount,
+    bytesBefore: first.bytesThrough - first.storedBytes,
+    bytesThrough: last.bytesThrough,
+    firstAppendTimeMs: first.appendTimeMs,
+    appendTimeMsMax,
+    last: { lsn, recordCount, storedBytes, appendTimeMs },
+  };
+  return { facts, weight };
+}

@@ -1,0 +1,78 @@
+/** Which streams of a partition are due to be sealed. Age alone makes none due, because it would make many tiny files. */
+import { isSystemStream } from '../../lib/base/shards.js';
+import { weightOf } from '../../lib/base/ports/segment-codec.js';
+import type { SealedSegment, StreamView } from '../streams/index.js';
+import type { Tail, TailSize } from './tail-sizes.js';
+import type { SealingOptions } from './types.js';
+
+export interface SizedTail {
+  readonly tail: Tail;
+  readonly size: TailSize;
+  /** Its records expire too soon for a segment to pay. */
+  readonly isShortLived: boolean;
+}
+
+export interface DueTail extends SizedTail {
+  /** The partition has too many batches, so it is sealed whatever its size. */
+  readonly isForced: boolean;
+}
+
+/** A tail with fewer stored bytes than a segment's weight divided by this is not measured. */
+const compressionMax = 32;
+/** A file for fewer batches would cost more than their keys do. */
+const forcedBatchesMin = 128;
+const shortLivedMs = 10 * 60_000;
+
+/** Undefined if there is nothing to seal. @param reserved the last segment of the stream, sealed or on its way */
+export function tailOf(
+  stream: StreamView,
+  reserved: Pick<SealedSegment, 'toSeq' | 'bytesThrough'> | undefined,
+): Tail | undefined {
+  const before = reserved !== undefined && reserved.toSeq > stream.firstSeq ? reserved : undefined;
+  const fromSeq = before?.toSeq ?? stream.firstSeq;
+  if (fromSeq >= stream.nextSeq || isSystemStream(stream.name)) return undefined;
+  const storedBytes = before ? stream.bytesThrough - before.bytesThrough : stream.storedBytes;
+  return { streamId: stream.id, fromSeq, records: stream.nextSeq - fromSeq, storedBytes };
+}
+
+/** The tails that may be due, by what is known without reading: a batch has a record at least. The largest come first. */
+export function worthMeasuring(tails: readonly Tail[], options: SealingOptions): Tail[] {
+  const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;
+  const recordsMin = mayBeForced ? forcedMin(options) : options.segmentBatches;
+  const recordWeight = weightOf({ uncompressedBytes: 0, recordCount: 1 });
+  const mayBeWhole = ({ storedBytes, records }: Tail): boolean =>
+    compressionMax * storedBytes + recordWeight * records >= options.segmentBytes;
+  return tails.filter((tail) => tail.records >= recordsMin || mayBeWhole(tail)).sort((a, b) => b.records - a.records);
+}
+
+export function isShortLived({ config }: StreamView, size: TailSize, tail: Tail, options: SealingOptions): boolean {
+  const { retentionAgeMs, retentionBytes } = config;
+  const segmentStoredBytes = tail.storedBytes / Math.max(1, segmentsIn(size, options));
+  return (
+    (retentionAgeMs > 0 && retentionAgeMs <= shortLivedMs) ||
+    (retentionBytes > 0 && retentionBytes < 2 * segmentStoredBytes)
+  );
+}
+
+/** How many whole segments it makes, as a fraction. */
+export const segmentsIn = (
+  { batches, weight }: Pick<TailSize, 'batches' | 'weight'>,
+  options: SealingOptions,
+): number => Math.max(weight / options.segmentBytes, batches / options.segmentBatches);
+
+/** Those that make a whole segment, and the largest others for as long as the partition has too many batches. */
+export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
+  const isWhole = ({ size, isShortLived }: SizedTail): boolean =>
+    segmentsIn(size, options) >= 1 && !isShortLived && !size.gainsLittle;
+  const due: DueTail[] = tails.filter(isWhole).map((tail) => ({ ...tail, isForced: false }));
+  const others = tails.filter((tail) => !isWhole(tail)).sort((a, b) => b.size.batches - a.size.batches);
+  let batches = others.reduce((sum, { size }) => sum + size.batches, 0);
+  for (const tail of others) {
+    if (batches <= options.tailBatches || tail.size.batches < forcedMin(options)) break;
+    due.push({ ...tail, isForced: true });
+    batches -= tail.size.batches;
+  }
+  return due;
+}
+
+const forcedMin = ({ segmentBatches }: SealingOptions): number => Math.min(forcedBatchesMin, segmentBatches);

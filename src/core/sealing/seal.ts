@@ -1,0 +1,75 @@
+/** The leader's steps for one segment: begin it, build it, have a quorum copy it, and seal it. */
+import { LogboomError } from '../../lib/base/errors.js';
+import type { ReplicaId } from '../../lib/base/ids.js';
+import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
+import { isQuorum, membersOf } from '../raft/index.js';
+import { encodeCommand, encodeSegmentValue, expectResult } from '../streams/index.js';
+import type { SealedSegment, StreamsCommand, StreamsResult } from '../streams/index.js';
+import type { PieceFacts } from './piece.js';
+import type { ReplicaSealingParts } from './types.js';
+
+export async function propose(
+  { replica, environment, featureLevel }: ReplicaSealingParts,
+  command: StreamsCommand,
+): Promise<StreamsResult> {
+  const stamp = { timeMs: environment.clock.wallMs(), featureLevel: featureLevel() };
+  return (await replica.propose(encodeCommand(command, stamp))).result;
+}
+
+export async function beginSegment(parts: ReplicaSealingParts, streamId: number): Promise<number> {
+  return expectResult(await propose(parts, { type: 'begin-segment', streamId }), 'segment-begun').id;
+}
+
+/** Resolves when this replica has the file synced. */
+export async function buildSegment(
+  parts: ReplicaSealingParts,
+  id: number,
+  { draft, facts }: { readonly draft: SegmentDraft; readonly facts: PieceFacts },
+  signal: AbortSignal,
+): Promise<SealedSegment> {
+  const { bytes, search } = await draft.finish(id, signal);
+  const sha256 = await parts.environment.sha256(bytes);
+  const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation: 0 };
+  await parts.requireRoom(bytes.length);
+  await parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) });
+  return segment;
+}
+
+/**
+ * Asks all other members to copy the file, and resolves when a quorum has it. The others go on.
+ *
+ * @throws LogboomError SEGMENT_UNAVAILABLE
+ */
+export function copyToQuorum(
+  { replica }: ReplicaSealingParts,
+  segment: SealedSegment,
+  signal: AbortSignal,
+): Promise<void> {
+  const holders = new Set<ReplicaId>([replica.replicaId]);
+  const descriptor = encodeSegmentValue(segment);
+  const problems: string[] = [];
+  return new Promise((resolve, reject) => {
+    const resolveAtQuorum = (): void => {
+      if (isQuorum(replica.confState, (id) => holders.has(id))) resolve();
+    };
+    const copy = async (id: ReplicaId): Promise<void> => {
+      try {
+        await replica.segments.askToCopy(id, descriptor, signal);
+        holders.add(id);
+        resolveAtQuorum();
+      } catch (error) {
+        problems.push(`replica ${id}: ${(error as Error).message}`);
+      }
+    };
+    const others = membersOf(replica.confState).filter((id) => id !== replica.replicaId);
+    resolveAtQuorum();
+    void Promise.all(others.map(copy)).then(() => {
+      const why = problems.join('; ') || 'the members have changed';
+      reject(new LogboomError('SEGMENT_UNAVAILABLE', `no quorum has copied segment ${segment.id}: ${why}`));
+    });
+  });
+}
+
+export async function commitSegment(parts: ReplicaSealingParts, segment: SealedSegment): Promise<void> {
+  expectResult(await propose(parts, { type: 'seal-segment', segment }), 'segment-sealed');
+}

@@ -1,0 +1,304 @@
+/** The leader's part of sealing: finds the streams that are due, and seals their oldest batches, several segments at a time. */
+import { linkAbort } from '../../lib/async/abort.js';
+import { backoffMs } from '../../lib/async/backoff.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import { LogRate } from '../../lib/base/log-rate.js';
+import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
+import { topicOfStream } from '../../lib/base/shards.js';
+import type { StreamView } from '../streams/index.js';
+import { loadPiece, type Piece, type PieceFacts } from './piece.js';
+import {
+  dueTails,
+  isShortLived,
+  segmentsIn,
+  tailOf,
+  worthMeasuring,
+  type DueTail,
+  type SizedTail,
+} from './seal-choice.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose } from './seal.js';
+import { TailSizes, type Tail } from './tail-sizes.js';
+import type { ReplicaSealingParts } from './types.js';
+
+/** A segment on its way. Those of one stream are built side by side, and sealed in order. */
+interface UnderWay {
+  readonly facts: PieceFacts;
+  /** Undefined until the log has begun it. */
+  id: number | undefined;
+  /** Its id will be above this. */
+  readonly afterLsn: number;
+  /** An earlier one of its stream has failed, so it will fail too. */
+  isDoomed: boolean;
+  /** Whether it was sealed. It never rejects. */
+  outcome: Promise<boolean>;
+}
+
+/** As of the leader's last survey. */
+export interface SealingBacklog {
+  /** Of the tails that are due. */
+  readonly dueStoredBytes: number;
+  readonly dueSegments: number;
+}
+
+const noBacklog: SealingBacklog = { dueStoredBytes: 0, dueSegments: 0 };
+/** A piece that is smaller than this share of a segment was overestimated, and waits. */
+const wholeShareMin = 3 / 4;
+/** A file goes when its last record expires, so its first stays for at most this share of the retention longer. */
+const spanShareMax = 1 / 4;
+/** Tails that one survey measures. The rest wait for the next. */
+const measuresMax = 64;
+const retryIntervalsMax = 60;
+const logEveryMs = 60_000;
+
+export class Sealer {
+  backlog = noBacklog;
+  readonly #parts: ReplicaSealingParts;
+  readonly #sizes: TailSizes;
+  /** In the order of their beginning. */
+  readonly #underWay = new Set<UnderWay>();
+  /** By stream id. */
+  readonly #failures = new Map<
+    number,
+    { readonly count: number; readonly retryAtMs: number; readonly problem: string }
+  >();
+  readonly #logRate = new LogRate(logEveryMs);
+  /** Aborts when this replica stops leading. */
+  #leading: { readonly stop: AbortController; readonly unlink: () => void } | undefined;
+  /** The applied LSN at which a survey found nothing to do. */
+  #settledLsn: number | undefined;
+
+  constructor(parts: ReplicaSealingParts) {
+    this.#parts = parts;
+    this.#sizes = new TailSizes(parts.environment.compressor);
+  }
+
+  /** Why some stream could not be sealed; empty if all could. */
+  get problem(): string {
+    return [...this.#failures.values()].at(-1)?.problem ?? '';
+  }
+
+  /** What is under way is given up: the next leader aborts it, also if it is this one. */
+  onLeadership(): void {
+    if (this.#parts.replica.isLeader) return;
+    this.#leading?.stop.abort();
+    this.#leading?.unlink();
+    this.#leading = undefined;
+    this.#settledLsn = undefined;
+    this.#failures.clear();
+    this.backlog = noBacklog;
+  }
+
+  async ended(): Promise<void> {
+    await Promise.all(Array.from(this.#underWay, ({ outcome }) => outcome));
+  }
+
+  /** Begins all that is due. One call at a time. @throws LogboomError while the replica cannot be read or takes no entry */
+  async round(): Promise<void> {
+    const { replica, options, featureLevel } = this.#parts;
+    if (!replica.isLeader || featureLevel() < thirdFeatureLevel) return;
+    const signal = this.#leadingSignal();
+    while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
+      await this.#abortOthers();
+      if (!options.isEnabled) return;
+      const due = await this.#survey();
+      let hasBegun = false;
+      // Streams take turns, one segment each.
+      for (const tail of due) hasBegun = (await this.#begin(tail, signal)) || hasBegun;
+      if (!hasBegun) return;
+    }
+  }
+
+  #leadingSignal(): AbortSignal {
+    if (this.#leading === undefined) {
+      const stop = new AbortController();
+      this.#leading = { stop, unlink: linkAbort(stop, this.#parts.signal) };
+    }
+    return this.#leading.stop.signal;
+  }
+
+  async #abortOthers(): Promise<void> {
+    const own = new Set(Array.from(this.#underWay, ({ id }) => id));
+    // One that is being begun may be in the state already.
+    const idMax = Math.min(
+      ...Array.from(this.#underWay, ({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)),
+    );
+    const ids = [...this.#parts.replica.machine.segments.begun].filter((id) => id <= idMax && !own.has(id));
+    if (ids.length > 0) await propose(this.#parts, { type: 'abort-segments', ids });
+  }
+
+  #lastUnderWay(streamId: number): UnderWay | undefined {
+    return [...this.#underWay].findLast(({ facts }) => facts.streamId === streamId);
+  }
+
+  #tailOf(stream: StreamView): Tail | undefined {
+    const underWay = this.#underWay.size > 0 ? this.#lastUnderWay(stream.id)?.facts : undefined;
+    return tailOf(stream, underWay ?? this.#parts.replica.machine.segments.of(stream.id).at(-1));
+  }
+
+  async #survey(): Promise<DueTail[]> {
+    const { replica, options } = this.#parts;
+    const lsn = replica.lsns.applied;
+    const { machine } = replica;
+    // Deleted streams are not forgotten one by one.
+    if (this.#sizes.count > 2 * machine.streamCount) this.#sizes.clear();
+    const tails = worthMeasuring(
+      [...machine.streams()].flatMap((stream) => this.#tailOf(stream) ?? []),
+      options,
+    );
+    const sized: SizedTail[] = [];
+    const unmeasured = new Set<number>();
+    let measures = 0;
+    for (const tail of tails) {
+      const mayMeasure = (): boolean => !this.#waits(tail.streamId) && measures++ < measuresMax;
+      const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail) : undefined);
+      const stream = machine.streamById(tail.streamId);
+      if (size === undefined) unmeasured.add(tail.streamId);
+      else if (stream !== undefined)
+        sized.push({ tail, size, isShortLived: isShortLived(stream, size, tail, options) });
+    }
+    const due = dueTails(sized, options);
+    const open = new Set([...unmeasured, ...due.map(({ tail }) => tail.streamId)]);
+    for (const { facts } of this.#underWay) open.add(facts.streamId);
+    for (const streamId of this.#failures.keys()) if (!open.has(streamId)) this.#failures.delete(streamId);
+    this.#settledLsn = open.size === 0 && machine.segments.begun.size === 0 ? lsn : undefined;
+    this.backlog = {
+      dueStoredBytes: due.reduce((sum, { tail }) => sum + tail.storedBytes, 0),
+      dueSegments: due.reduce((sum, { size }) => sum + Math.max(1, Math.floor(segmentsIn(size, options))), 0),
+    };
+    return due;
+  }
+
+  async #measure(tail: Tail): Promise<SizedTail['size'] | undefined> {
+    try {
+      return await this.#sizes.measure(this.#parts.replica.reader, tail);
+    } catch (error) {
+      this.#failed(tail.streamId, error);
+      return undefined;
+    }
+  }
+
+  #waits(streamId: number): boolean {
+    if (this.#lastUnderWay(streamId)?.isDoomed === true) return true;
+    return (this.#failures.get(streamId)?.retryAtMs ?? 0) > this.#parts.environment.clock.monotonicMs();
+  }
+
+  /** Loads the next segment of the stream, and sends it on its way. */
+  async #begin(due: DueTail, signal: AbortSignal): Promise<boolean> {
+    const { builds, options } = this.#parts;
+    const { streamId } = due.tail;
+    // Slow followers hold the leader back, so that files which are not sealed do not pile up.
+    while (this.#underWay.size >= 2 * options.builds)
+      await Promise.race(Array.from(this.#underWay, ({ outcome }) => outcome));
+    if (signal.aborted || this.#waits(streamId)) return false;
+    const release = await builds.acquire(1, signal).catch(() => undefined);
+    if (release === undefined) return false;
+    let loaded: { draft: SegmentDraft; facts: PieceFacts } | undefined;
+    const before = this.#lastUnderWay(streamId);
+    try {
+      loaded = await this.#load(due, signal);
+    } catch (error) {
+      if (!signal.aborted) this.#failed(streamId, error);
+    }
+    if (loaded === undefined) {
+      release();
+      return false;
+    }
+    const afterLsn = this.#parts.replica.lsns.applied;
+    const underWay: UnderWay = {
+      facts: loaded.facts,
+      id: undefined,
+      afterLsn,
+      isDoomed: false,
+      outcome: Promise.resolve(false),
+    };
+    this.#underWay.add(underWay);
+    underWay.outcome = this.#seal(underWay, loaded.draft, { before, release, signal })
+      .catch((error: unknown) => {
+        if (!signal.aborted) this.#failed(streamId, error);
+        return false;
+      })
+      .then((isSealed) => {
+        this.#underWay.delete(underWay);
+        for (const other of this.#underWay) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
+        return isSealed;
+      });
+    return true;
+  }
+
+  async #load(due: DueTail, signal: AbortSignal): Promise<{ draft: SegmentDraft; facts: PieceFacts } | undefined> {
+    const { replica, options } = this.#parts;
+    const stream = replica.machine.streamById(due.tail.streamId);
+    const tail = stream && this.#tailOf(stream);
+    if (stream === undefined || tail === undefined) return undefined;
+    await this.#parts.requireRoom(0);
+    const { retentionAgeMs, indexDisabled } = stream.config;
+    const isPlain = indexDisabled === true || due.size.gainsLittle;
+    const draft = replica.segments.codec.draft({
+      topic: topicOfStream(stream.name),
+      blockBytes: isPlain ? undefined : options.blockBytes,
+    });
+    const bounds = {
+      ...tail,
+      toSeq: stream.nextSeq,
+      weightMax: options.segmentBytes,
+      batchesMax: options.segmentBatches,
+      spanMsMax: retentionAgeMs === 0 || due.isShortLived ? Infinity : spanShareMax * retentionAgeMs,
+    };
+    const piece = await loadPiece(replica.reader, bounds, draft, signal);
+    return due.isForced || this.#isEnough(piece, tail, stream) ? { draft, facts: piece.facts } : undefined;
+  }
+
+  #isEnough({ facts, weight }: Piece, tail: Tail, { nextSeq }: StreamView): boolean {
+    const size = { batches: facts.batchCount, weight, gainsLittle: false };
+    if (facts.toSeq < nextSeq || segmentsIn(size, this.#parts.options) >= wholeShareMin) return true;
+    this.#sizes.set(tail, size);
+    return false;
+  }
+
+  async #seal(
+    underWay: UnderWay,
+    draft: SegmentDraft,
+    { before, release, signal }: { before: UnderWay | undefined; release: () => void; signal: AbortSignal },
+  ): Promise<boolean> {
+    const parts = this.#parts;
+    const { facts } = underWay;
+    const build = async (): ReturnType<typeof buildSegment> => {
+      underWay.id = await beginSegment(parts, facts.streamId);
+      return buildSegment(parts, underWay.id, { draft, facts }, signal);
+    };
+    const segment = await build().finally(release);
+    await copyToQuorum(parts, segment, signal);
+    if ((await before?.outcome) === false || signal.aborted) return false;
+    await commitSegment(parts, segment);
+    this.#failures.delete(facts.streamId);
+    return true;
+  }
+
+  #failed(streamId: number, error: unknown): void {
+    const { replica, environment, options } = this.#parts;
+    if (error instanceof InvariantViolation) return replica.fail(error);
+    const nowMs = environment.clock.monotonicMs();
+    const count = (this.#failures.get(streamId)?.count ?? 0) + 1;
+    const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);
+    // Retention, a deletion or a change of leader got in the way. That is a problem only if it goes on.
+    const passes = count < 3 && isLogboomError(error) && passingReasons.includes(error.reason);
+    const problem = passes ? '' : (error as Error).message;
+    this.#failures.set(streamId, { count, retryAtMs: nowMs + waitMs, problem });
+    const heldBack = passes ? undefined : this.#logRate.take(nowMs);
+    if (heldBack === undefined) return;
+    const facts = { partition: replica.partitionId, streamId, error, heldBack };
+    environment.logger.warn('sealing failed; the records stay in the state store until it succeeds', facts);
+  }
+}
+
+const passingReasons: readonly string[] = [
+  'RECORD_TRIMMED',
+  'STREAM_NOT_FOUND',
+  'SEQ_MISMATCH',
+  'NOT_LEADER',
+  'LEADERSHIP_LOST',
+  'QUEUE_FULL',
+  'SHUTTING_DOWN',
+];

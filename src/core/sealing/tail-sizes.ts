@@ -1,0 +1,96 @@
+/** Estimates how large the unsealed tail of a stream is, from a few of its batches. Counting them would cost every append. */
+import { Codec, type Compressor } from '../../lib/base/ports/compressor.js';
+import { weightOf, type TailBatch } from '../../lib/base/ports/segment-codec.js';
+import type { StateReader } from '../../lib/base/state-machine.js';
+import { readTailBatches, scanStoredBatchesBackward, type BatchEntry } from '../streams/index.js';
+
+/** The records of a stream from `fromSeq` to its end. */
+export interface Tail {
+  readonly streamId: number;
+  readonly fromSeq: number;
+  readonly records: number;
+  readonly storedBytes: number;
+}
+
+export interface TailSize {
+  readonly batches: number;
+  readonly weight: number;
+  /** Its batches are large and do not compress, so a segment saves neither space nor many keys. */
+  readonly gainsLittle: boolean;
+}
+
+interface Measure extends TailSize {
+  readonly fromSeq: number;
+  readonly records: number;
+}
+
+const samplesMax = 8;
+/** A tail is measured again when it has grown by so much. */
+const growthMax = 1.25;
+const largeBatchBytes = 32 * 1024;
+const incompressibleShare = 0.9;
+
+export class TailSizes {
+  readonly #compressor: Compressor;
+  readonly #measures = new Map<number, Measure>();
+
+  constructor(compressor: Compressor) {
+    this.#compressor = compressor;
+  }
+
+  get count(): number {
+    return this.#measures.size;
+  }
+
+  clear(): void {
+    this.#measures.clear();
+  }
+
+  /** Undefined if the tail has to be measured. */
+  known({ streamId, fromSeq, records, storedBytes }: Tail): TailSize | undefined {
+    const measure = this.#measures.get(streamId);
+    if (measure === undefined || records > growthMax * measure.records) return undefined;
+    // Retention moves the beginning a little at a time.
+    if (Math.abs(fromSeq - measure.fromSeq) * growthMax > (growthMax - 1) * measure.records) return undefined;
+    const scale = records / measure.records;
+    // Samples are taken by seq, and miss a few huge records among many small ones.
+    return { ...measure, batches: scale * measure.batches, weight: Math.max(storedBytes, scale * measure.weight) };
+  }
+
+  /** For a tail that was read whole. */
+  set({ streamId, fromSeq, records }: Omit<Tail, 'storedBytes'>, size: TailSize): void {
+    this.#measures.set(streamId, { ...size, fromSeq, records });
+  }
+
+  /** Undefined if its batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
+  async measure(reader: StateReader, tail: Tail): Promise<TailSize | undefined> {
+    const { streamId, fromSeq, records } = tail;
+    const count = Math.min(samplesMax, records);
+    const entries: BatchEntry[] = [];
+    for (let sample = 0; sample < count; sample += 1) {
+      const seq = fromSeq + Math.floor(((sample + 0.5) * records) / count);
+      entries.push(...(await scanStoredBatchesBackward(reader, streamId, fromSeq, seq + 1, 1)));
+    }
+    const batches = (await readTailBatches(reader, streamId, entries)).filter((batch) => batch !== undefined);
+    if (batches.length < count) return undefined;
+    // A batch is drawn in proportion to its records, so it stands for that many fewer like it.
+    const total = (of: (batch: TailBatch) => number): number =>
+      batches.reduce((sum, batch) => sum + of(batch) / batch.header.recordCount, 0) * (records / count);
+    const size = { batches: total(() => 1), weight: total(({ header }) => weightOf(header)) };
+    const areLarge = tail.storedBytes >= largeBatchBytes * size.batches;
+    this.set(tail, { ...size, gainsLittle: areLarge && (await this.#areIncompressible(batches)) });
+    return this.known(tail);
+  }
+
+  async #areIncompressible(batches: readonly TailBatch[]): Promise<boolean> {
+    for (const { header, payload } of batches) {
+      const piece = payload.subarray(0, largeBatchBytes);
+      const share =
+        header.codec === Codec.none
+          ? (await this.#compressor.compress(Codec.zstd, piece)).length / piece.length
+          : payload.length / header.uncompressedBytes;
+      if (share < incompressibleShare) return false;
+    }
+    return true;
+  }
+}

@@ -1,0 +1,59 @@
+/** What the parts of sealing share. */
+import type { Semaphore } from '../../lib/async/semaphore.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { Replica } from '../partition/index.js';
+import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
+
+export interface SealingOptions {
+  /** Without it the node seals nothing as a leader. It still copies, reads and repairs what others seal. */
+  readonly isEnabled: boolean;
+  /** A stream is sealed when its tail has this weight (`weightOf`), or so many batches. */
+  readonly segmentBytes: number;
+  readonly segmentBatches: number;
+  /** Above so many unsealed batches in a partition, its largest tails are sealed although they are smaller. */
+  readonly tailBatches: number;
+  readonly blockBytes: number;
+  /** Files that the node builds at a time. */
+  readonly builds: number;
+  readonly intervalMs: number;
+  /** Each file is checked against its hash once in so long. */
+  readonly scrubIntervalMs: number;
+  /** A new file must leave so much of the disk free. */
+  readonly reserveBytes: number;
+}
+
+export type SealedReplica = Pick<
+  Replica<StreamsResult, StreamsStateMachine>,
+  | 'partitionId'
+  | 'replicaId'
+  | 'machine'
+  | 'reader'
+  | 'lsns'
+  | 'segments'
+  | 'isLeader'
+  | 'confState'
+  | 'propose'
+  | 'awaitApplied'
+  | 'watchLeadership'
+  | 'fail'
+>;
+
+/** What a node gives the tasks of each replica. */
+export interface SealingParts {
+  readonly environment: Environment;
+  readonly options: SealingOptions;
+  /** The cluster's. */
+  readonly featureLevel: () => number;
+  /** One for each file whose content is in memory to be built. */
+  readonly builds: Semaphore;
+  /** Likewise for the files that are fetched from elsewhere. */
+  readonly fetches: Semaphore;
+  /** @throws LogboomError DISK_FULL */
+  readonly requireRoom: (bytes: number) => Promise<void>;
+}
+
+export interface ReplicaSealingParts extends SealingParts {
+  readonly replica: SealedReplica;
+  /** Aborts when the replica's tasks stop. */
+  readonly signal: AbortSignal;
+}

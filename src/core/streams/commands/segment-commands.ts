@@ -1,0 +1,97 @@
+/** The commands of sealing. They touch no file: the state has only the names and the descriptors of segments. */
+import { InvariantViolation } from '../../../lib/base/assert.js';
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { refused, streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { AbortSegmentsCommand, BeginSegmentCommand, SealSegmentCommand } from './commands.js';
+import type { SealedSegment, StreamsResult } from '../common/types.js';
+import { decodeBatchValue, encodeNumberValue } from '../format/index-values.js';
+import { batchKey, begunSegmentKey, segmentKey } from '../format/keys.js';
+import { decodeSegmentValue, encodeSegmentValue } from '../format/segment-values.js';
+import type { StreamState } from '../state/stream-table.js';
+
+export const beginSegmentType = 20;
+export const sealSegmentType = 21;
+export const abortSegmentsType = 22;
+export const segmentCommandVersion = 1;
+
+export const encodeBeginSegment = (command: BeginSegmentCommand): readonly HeaderField[] => [command.streamId];
+export const encodeSealSegment = ({ segment }: SealSegmentCommand): readonly HeaderField[] => [
+  encodeSegmentValue(segment),
+];
+export const encodeAbortSegments = (command: AbortSegmentsCommand): readonly HeaderField[] => [command.ids];
+
+export function decodeBeginSegment(header: HeaderReader): BeginSegmentCommand {
+  return { type: 'begin-segment', streamId: header.integer() };
+}
+
+export function decodeSealSegment(header: HeaderReader): SealSegmentCommand {
+  const bytes = header.bytes();
+  try {
+    return { type: 'seal-segment', segment: decodeSegmentValue(bytes) };
+  } catch (error) {
+    throw new InvariantViolation(`entry cannot be decoded: ${(error as Error).message}`);
+  }
+}
+
+export function decodeAbortSegments(header: HeaderReader): AbortSegmentsCommand {
+  return { type: 'abort-segments', ids: header.integers() };
+}
+
+export function applyBeginSegment({ streamId }: BeginSegmentCommand, context: ApplyContext): StreamsResult {
+  const { lsn, streams, segments, transaction } = context;
+  if (streams.applyingById(streamId) === undefined) return streamGone(streamId);
+  transaction.putIndex(begunSegmentKey(lsn), encodeNumberValue(streamId));
+  segments.setBegun(lsn, true);
+  return { type: 'segment-begun', id: lsn };
+}
+
+/** Takes the segment's batches out of the state. Each replica deletes its own later, once it has the file. */
+export function applySealSegment(command: SealSegmentCommand, context: ApplyContext): StreamsResult {
+  const { lsn, streams, segments, transaction, clearing } = context;
+  const segment = { ...command.segment, sealLsn: lsn };
+  const stream = streams.applyingById(segment.streamId);
+  if (stream === undefined) return streamGone(segment.streamId);
+  const misfit = misfitOf(segment, stream, context);
+  if (misfit !== undefined) {
+    return refused('SEQ_MISMATCH', `Segment ${segment.id} cannot be sealed: ${misfit}.`, { next_seq: stream.nextSeq });
+  }
+  endBegun(segment.id, context);
+  transaction.putIndex(segmentKey(stream.id, segment.toSeq), encodeSegmentValue(segment));
+  segments.set(stream.id, [...segments.applying(stream.id), segment]);
+  // A load takes the next seq from the newest batch, which may be gone from now on.
+  streams.store(stream, transaction);
+  clearing.sealedBelow(stream.id, segment.toSeq);
+  return { type: 'segment-sealed' };
+}
+
+function misfitOf(segment: SealedSegment, stream: StreamState, context: ApplyContext): string | undefined {
+  const { segments, transaction } = context;
+  const { fromSeq, toSeq, last } = segment;
+  if (!segments.isBegun(segment.id)) return 'it was aborted, or is sealed already';
+  const tailSeq = segments.tailSeq(stream);
+  // Only a first segment may begin with batches that retention has deleted while it was built.
+  const follows = segments.applying(stream.id).length === 0 ? fromSeq <= tailSeq : fromSeq === tailSeq;
+  const lastSeq = toSeq - last.recordCount;
+  if (!follows || lastSeq < tailSeq) return `the unsealed records begin at seq ${tailSeq}`;
+  const stored = transaction.getIndex(batchKey(stream.id, lastSeq));
+  const batch = stored && decodeBatchValue(stored);
+  const isSame =
+    batch?.lsn === last.lsn && batch.recordCount === last.recordCount && batch.bytesThrough === segment.bytesThrough;
+  return isSame ? undefined : `the stream has another batch at seq ${lastSeq}`;
+}
+
+export function applyAbortSegments({ ids }: AbortSegmentsCommand, context: ApplyContext): StreamsResult {
+  for (const id of ids) if (context.segments.isBegun(id)) endBegun(id, context);
+  return { type: 'segments-aborted' };
+}
+
+function endBegun(id: number, { segments, transaction }: ApplyContext): void {
+  transaction.deleteIndex(begunSegmentKey(id));
+  segments.setBegun(id, false);
+}
+
+/** Retires the segments that end at or below `seq`. Their keys are left to physical deletion. */
+export function retireSegments(streamId: number, seq: number, { lsn, segments, clearing }: ApplyContext): void {
+  if (segments.retire(streamId, seq)) clearing.segmentsRetired(lsn, streamId, seq);
+}

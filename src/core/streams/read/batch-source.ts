@@ -1,0 +1,140 @@
+/** The one source of a stream's batches, over its tail in the store and its sealed segments. Append times are as they were stored. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Lsn } from '../../../lib/base/ids.js';
+import type { SealedSegment } from '../common/types.js';
+import { decodeStoredRecords, type StoredRecords } from '../format/stored-records.js';
+import { scanStoredBatches, scanStoredBatchesBackward, type BatchEntry } from '../state/batch-index.js';
+import { indexAbove } from '../state/segment-table.js';
+import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
+import { entryAt, headerAt, indexFrom } from './sealed-batches.js';
+
+/** At most `limit` batches whose first seq is in `[from, to)`, ascending. */
+export function scanBatches(
+  reader: HistoryReader,
+  streamId: number,
+  from: number,
+  to: number,
+  limit: number,
+): Promise<BatchEntry[]> {
+  return atOneBoundary(reader, streamId, async ({ segments, storeSeq }) => {
+    const found: BatchEntry[] = [];
+    const sealedTo = Math.min(to, storeSeq);
+    for (let at = indexAbove(segments, from); from < sealedTo && found.length < limit; at += 1) {
+      const segment = segments[at];
+      if (segment === undefined || segment.fromSeq >= sealedTo) break;
+      const table = await tableOf(reader, segment);
+      const first = indexFrom(table, from);
+      const end = Math.min(indexFrom(table, sealedTo), first + limit - found.length);
+      for (let index = first; index < end; index += 1) found.push(entryAt(segment, table, index));
+    }
+    if (found.length === limit) return { found, lowestSeq: Infinity };
+    const lowestSeq = Math.max(from, storeSeq);
+    const stored = await scanStoredBatches(reader, streamId, lowestSeq, to, limit - found.length);
+    return { found: found.length === 0 ? stored : found.concat(stored), lowestSeq };
+  });
+}
+
+/** At most `limit` batches whose first seq is in `[from, to)`, descending. */
+export function scanBatchesBackward(
+  reader: HistoryReader,
+  streamId: number,
+  from: number,
+  to: number,
+  limit: number,
+): Promise<BatchEntry[]> {
+  return atOneBoundary(reader, streamId, async ({ segments, storeSeq }) => {
+    const found = await scanStoredBatchesBackward(reader, streamId, Math.max(from, storeSeq), to, limit);
+    const lowestSeq = to <= storeSeq ? Infinity : found.length === limit ? (found.at(-1)?.firstSeq ?? 0) : from;
+    const sealedTo = Math.min(to, storeSeq);
+    for (let at = indexAbove(segments, sealedTo - 1); from < sealedTo && found.length < limit; at -= 1) {
+      const segment = segments[at];
+      if (segment === undefined || segment.toSeq <= from || segment.fromSeq >= sealedTo) break;
+      const table = await tableOf(reader, segment);
+      const end = indexFrom(table, sealedTo);
+      const first = Math.max(indexFrom(table, from), end - (limit - found.length));
+      for (let index = end - 1; index >= first; index -= 1) found.push(entryAt(segment, table, index));
+    }
+    return { found, lowestSeq };
+  });
+}
+
+export interface BatchPlace {
+  readonly lsn: Lsn;
+  readonly firstSeq: number;
+}
+
+/**
+ * Undefined where a batch is gone.
+ *
+ * @throws LogboomError DATA_CORRUPT, SEGMENT_UNAVAILABLE
+ */
+export function getBatches(
+  reader: HistoryReader,
+  streamId: number,
+  places: readonly BatchPlace[],
+): Promise<(StoredRecords | undefined)[]> {
+  return atOneBoundary(reader, streamId, async (boundary) => {
+    const stored = boundary.storeSeq === 0 ? places : places.filter(({ firstSeq }) => firstSeq >= boundary.storeSeq);
+    const values = stored.length === 0 ? [] : await reader.getRecords(stored.map(({ lsn }) => lsn));
+    const lowestSeq = stored.find((_, at) => values[at] === undefined) === undefined ? Infinity : 0;
+    const fromStore = values.map((value) => value && decodeStoredRecords(value));
+    if (stored.length === places.length) return { found: fromStore, lowestSeq };
+    const sealed = await getSealed(reader, boundary, places);
+    let next = 0;
+    const found = places.map(({ firstSeq }) =>
+      firstSeq < boundary.storeSeq ? sealed.get(firstSeq) : fromStore[next++],
+    );
+    return { found, lowestSeq };
+  });
+}
+
+/** By first seq. */
+async function getSealed(
+  reader: HistoryReader,
+  { segments, storeSeq }: Boundary,
+  places: readonly BatchPlace[],
+): Promise<Map<number, StoredRecords>> {
+  const seqsBySegment = new Map<SealedSegment, number[]>();
+  for (const { firstSeq } of places) {
+    const segment = segments[indexAbove(segments, firstSeq)];
+    if (segment === undefined || firstSeq < segment.fromSeq || firstSeq >= storeSeq) continue;
+    const seqs = seqsBySegment.get(segment);
+    if (seqs === undefined) seqsBySegment.set(segment, [firstSeq]);
+    else seqs.push(firstSeq);
+  }
+  const { files, isCompact, signal } = reader.sealed as SealedHistory;
+  const found = new Map<number, StoredRecords>();
+  for (const [segment, seqs] of seqsBySegment) {
+    const table = await tableOf(reader, segment);
+    const indexes = seqs.map((seq) => indexFrom(table, seq));
+    const payloads = await files.payloads(segment, { indexes, isCompact }, signal);
+    indexes.forEach((index, at) => {
+      const { codec, recordCount, uncompressedBytes, contentCrc, firstSeq, appendTimeMs, producer } = headerAt(
+        table,
+        index,
+      );
+      found.set(firstSeq, {
+        codec,
+        recordCount,
+        uncompressedBytes,
+        contentCrc,
+        streamId: segment.streamId,
+        firstSeq,
+        appendTimeMs,
+        producer: producer && { id: producer.id, epoch: producer.epoch, firstRecordNumber: producer.firstRecordNumber },
+        payload: payloads[at] as Uint8Array,
+      });
+    });
+  }
+  return found;
+}
+
+/** @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT */
+export function tableOf(reader: HistoryReader, segment: SealedSegment): ReturnType<SealedHistory['files']['table']> {
+  const { files, signal } = reader.sealed as SealedHistory;
+  return files.table(segment, signal);
+}
+
+/** Whether the error says that a segment's file cannot be read, for now or for good. */
+export const isUnreadable = (error: unknown): boolean =>
+  error instanceof LogboomError && error.facts['segment'] !== undefined;

@@ -1,0 +1,137 @@
+/** What a read of batches goes through: the state store, which has the tail of each stream, and the sealed segments. */
+import type { Lsn } from '../../../lib/base/ids.js';
+import type { SegmentReader } from '../../../lib/base/ports/segment-codec.js';
+import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
+import type { SealedSegment } from '../common/types.js';
+import type { ClearingWork } from '../state/clearing-work.js';
+import type { PublishedSegments } from '../state/segment-table.js';
+import type { StreamLookup } from '../state/stream-table.js';
+
+export interface HistoryReader extends StateReader {
+  /** Undefined for a reader of streams that are never sealed. */
+  readonly sealed: SealedHistory | undefined;
+}
+
+export interface SealedHistory {
+  readonly files: SegmentReader;
+  readonly signal: AbortSignal | undefined;
+  /** See `PayloadsWanted`. */
+  readonly isCompact: boolean;
+  /** As they are now, whatever view of the stream the reader began with. */
+  segmentsOf(streamId: number): readonly SealedSegment[];
+  /** This replica's store has the stream's retained batches from this seq on, also those that are sealed; 0 if it has all. */
+  storedFrom(streamId: number): number;
+}
+
+export interface HistoryHolder {
+  readonly machine: Pick<StreamLookup, 'streamById'> & {
+    readonly segments: PublishedSegments;
+    readonly clearing: Pick<ClearingWork, 'storedFrom'>;
+  };
+  readonly reader: StateReader;
+  readonly segments: { readonly reads: SegmentReader };
+}
+
+export interface HistoryOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Set it if the payloads go to a client as they are. */
+  readonly isCompact?: boolean;
+}
+
+/** For one request: a replica's store changes when it is reopened. */
+export function historyReader(replica: HistoryHolder, options: HistoryOptions = {}): HistoryReader {
+  return new ReplicaHistory(replica, options);
+}
+
+class ReplicaHistory implements HistoryReader, SealedHistory {
+  readonly signal: AbortSignal | undefined;
+  readonly isCompact: boolean;
+  readonly #replica: HistoryHolder;
+  readonly #machine: HistoryHolder['machine'];
+  readonly #reader: StateReader;
+
+  constructor(replica: HistoryHolder, { signal, isCompact = false }: HistoryOptions) {
+    this.#replica = replica;
+    this.#machine = replica.machine;
+    this.#reader = replica.reader;
+    this.signal = signal;
+    this.isCompact = isCompact;
+  }
+
+  get sealed(): SealedHistory {
+    return this;
+  }
+
+  get files(): SegmentReader {
+    return this.#replica.segments.reads;
+  }
+
+  segmentsOf(streamId: number): readonly SealedSegment[] {
+    return this.#machine.segments.of(streamId);
+  }
+
+  storedFrom(streamId: number): number {
+    const seq = this.#machine.clearing.storedFrom(streamId);
+    return seq > (this.#machine.streamById(streamId)?.firstSeq ?? 0) ? seq : 0;
+  }
+
+  get appliedLsn(): Lsn {
+    return this.#reader.appliedLsn;
+  }
+
+  getIndex(key: Uint8Array): Uint8Array | undefined {
+    return this.#reader.getIndex(key);
+  }
+
+  recentIndex(key: Uint8Array): Uint8Array | undefined {
+    return this.#reader.recentIndex?.(key);
+  }
+
+  scanIndex(range: Parameters<StateReader['scanIndex']>[0]): Promise<IndexEntry[]> {
+    return this.#reader.scanIndex(range);
+  }
+
+  getRecords(lsns: readonly Lsn[]): Promise<(Uint8Array | undefined)[]> {
+    return this.#reader.getRecords(lsns);
+  }
+}
+
+/** Where a stream's batches are read at one moment: below `storeSeq` in the segments, and from it on in the store. */
+export interface Boundary {
+  readonly segments: readonly SealedSegment[];
+  readonly storeSeq: number;
+}
+
+const allInStore: Boundary = { segments: [], storeSeq: 0 };
+
+/** The store is preferred for as long as it has a batch: it is cheaper to read, and the file may not be here yet. */
+export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundary {
+  if (sealed === undefined) return allInStore;
+  const segments = sealed.segmentsOf(streamId);
+  const last = segments.at(-1);
+  return last === undefined ? allInStore : { segments, storeSeq: Math.min(last.toSeq, sealed.storedFrom(streamId)) };
+}
+
+/**
+ * Reads at one boundary. A read is done again if the store has let go of batches that it looked for there, or if it fails while
+ * retention retires a segment.
+ *
+ * @param read `lowestSeq` in its answer is the lowest seq that it looked for
+ */
+export async function atOneBoundary<Found>(
+  reader: HistoryReader,
+  streamId: number,
+  read: (boundary: Boundary) => Promise<{ readonly found: Found; readonly lowestSeq: number }>,
+): Promise<Found> {
+  for (let boundary = boundaryOf(reader, streamId); ;) {
+    const before = boundary;
+    try {
+      const { found, lowestSeq } = await read(before);
+      boundary = boundaryOf(reader, streamId);
+      if (boundary.storeSeq <= Math.max(before.storeSeq, lowestSeq)) return found;
+    } catch (error) {
+      boundary = boundaryOf(reader, streamId);
+      if (before.segments[0] === undefined || before.segments[0] === boundary.segments[0]) throw error;
+    }
+  }
+}

@@ -1,0 +1,145 @@
+/** The batches of one producer, by its own numbering, in the store and in the sealed segments. */
+import type { BatchHeader } from '../../../lib/base/ports/segment-codec.js';
+import type { SealedRepeat } from '../commands/commands.js';
+import type { SealedSegment } from '../common/types.js';
+import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
+import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
+import { tableOf } from './batch-source.js';
+import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
+import { batchCountOf, headerAt } from './sealed-batches.js';
+
+export interface ProducerBatch extends Pick<BatchHeader, 'lsn' | 'firstSeq' | 'recordCount' | 'uncompressedBytes'> {
+  readonly firstNumber: number;
+}
+
+export interface ProducerScan {
+  readonly streamId: number;
+  readonly producerLsn: number;
+  /** Upward, the batches that begin at this record number or above; downward, those that begin below it. */
+  readonly number: number;
+  /** The batches lie at or above this seq if upward, and below it if downward. It spares looking into the other segments. */
+  readonly seq: number;
+  readonly isReverse: boolean;
+  readonly limit: number;
+}
+
+/** The last may be below the stream's first seq. */
+export function scanProducerBatches(reader: HistoryReader, scan: ProducerScan): Promise<ProducerBatch[]> {
+  const { streamId, isReverse, limit } = scan;
+  return atOneBoundary(reader, streamId, async (boundary) => {
+    const parts = isReverse ? [scanStored, scanSealed] : [scanSealed, scanStored];
+    let found: ProducerBatch[] = [];
+    for (const part of parts) {
+      if (found.length < limit)
+        found = found.concat(await part(reader, boundary, { ...scan, limit: limit - found.length }));
+    }
+    return { found, lowestSeq: isReverse ? 0 : scan.seq };
+  });
+}
+
+async function scanStored(reader: HistoryReader, { storeSeq }: Boundary, scan: ProducerScan): Promise<ProducerBatch[]> {
+  const { streamId, producerLsn, isReverse, limit } = scan;
+  const to = isReverse ? scan.number : Number.MAX_SAFE_INTEGER;
+  const found: ProducerBatch[] = [];
+  for (let from = isReverse ? 0 : scan.number; from < to;) {
+    const range = producerBatchRange(streamId, producerLsn, from, to);
+    const entries = await reader.scanIndex({ ...range, reverse: isReverse, limit: limit - found.length });
+    const batches = entries.map(({ key, value }) => ({
+      ...decodeProducerBatchValue(value),
+      firstNumber: keyFirstNumber(key),
+    }));
+    const kept = batches.filter(({ firstSeq }) => firstSeq >= storeSeq);
+    found.push(...kept);
+    // Upward, the scan may have begun with batches whose deletion is under way.
+    if (isReverse || kept.length === batches.length) break;
+    from = (batches.at(-1) as ProducerBatch).firstNumber + 1;
+  }
+  return found;
+}
+
+async function scanSealed(
+  reader: HistoryReader,
+  boundary: Boundary,
+  scan: ProducerScan,
+): Promise<(ProducerBatch & BatchHeader)[]> {
+  const { producerLsn, number, seq, isReverse, limit } = scan;
+  const isWanted = (firstNumber: number): boolean => (isReverse ? firstNumber < number : firstNumber >= number);
+  const candidates = boundary.segments.filter(
+    ({ fromSeq, toSeq, last }) =>
+      last.lsn >= producerLsn && fromSeq < boundary.storeSeq && (isReverse ? fromSeq < seq : toSeq > seq),
+  );
+  const found: (ProducerBatch & BatchHeader)[] = [];
+  for (const segment of isReverse ? candidates.reverse() : candidates) {
+    const span = await spanIn(reader, segment, producerLsn);
+    if (span === undefined || !isWanted(isReverse ? span.from : span.to - 1)) continue;
+    const headers = await headersIn(reader, segment, producerLsn);
+    for (const header of isReverse ? headers.reverse() : headers) {
+      const firstNumber = header.producer?.firstRecordNumber ?? 0;
+      if (header.firstSeq >= boundary.storeSeq || !isWanted(firstNumber)) continue;
+      if (found.push({ ...header, firstNumber }) === limit) return found;
+    }
+  }
+  return found;
+}
+
+/**
+ * What the leader adds to an append that repeats record numbers which may be sealed, because apply reads no file.
+ *
+ * @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT
+ */
+export function findSealedRepeat(
+  reader: HistoryReader,
+  streamId: number,
+  { producerLsn, lastSeq }: { readonly producerLsn: number; readonly lastSeq: number },
+  firstNumber: number,
+): Promise<SealedRepeat> {
+  return atOneBoundary(reader, streamId, async (boundary) => {
+    const belowSeq = boundary.segments.at(-1)?.toSeq ?? 0;
+    const scan = { streamId, producerLsn, number: firstNumber + 1, seq: lastSeq + 1, isReverse: true, limit: 1 };
+    const batch = storedRepeat(reader, boundary, scan) ?? (await sealedRepeat(reader, boundary, scan));
+    return { found: { producerLsn, belowSeq, batch }, lowestSeq: 0 };
+  });
+}
+
+/** The store may still have the batch, and this replica may not have the file yet. */
+function storedRepeat(reader: HistoryReader, { storeSeq }: Boundary, scan: ProducerScan): SealedRepeat['batch'] {
+  const { streamId, producerLsn, number } = scan;
+  const entry = reader.getIndex(producerBatchKey(streamId, producerLsn, number - 1));
+  const stored = entry && decodeProducerBatchValue(entry);
+  const indexed =
+    stored && stored.firstSeq >= storeSeq ? reader.getIndex(batchKey(streamId, stored.firstSeq)) : undefined;
+  return stored && indexed && { ...stored, appendTimeMs: decodeBatchValue(indexed).appendTimeMs };
+}
+
+async function sealedRepeat(
+  reader: HistoryReader,
+  boundary: Boundary,
+  scan: ProducerScan,
+): Promise<SealedRepeat['batch']> {
+  const [nearest] = await scanSealed(reader, boundary, scan);
+  return nearest?.firstNumber === scan.number - 1 ? nearest : undefined;
+}
+
+/** The record numbers that the producer has in the segment. */
+async function spanIn(
+  reader: HistoryReader,
+  segment: SealedSegment,
+  producerLsn: number,
+): Promise<{ readonly from: number; readonly to: number } | undefined> {
+  const { files, signal } = reader.sealed as SealedHistory;
+  const spans = await files.producerSpans(segment, signal);
+  for (let at = 0; at < spans.length; at += 3) {
+    if (spans[at] === producerLsn) return { from: spans[at + 1] as number, to: spans[at + 2] as number };
+  }
+  return undefined;
+}
+
+async function headersIn(reader: HistoryReader, segment: SealedSegment, producerLsn: number): Promise<BatchHeader[]> {
+  const table = await tableOf(reader, segment);
+  const isOwn = [false, ...table.producers.map(({ lsn }) => lsn === producerLsn)];
+  const headers: BatchHeader[] = [];
+  for (let index = 0; index < batchCountOf(table); index += 1) {
+    if (isOwn[table.producerNumbers[index] as number]) headers.push(headerAt(table, index));
+  }
+  return headers;
+}

@@ -1,0 +1,150 @@
+/**
+ * A partition's sealed segments, and those that are begun, in memory. Like the streams, they have two versions: as applied, and as
+ * published to readers.
+ *
+ * Invariant: a stream's segments follow each other without a gap, and the first holds its first seq.
+ */
+import type { SealedSegment } from '../common/types.js';
+
+/** What has been published since the last look. */
+export interface SegmentNews {
+  /** The state was loaded anew, so anything may have changed. */
+  readonly isReloaded: boolean;
+  readonly sealed: readonly SealedSegment[];
+  readonly retired: readonly SealedSegment[];
+}
+
+const none: readonly SealedSegment[] = [];
+
+export class SegmentTable {
+  /** By stream id. The lists are replaced, never changed: readers hold them. */
+  readonly #applying = new Map<number, readonly SealedSegment[]>();
+  readonly #applyingBegun = new Set<number>();
+  readonly #changedStreams = new Set<number>();
+  #hasChangedBegun = false;
+  readonly #published = new Map<number, readonly SealedSegment[]>();
+  readonly #publishedById = new Map<number, SealedSegment>();
+  #publishedBegun: ReadonlySet<number> = new Set();
+  #news = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
+
+  // Apply's side.
+
+  applying(streamId: number): readonly SealedSegment[] {
+    return this.#applying.get(streamId) ?? none;
+  }
+
+  /** The seq from which the stream's retained batches are in the store of every replica. */
+  tailSeq(stream: { readonly id: number; readonly firstSeq: number }): number {
+    return this.applying(stream.id).at(-1)?.toSeq ?? stream.firstSeq;
+  }
+
+  set(streamId: number, segments: readonly SealedSegment[]): void {
+    if (segments.length === 0) this.#applying.delete(streamId);
+    else this.#applying.set(streamId, segments);
+    this.#changedStreams.add(streamId);
+  }
+
+  /** Forgets the segments that end at or below `seq`, and answers whether there were any. */
+  retire(streamId: number, seq: number): boolean {
+    const segments = this.applying(streamId);
+    const count = indexAbove(segments, seq);
+    if (count > 0) this.set(streamId, segments.slice(count));
+    return count > 0;
+  }
+
+  isBegun(id: number): boolean {
+    return this.#applyingBegun.has(id);
+  }
+
+  setBegun(id: number, isBegun: boolean): void {
+    if (isBegun) this.#applyingBegun.add(id);
+    else this.#applyingBegun.delete(id);
+    this.#hasChangedBegun = true;
+  }
+
+  clear(): void {
+    for (const streamId of this.#published.keys()) this.#changedStreams.add(streamId);
+    this.#applying.clear();
+    this.#applyingBegun.clear();
+    this.#hasChangedBegun = true;
+  }
+
+  publishLoaded(): void {
+    this.#publishedById.clear();
+    this.#published.clear();
+    this.publish();
+    this.#news = { isReloaded: true, sealed: [], retired: [] };
+  }
+
+  publish(): void {
+    if (this.#hasChangedBegun) this.#publishedBegun = new Set(this.#applyingBegun);
+    this.#hasChangedBegun = false;
+    if (this.#changedStreams.size === 0) return;
+    for (const streamId of this.#changedStreams) this.#publish(streamId);
+    this.#changedStreams.clear();
+  }
+
+  /** Segments are added at the end and retired from the front, so the work does not grow with the rest. */
+  #publish(streamId: number): void {
+    const [before, now] = [this.of(streamId), this.applying(streamId)];
+    for (const segment of before.slice(0, indexAbove(before, now[0]?.fromSeq ?? Infinity))) {
+      this.#publishedById.delete(segment.id);
+      this.#news.retired.push(segment);
+    }
+    for (const segment of now.slice(indexAbove(now, before.at(-1)?.toSeq ?? 0))) {
+      this.#publishedById.set(segment.id, segment);
+      this.#news.sealed.push(segment);
+    }
+    if (now.length === 0) this.#published.delete(streamId);
+    else this.#published.set(streamId, now);
+  }
+
+  // Readers' side.
+
+  /** Ascending. */
+  of(streamId: number): readonly SealedSegment[] {
+    return this.#published.get(streamId) ?? none;
+  }
+
+  byId(id: number): SealedSegment | undefined {
+    return this.#publishedById.get(id);
+  }
+
+  all(): Iterable<SealedSegment> {
+    return this.#publishedById.values();
+  }
+
+  get count(): number {
+    return this.#publishedById.size;
+  }
+
+  /** The ids of the segments that are neither sealed nor aborted yet. */
+  get begun(): ReadonlySet<number> {
+    return this.#publishedBegun;
+  }
+
+  /** For the one task that keeps the replica's files. */
+  takeNews(): SegmentNews {
+    const news = this.#news;
+    this.#news = { isReloaded: false, sealed: [], retired: [] };
+    return news;
+  }
+}
+
+export type PublishedSegments = Pick<SegmentTable, 'of' | 'byId' | 'all' | 'count' | 'begun' | 'takeNews'>;
+
+/** The index of the first segment that ends above `seq`; their number if there is none. */
+export function indexAbove(segments: readonly SealedSegment[], seq: number): number {
+  return firstIndexWhere(segments.length, (index) => (segments[index] as SealedSegment).toSeq > seq);
+}
+
+/** A binary search below `count`, which it answers if there is no such index. `holds` must stay true from its first true on. */
+export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
+  let [low, high] = [0, count];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

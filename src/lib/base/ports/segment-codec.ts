@@ -1,0 +1,126 @@
+/** Writes and reads the content of sealed segments, off the main thread. docs/formats/segments.md has the layout. */
+import type { Codec } from './compressor.js';
+
+/** Names one file for all time. */
+export interface SegmentRef {
+  /** The LSN of the entry that began it. */
+  readonly id: number;
+  /** Of the whole file, in hex. */
+  readonly sha256: string;
+  readonly fileBytes: number;
+}
+
+/** All that is stored of a batch beside its payload. */
+export interface BatchHeader {
+  readonly lsn: number;
+  readonly firstSeq: number;
+  readonly recordCount: number;
+  /** As it was stored: no time reset is applied to it. */
+  readonly appendTimeMs: number;
+  readonly codec: Codec;
+  readonly uncompressedBytes: number;
+  /** Of the RecordSet. */
+  readonly contentCrc: number;
+  /** Of the payload as it was sent. Retention goes on counting these. */
+  readonly storedBytes: number;
+  readonly producer: (SegmentProducer & { readonly firstRecordNumber: number }) | undefined;
+}
+
+export interface SegmentProducer {
+  readonly id: string;
+  readonly epoch: number;
+  /** Of the entry that created its state. It tells the producer from an earlier one with the same id. */
+  readonly lsn: number;
+}
+
+export interface TailBatch {
+  readonly header: BatchHeader;
+  readonly payload: Uint8Array;
+}
+
+/** Loading a batch, and each record's place in the columns, cost about as much as so many bytes of text do. */
+const weights = { batch: 256, record: 16 };
+
+export const weightOf = (batch: Pick<BatchHeader, 'uncompressedBytes' | 'recordCount'>): number =>
+  batch.uncompressedBytes + weights.batch + weights.record * batch.recordCount;
+
+/** What a search needs to know of a file without opening it. */
+export interface SearchFacts {
+  /** Of the parts that are derived from the records. A build that derives them otherwise does not search them. */
+  readonly version: number;
+  readonly blockBytes: number;
+  readonly blockCount: number;
+  readonly weight: number;
+  /** The least and the greatest event time. */
+  readonly minNanos: bigint;
+  readonly maxNanos: bigint;
+}
+
+export interface SegmentLayout {
+  readonly topic: string;
+  /** Undefined asks for a plain file: the payloads as they are, and nothing to search by. */
+  readonly blockBytes: number | undefined;
+}
+
+export interface BuiltSegment {
+  readonly bytes: Uint8Array;
+  /** Undefined for a plain file, which the codec also makes of batches that do not suit columns. */
+  readonly search: SearchFacts | undefined;
+}
+
+export interface SegmentDraft {
+  /** The batches follow each other, across calls too. The draft copies what it needs of them. */
+  add(batches: readonly TailBatch[]): void;
+  /**
+   * Builds the file, and checks that it gives every batch back. The same batches, layout and id give the same bytes.
+   *
+   * @throws LogboomError DATA_CORRUPT, WORKER_FAILED; the signal's reason
+   */
+  finish(id: number, signal: AbortSignal): Promise<BuiltSegment>;
+}
+
+/** The headers of a segment's batches, as one array for each field. */
+export interface BatchTable {
+  /** One more than there are batches: the last is the end of the segment. */
+  readonly firstSeqs: Float64Array;
+  /** Likewise: the stored bytes of the segment's batches before each. */
+  readonly bytesBefore: Float64Array;
+  readonly lsns: Float64Array;
+  readonly appendTimesMs: Float64Array;
+  readonly codecs: Uint8Array;
+  readonly uncompressedBytes: Uint32Array;
+  readonly contentCrcs: Uint32Array;
+  /** Into `producers`, from 1; 0 for a batch without one. */
+  readonly producerNumbers: Uint32Array;
+  readonly firstRecordNumbers: Float64Array;
+  readonly producers: readonly SegmentProducer[];
+}
+
+export interface PayloadsWanted {
+  /** Of batches in the table; in any order. */
+  readonly indexes: readonly number[];
+  /** They go over a network, and are to be about as small as they were sent. Otherwise a zstd frame may hold its content as it is. */
+  readonly isCompact: boolean;
+}
+
+/** The methods that read a file throw {@link SegmentUnreadable}, LogboomError WORKER_FAILED, and the signal's reason. */
+export interface SegmentCodec {
+  draft(layout: SegmentLayout): SegmentDraft;
+  table(path: string, signal?: AbortSignal): Promise<BatchTable>;
+  /** Three numbers for each producer that has batches in the file: its LSN, its first record number there, and one above its last. */
+  producerSpans(path: string, signal?: AbortSignal): Promise<Float64Array>;
+  /** Each is in its batch's codec and has the RecordSet that was sent, byte for byte. Its compressed bytes may be others. */
+  payloads(path: string, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]>;
+}
+
+/** The file is gone, is another's, or is not as it was written. */
+export class SegmentUnreadable extends Error {
+  override readonly name = 'SegmentUnreadable';
+}
+
+/** The sealed segments of one replica, for those who read them. The methods throw LogboomError SEGMENT_UNAVAILABLE and DATA_CORRUPT. */
+export interface SegmentReader {
+  table(segment: SegmentRef, signal?: AbortSignal): Promise<BatchTable>;
+  producerSpans(segment: SegmentRef, signal?: AbortSignal): Promise<Float64Array>;
+  payloads(segment: SegmentRef, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]>;
+}

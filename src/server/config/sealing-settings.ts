@@ -1,0 +1,49 @@
+/** The settings of sealing. Part of the table in settings.ts. */
+import { bytes, durationMs, flag, integer } from './setting-kinds.js';
+
+const kib = 2 ** 10;
+const mib = 2 ** 20;
+const dayMs = 24 * 60 * 60_000;
+
+export const sealingSettings = {
+  sealing: {
+    enabled: flag({
+      default: true,
+      description:
+        'Whether this node, as a leader, moves the history of streams from the state store into segment files. Needs feature level 3. Sealed segments stay readable without it.',
+    }),
+    segmentBytes: bytes({
+      default: 28 * mib,
+      min: kib,
+      max: 32 * mib,
+      description:
+        'Uncompressed size from which the oldest records of a shard are sealed. A build holds a few times as much in memory.',
+    }),
+    segmentBatches: integer({
+      default: 50_000,
+      min: 1,
+      max: 100_000,
+      description: 'Number of batches from which they are sealed although they are smaller.',
+    }),
+    tailBatches: integer({
+      default: 100_000,
+      min: 1,
+      max: 100_000_000,
+      description:
+        'Number of unsealed batches in a partition above which its shards with the most are sealed, whatever their size. It bounds the work of a snapshot.',
+    }),
+    intervalMs: durationMs({
+      default: 1000,
+      min: 10,
+      max: dayMs,
+      description: 'Interval between checks for records to seal, and for segments to fetch or delete.',
+    }),
+    scrubIntervalMs: durationMs({
+      default: 3 * dayMs,
+      min: 100,
+      max: 365 * dayMs,
+      description:
+        "Time within which each of the node's segments is checked against its hash. A replica checks at most one in each interval.",
+    }),
+  },
+};
