@@ -43,7 +43,7 @@ export interface RetentionOptions {
   /** Until this wall time, the records that a restore has brought back are kept. */
   readonly restoredKeptUntilMs?: () => number;
   readonly restoredHoldBytes?: number;
-  /** Between two steps of physical deletion. */
+  /** In physical deletion, after as much work as a whole step has. */
   readonly stepPauseMs?: number;
   /** Batches of one step. */
   readonly stepBatchesMax?: number;
@@ -53,6 +53,8 @@ export interface RetentionOptions {
 export const restoredHoldBytes = 2 ** 30;
 const stepPauseMsDefault = 20;
 const stepBatchesMaxDefault = 1000;
+/** A step costs as much as so many batches, however few it has. */
+const stepBatchesMin = 20;
 /** Streams looked at in one go: without a pause a round over thousands of them would hold up the event loop. */
 export const streamsPerTurn = 200;
 /** Producers are kept for days: looking for idle ones more often than this finds nothing. */
@@ -294,6 +296,7 @@ export class RetentionTask {
 
   async #deletePhysically(): Promise<void> {
     const { stepPauseMs = stepPauseMsDefault, stepBatchesMax: batchesMax = stepBatchesMaxDefault } = this.#options;
+    let work = 0;
     while (!this.#isStopping) {
       const { store, machine } = this.#replica;
       const hasFile = (segment: SealedSegment): boolean => this.#replica.segments.files.has(segment);
@@ -306,6 +309,9 @@ export class RetentionTask {
       await store.deletePhysically(step.deletion);
       step.done();
       this.#deletedBatches.add(step.deletion.recordLsns.length);
+      work += Math.max(stepBatchesMin, step.deletion.index.length);
+      if (work < batchesMax) continue;
+      work = 0;
       await sleep(this.#environment.clock, stepPauseMs, this.#stopping.signal);
     }
   }

@@ -8,6 +8,7 @@ import { type MetricLabels, noMetrics } from '../../lib/base/ports/metrics.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { IndexEntry, IndexWrite, LogicalView } from '../../lib/base/state-machine.js';
 import { type HeldBatch, limitBelow, mergeHeld } from './flush/held-writes.js';
+import { IndexCompactor } from './flush/index-compactor.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
 import { type OrderedStore, StoreCorruption } from './common/ordered-store.js';
@@ -58,6 +59,7 @@ export class PairedStateStore implements StateStore {
   readonly #databaseLabels: Readonly<Record<DatabaseName, MetricLabels>>;
   readonly #behind: WriteBehind;
   readonly #deletions: PhysicalDeletions;
+  readonly #compactor: IndexCompactor;
   #mark: AppliedMark;
   #persistedLsn: Lsn;
   #dirtyBytes = 0;
@@ -95,6 +97,7 @@ export class PairedStateStore implements StateStore {
       index: { ...this.#labels, database: 'index' },
     };
     const gate = new Semaphore(1);
+    this.#compactor = this.#makeCompactor(sizes);
     this.#deletions = new PhysicalDeletions({
       records,
       gate,
@@ -102,7 +105,7 @@ export class PairedStateStore implements StateStore {
       sweepDeletionsMin: sizes.sweepDeletionsMin ?? sweepDeletionsMinDefault,
       reclaimBytesMin: sizes.records.tableBytes,
       requested: parts.deletions,
-      onDone: (doneWith) => this.#add({ records: [], index: [], requested: [], doneWith, mark: this.#mark }),
+      onDone: (doneWith) => this.#removeRequests(doneWith),
       onSwept: (count) => this.#metrics.physicalDeletions.add(count, this.#labels),
       // Writes queued behind the failed sweep are never made.
       onFailure: (error) => this.#behind.stop(this.#fail(error)),
@@ -126,6 +129,16 @@ export class PairedStateStore implements StateStore {
         onPersisted: (lsn) => this.#flushCompleted(lsn),
         onFailure: (error) => this.#fail(error),
       },
+    });
+  }
+
+  #makeCompactor(sizes: StateStoreSizes): IndexCompactor {
+    return new IndexCompactor({
+      index: this.#index,
+      tableBytes: sizes.index.tableBytes,
+      whileFlushed: (work) => this.#behind.whileFlushed(work),
+      snapshotsEnded: () => this.#records.readersEnded(),
+      onFailure: (error) => this.#behind.stop(this.#fail(error)),
     });
   }
 
@@ -307,6 +320,7 @@ export class PairedStateStore implements StateStore {
     this.#metrics.persistedLsn.set(lsn, this.#labels);
     this.#options.onPersisted?.(lsn);
     this.#deletions.flushCompleted(this.#dirtySinceMs === undefined);
+    this.#compactor.flushCompleted();
   }
 
   async deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void> {
@@ -334,6 +348,17 @@ export class PairedStateStore implements StateStore {
     const mark = isLast ? { ...this.#mark, lastRecordsLsn: asLsn(0) } : this.#mark;
     this.#add({ records: [], index, requested: recordLsns, doneWith: [], mark });
     this.#deletions.requested(recordLsns);
+    this.#compactor.deleted(index.length);
+  }
+
+  #removeRequests(doneWith: readonly Lsn[]): void {
+    this.#add({ records: [], index: [], requested: [], doneWith, mark: this.#mark });
+    this.#compactor.deleted(doneWith.length);
+  }
+
+  async reclaim(): Promise<void> {
+    await this.flush();
+    await this.#deletions.reclaim();
   }
 
   snapshot(): Promise<StateSnapshot> {
@@ -388,6 +413,7 @@ export class PairedStateStore implements StateStore {
   }
 
   async #close(flush: boolean): Promise<void> {
+    this.#compactor.stop();
     try {
       while (flush && this.#failure === undefined && this.#dirtyBytes > 0) await this.flush();
     } finally {

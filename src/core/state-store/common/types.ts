@@ -68,6 +68,8 @@ export interface StateStore extends StateReader {
    * in between.
    */
   deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
+  /** Gives back the space of what was physically deleted, without waiting until there is much of it. For a disk that is short. */
+  reclaim(): Promise<void>;
   /** Flushes both databases and returns the new persisted LSN. Calls made while one runs share the next. */
   flush(): Promise<Lsn>;
   /**

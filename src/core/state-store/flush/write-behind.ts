@@ -65,7 +65,7 @@ const portionOperations = 1024;
  *
  * - LevelDB flushes a memtable on its own only when it is full. This class flushes before any generation that would
  *   take the upper bound `memtableCharge` above `indexMemtableBytesMax`, which is below the memtable's size.
- * - Compaction only rewrites existing tables.
+ * - LevelDB's own compactions only rewrite existing tables. One that is asked for runs between steps 3 and 4.
  * - LevelDB's log is deleted before every open.
  *
  * So an index that survives a crash comes from step 3, and step 2 has made its records durable.
@@ -92,6 +92,7 @@ export class WriteBehind {
   /** Pending views. Each is taken when generation `after` is the last one in the index database. */
   #viewers: { readonly after: number; readonly look: () => void; readonly reject: (error: Error) => void }[] = [];
   #roomWaiters: (() => void)[] = [];
+  #afterFlush: (() => Promise<void>) | undefined;
   /** Upper bound on the bytes in the index memtable. */
   #memtableBytes = 0;
   /** The applied LSN in the index database. */
@@ -158,6 +159,14 @@ export class WriteBehind {
     this.#next.after = after;
     this.#schedule();
     return this.#next.promise;
+  }
+
+  /** Flushes, and runs the work before writes to the index database resume. One call at a time. */
+  async whileFlushed(work: () => Promise<void>): Promise<void> {
+    this.#afterFlush = work;
+    // A flush that is running may be past the work already.
+    do await this.flush();
+    while (this.#afterFlush === work);
   }
 
   /**
@@ -316,6 +325,9 @@ export class WriteBehind {
       this.#throwFailure();
       this.#memtableBytes = 0;
       this.#events.onPersisted(lsn);
+      const work = this.#afterFlush;
+      this.#afterFlush = undefined;
+      if (work !== undefined) await work();
       return lsn;
     } catch (error) {
       throw this.#fail(error);

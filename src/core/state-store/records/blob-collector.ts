@@ -36,6 +36,7 @@ export class BlobCollector {
   #running: Promise<void> = Promise.resolve();
   #isRunning = false;
   #isStopped = false;
+  #isUrgent = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -63,6 +64,13 @@ export class BlobCollector {
     };
   }
 
+  /** Also compacts the files that are a quarter garbage while all files together are not. */
+  collectNow(): Promise<void> {
+    this.#isUrgent = true;
+    if (!this.#isRunning) this.#running = this.#run();
+    return this.#running;
+  }
+
   /** Starts no more work, and waits for the file in progress. */
   stop(): Promise<void> {
     this.#isStopped = true;
@@ -87,6 +95,7 @@ export class BlobCollector {
       }
     }
     this.#isRunning = false;
+    this.#isUrgent = false;
   }
 
   #next(failed: ReadonlySet<BlobFile>): [BlobFile, Thinned] | undefined {
@@ -101,6 +110,7 @@ export class BlobCollector {
       const share = state.garbageBytes / file.bytes;
       if (share > highestShare) [emptiest, highestShare] = [[file, state], share];
     }
+    if (this.#isUrgent && highestShare > garbageShareMax) return emptiest;
     const allBytes = this.#parts.files.approximateBytes(0, Number.POSITIVE_INFINITY);
     return garbageBytes > garbageShareMax * allBytes ? emptiest : undefined;
   }

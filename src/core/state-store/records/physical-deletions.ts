@@ -10,6 +10,7 @@ const sweepAgeMs = 60_000;
 const sweepBlobBytesMin = 16 << 20;
 /** Maximum requests per sweep. */
 const sweepDeletionsMax = 16_384;
+const sweptMax = 4 * sweepDeletionsMax;
 /** Executed requests removed per index write. */
 const requestsPerWrite = 128;
 /** A flush of the records that is this quick found little to write, and so will the next one. */
@@ -45,8 +46,10 @@ export class PhysicalDeletions {
   #covered = 0;
   #coveredSinceMs = 0;
   #sweeping: Promise<void> | undefined;
-  /** Set when a sweep becomes due during another. It would otherwise wait for a flush that may never come. */
+  /** Set when a sweep becomes due during another, or leaves requests over. It would otherwise wait for a flush that may never come. */
   #isDueAgain = false;
+  /** Swept, and not yet handed to the reclaimer. */
+  #swept: Lsn[] = [];
   #measuring = false;
   #closed = false;
 
@@ -130,6 +133,13 @@ export class PhysicalDeletions {
     await this.#sweeping;
   }
 
+  /** Sweeps all that is covered, and gives back its space. */
+  async reclaim(): Promise<void> {
+    do await this.sweep();
+    while (this.#sweeping !== undefined);
+    await Promise.all([this.#reclaimer.reclaimNow(), this.#records.collectBlobs()]);
+  }
+
   #startSweep(): void {
     if (this.#closed) return;
     if (this.#sweeping !== undefined) {
@@ -139,6 +149,7 @@ export class PhysicalDeletions {
     this.#isDueAgain = false;
     this.#sweeping = this.#sweep()
       .catch((error: unknown) => {
+        this.#isDueAgain = false;
         if (!this.#closed) this.#onFailure(error);
       })
       .finally(() => {
@@ -149,6 +160,7 @@ export class PhysicalDeletions {
 
   async #sweep(): Promise<void> {
     const lsns = [...this.#requested].slice(0, Math.min(this.#covered, sweepDeletionsMax));
+    this.#isDueAgain ||= lsns.length < this.#covered;
     for (let attempt = 0; attempt < quickFlushAttempts; attempt++) {
       const startedMs = this.#clock.monotonicMs();
       await this.#records.flush();
@@ -165,7 +177,10 @@ export class PhysicalDeletions {
       this.#covered -= step.length;
       this.#flushing = Math.max(0, this.#flushing - step.length);
     }
-    this.#reclaimer.deleted(lsns);
+    // One compaction for a row of sweeps rewrites the surviving values once.
+    this.#swept = this.#swept.concat(lsns);
+    if (this.#covered === 0 || !this.#isDueAgain || this.#swept.length >= sweptMax)
+      this.#reclaimer.deleted(this.#swept.splice(0));
     this.#onSwept(lsns.length);
   }
 

@@ -34,8 +34,8 @@ interface MeasuredRun extends DeletedRun {
  * - a quarter of the database. This suits small databases, and deletions scattered among other streams' records.
  *
  * So above a minimum size, garbage is at most a quarter of the database. Compactions run one at a time, because they
- * share LevelDB's background thread with flushes. A restart forgets the pending spans. Their space is reclaimed when a
- * later span covers them.
+ * share LevelDB's background thread with flushes. A restart forgets the pending spans, so a compaction of the second
+ * kind begins at the first LSN.
  */
 export class RangeReclaimer {
   readonly #records: Compactable;
@@ -43,7 +43,8 @@ export class RangeReclaimer {
   readonly #onFailure: (error: unknown) => void;
   /** Ascending and disjoint. */
   #runs: readonly DeletedRun[] = [];
-  #running = false;
+  #running: Promise<void> | undefined;
+  #isUrgent = false;
   #isStopped = false;
 
   /** @param bytesMin deleted bytes of a span that make a compaction worthwhile */
@@ -56,7 +57,16 @@ export class RangeReclaimer {
   deleted(lsns: readonly Lsn[]): void {
     if (lsns.length === 0) return;
     this.#runs = joinRuns([...this.#runs, ...runsOf(lsns)], runsMax);
-    if (!this.#running) void this.#reclaim();
+    this.#running ??= this.#reclaim();
+  }
+
+  /** Also compacts a small span, if it is dense and has half of what is deleted. To rewrite the others would take more space than it gives back. */
+  async reclaimNow(): Promise<void> {
+    if (this.#runs.length > 0) {
+      this.#isUrgent = true;
+      this.#running ??= this.#reclaim();
+    }
+    await this.#running;
   }
 
   /** Starts no more compactions. The step in progress ends soon. */
@@ -71,18 +81,20 @@ export class RangeReclaimer {
   }
 
   async #reclaim(): Promise<void> {
-    this.#running = true;
     try {
-      while (!this.#isStopped) {
-        const span = await this.#worthwhile(this.#runs);
-        if (span === undefined) break;
-        this.#runs = this.#runs.filter(({ from, to }) => from < span.from || to > span.to);
-        await this.#compact(span);
-      }
+      do {
+        const runs = this.#runs;
+        const span = await this.#worthwhile(runs);
+        if (span !== undefined) {
+          this.#runs = this.#runs.filter(({ from, to }) => from < span.from || to > span.to);
+          await this.#compact(span);
+        } else if (runs === this.#runs) break;
+      } while (!this.#isStopped);
     } catch (error) {
       if (!this.#isStopped) this.#onFailure(error);
     }
-    this.#running = false;
+    this.#running = undefined;
+    this.#isUrgent = false;
   }
 
   async #compact({ from, to }: { readonly from: number; readonly to: number }): Promise<void> {
@@ -96,33 +108,31 @@ export class RangeReclaimer {
     }
   }
 
-  /** A span that is worth compacting, from the start of one run to the end of the same or a later run. */
+  /** A span that is worth compacting, which ends with a run. */
   async #worthwhile(runs: readonly DeletedRun[]): Promise<{ from: number; to: number } | undefined> {
-    const [first] = runs;
     const last = runs.at(-1);
-    if (first === undefined || last === undefined) return undefined;
+    if (last === undefined) return undefined;
     const measured: MeasuredRun[] = [];
     for (const run of runs) {
       const bytes = await this.#bytesBetween(run);
       measured.push({ ...run, deletedBytes: (bytes * run.count) / (run.to + 1 - run.from) });
     }
     const deletedBytes = measured.reduce((sum, run) => sum + run.deletedBytes, 0);
-    const floor = Math.min(this.#bytesMin, deletedBytesFloor);
+    const bytesMin = this.#isUrgent ? Math.min(this.#bytesMin, Math.max(1, deletedBytes / 2)) : this.#bytesMin;
+    const floor = Math.min(bytesMin, deletedBytesFloor);
     if (deletedBytes < floor) return undefined;
-    const span = deletedBytes < this.#bytesMin ? undefined : await this.#denseSpan(measured);
-    if (span !== undefined) return span;
-    const storeBytes = await this.#records.databaseBytes();
-    return deletedBytes >= storeBytes * storePartMin ? { from: first.from, to: last.to } : undefined;
+    if (deletedBytes >= (await this.#records.databaseBytes()) * storePartMin) return { from: 0, to: last.to };
+    return deletedBytes < bytesMin ? undefined : this.#denseSpan(measured, bytesMin);
   }
 
   /** The first span of neighbours that is dense and large enough. */
-  async #denseSpan(runs: readonly MeasuredRun[]): Promise<{ from: number; to: number } | undefined> {
+  async #denseSpan(runs: readonly MeasuredRun[], bytesMin: number): Promise<{ from: number; to: number } | undefined> {
     let span: MeasuredRun | undefined;
     for (const run of runs) {
       const longer = span && { ...run, from: span.from, deletedBytes: span.deletedBytes + run.deletedBytes };
       const isDense = longer && longer.deletedBytes >= (await this.#bytesBetween(longer)) * densityMin;
       span = isDense ? longer : run;
-      const isDenseEnough = span.deletedBytes >= this.#bytesMin && span.deletedBytes > 0;
+      const isDenseEnough = span.deletedBytes >= bytesMin && span.deletedBytes > 0;
       if (isDenseEnough && span.deletedBytes >= (await this.#bytesBetween(span)) * densityMin) return span;
     }
     return undefined;

@@ -121,7 +121,7 @@ export class RecordsStore {
       await this.#database.write(step.map((lsn) => ({ type: 'del', key: recordsKey(lsn) })));
     }
     await this.flush();
-    void Promise.all(this.#readers).then(settle);
+    void this.readersEnded().then(settle);
   }
 
   /** Makes every `put` durable that resolved before the call. Later calls of `put` wait only for the blob sync. */
@@ -159,6 +159,11 @@ export class RecordsStore {
       },
       close: () => view.close().finally(endRead),
     };
+  }
+
+  /** Resolves when the reads and snapshots that are open now have ended. */
+  async readersEnded(): Promise<void> {
+    await Promise.all(this.#readers);
   }
 
   /** Until the returned function is called, no blob that the database now points to is reclaimed. */
@@ -233,8 +238,16 @@ export class RecordsStore {
   }
 
   /** Gives back the space that deleted values with `from <= lsn < to` take in the database. */
-  compact(from: Lsn, to: Lsn): Promise<void> {
-    return this.#database.compactRange(recordsKey(from), recordsKey(to));
+  async compact(from: Lsn, to: Lsn): Promise<void> {
+    // LevelDB would move what a snapshot can see to the last level, where no later compaction looks for it.
+    await this.readersEnded();
+    await this.#database.compactRange(recordsKey(from), recordsKey(to));
+  }
+
+  /** Gives back the space of deleted blobs in each file where that pays, however few they are in all. */
+  async collectBlobs(): Promise<void> {
+    await this.readersEnded();
+    await this.#blobs?.collector.collectNow();
   }
 
   /** Approximate database bytes on disk for `from <= lsn < to`; by default for all LSNs. */

@@ -1,0 +1,98 @@
+import type { OrderedStore } from '../common/ordered-store.js';
+import { endOfKeys, startOfKeys } from '../common/sealed-values.js';
+
+interface Parts {
+  readonly index: Pick<OrderedStore, 'approximateBytes' | 'compactRange'>;
+  readonly tableBytes: number;
+  /** Runs the work directly after a flush, while nothing is written to the index. */
+  readonly whileFlushed: (work: () => Promise<void>) => Promise<void>;
+  /** Resolves when the snapshots that are open now are closed. A compaction would keep what they can see. */
+  readonly snapshotsEnded: () => Promise<void>;
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** About what a deleted entry and its tombstone take. */
+const deadKeyBytes = 64;
+/** The share of the index that must be dead to justify rewriting the rest. */
+const deadShareMin = 1 / 2;
+/** In tables: less than this is not worth a compaction, and one step covers at most so much, because writes wait for it. */
+const tables = { deadMin: 1 / 16, stepMax: 4 };
+/** Enough to tell any two batches apart. */
+const boundaryBytes = 32;
+
+/**
+ * Drops the tombstones of physical deletion from the index database. A scan walks over every tombstone in its range, and over
+ * those that follow it, and LevelDB by itself compacts only a level that is full. A restart forgets the count, but each
+ * compaction covers the whole index.
+ */
+export class IndexCompactor {
+  readonly #parts: Parts;
+  #deadBytes = 0;
+  #isRunning = false;
+  #isStopped = false;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  deleted(keys: number): void {
+    this.#deadBytes += keys * deadKeyBytes;
+  }
+
+  flushCompleted(): void {
+    if (!this.#isRunning && this.#hasEnoughDead) void this.#run();
+  }
+
+  /** Starts no further step. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  get #hasEnoughDead(): boolean {
+    return !this.#isStopped && this.#deadBytes >= tables.deadMin * this.#parts.tableBytes;
+  }
+
+  async #run(): Promise<void> {
+    const { index, snapshotsEnded, onFailure } = this.#parts;
+    this.#isRunning = true;
+    try {
+      while (this.#hasEnoughDead) {
+        if (this.#deadBytes < deadShareMin * (await index.approximateBytes(startOfKeys, endOfKeys))) break;
+        await snapshotsEnded();
+        this.#deadBytes = 0;
+        await this.#compact();
+      }
+    } catch (error) {
+      if (!this.#isStopped) onFailure(error);
+    }
+    this.#isRunning = false;
+  }
+
+  async #compact(): Promise<void> {
+    const { index, whileFlushed } = this.#parts;
+    for (let next: Uint8Array = startOfKeys; next !== endOfKeys && !this.#isStopped;) {
+      const [from, to] = [next, await this.#endOfStep(next)];
+      await whileFlushed(() => index.compactRange(from, to));
+      next = to;
+    }
+  }
+
+  /** Bisects the keys, read as numbers, until the step is neither too large nor very small. */
+  async #endOfStep(from: Uint8Array): Promise<Uint8Array> {
+    const { index, tableBytes } = this.#parts;
+    const bytesMax = tables.stepMax * tableBytes;
+    if ((await index.approximateBytes(from, endOfKeys)) <= bytesMax) return endOfKeys;
+    let [low, high] = [numberOf(from), numberOf(endOfKeys)];
+    while (high - low > 1n) {
+      const middle = (low + high) / 2n;
+      const bytes = await index.approximateBytes(from, keyOf(middle));
+      if (bytes > bytesMax) high = middle;
+      else if (bytes < bytesMax / 2) low = middle;
+      else return keyOf(middle);
+    }
+    return keyOf(high);
+  }
+}
+
+const numberOf = (key: Uint8Array): bigint => BigInt(`0x${Buffer.concat([key], boundaryBytes).toString('hex')}`);
+const keyOf = (number: bigint): Uint8Array => Buffer.from(number.toString(16).padStart(2 * boundaryBytes, '0'), 'hex');
