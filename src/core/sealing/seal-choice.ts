@@ -75,4 +75,5 @@ export function dueTails(tails: readonly SizedTail[], options: SealingOptions): 
   return due;
 }
 
-const forcedMin = ({ segmentBatches }: SealingOptions): number => Math.min(forcedBatchesMin, segmentBatches);
+const forcedMin = ({ segmentBatches, tailBatches }: SealingOptions): number =>
+  tailBatches === 0 ? 0 : Math.min(forcedBatchesMin, segmentBatches);

@@ -27,10 +27,10 @@ export const sealingSettings = {
     }),
     tailBatches: integer({
       default: 100_000,
-      min: 1,
+      min: 0,
       max: 100_000_000,
       description:
-        'Number of unsealed batches in a partition above which its shards with the most are sealed, whatever their size. It bounds the work of a snapshot.',
+        'Number of unsealed batches in a partition above which its shards with the most are sealed, whatever their size. It bounds the work of a snapshot. 0 seals every batch, which makes many small files.',
     }),
     intervalMs: durationMs({
       default: 1000,

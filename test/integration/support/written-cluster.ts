@@ -213,7 +213,7 @@ async function digests(client: LogboomClient): Promise<string[]> {
 export function leftovers({ dataDirectory }: ServerHost): string[] {
   const directory = path.join(dataDirectory, 'partitions');
   return readdirSync(directory).flatMap((name) => {
-    if (!/^\d+$/.test(name)) return [name];
+    if (!/^\d+(\.segments)?$/.test(name)) return [name];
     return readdirSync(path.join(directory, name)).filter((inner) => /\.(json|tmp)$/.test(inner));
   });
 }
