@@ -6,7 +6,8 @@ import { parseArgs } from 'node:util';
 import { readPieces } from '../corpus/corpus.js';
 import { requireProgram } from '../ingest/servers.js';
 import { stepMs } from './fleet.js';
-import { measure, type Figure, type Run } from './measure.js';
+import { measure, type Run } from './measure.js';
+import { printTable, type Figure } from './report.js';
 import { logboomIn, victoriaLogsIn } from './systems.js';
 
 const usage = `usage: npm run bench:fleet -- [FLAGS]
@@ -85,24 +86,6 @@ function runOfFlags(): Run {
   };
 }
 
-const digits = (value: number | undefined): string =>
-  value === undefined || !Number.isFinite(value) ? '-' : value >= 100 ? value.toFixed(0) : value.toPrecision(3);
-
-function printTable(ours: readonly Figure[], theirs: readonly Figure[]): void {
-  const rows = [['', 'Logboom', 'VictoriaLogs', 'ratio', 'floor', 'goal', '']];
-  for (const name of new Set([...ours, ...theirs].map((figure) => figure.name))) {
-    const [own, peer] = [ours, theirs].map((figures) => figures.find((figure) => figure.name === name));
-    const ratio = (own?.value ?? Number.NaN) / (peer?.value ?? Number.NaN);
-    const [floor, goal] = own?.bounds ?? [Number.NaN, Number.NaN];
-    const verdict = ratio <= goal ? 'goal met' : ratio <= floor ? 'floor met' : ratio > floor ? 'MISSED' : '';
-    const bounds = own?.bounds?.map(String) ?? ['', ''];
-    rows.push([name, digits(own?.value), digits(peer?.value), digits(ratio), ...bounds, verdict]);
-  }
-  const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column]?.length ?? 0));
-  for (const row of rows)
-    console.log(row.map((cell, at) => (at === 0 ? cell.padEnd(widthOf(0)) : cell.padStart(widthOf(at)))).join('  '));
-}
-
 if (values.help) refuse('');
 if (values['only-peer'] && (values['no-peer'] || values.agents !== undefined))
   refuse('--only-peer goes with neither --no-peer nor --agents\n');
@@ -124,5 +107,5 @@ if (hasPeer) {
   console.log('VictoriaLogs');
   figures.victoriaLogs = await measure(victoriaLogsIn, path.join(directory, 'victoria-logs'), run);
 }
-printTable(figures.logboom, figures.victoriaLogs);
+printTable(['Logboom', figures.logboom], ['VictoriaLogs', figures.victoriaLogs]);
 if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(figures, undefined, 2));

@@ -5,10 +5,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { usageOfTree } from '../support/proc.js';
 import { latencies, spreadOf } from '../support/statistics.js';
 import { Fleet, stepMs, type Plan, type Tally } from './fleet.js';
-import { check, questionsOf, type Bounds, type Scope } from './questions.js';
+import { check, questionsOf, type Scope } from './questions.js';
 import { push, writeForAgents, type Load } from './senders.js';
 import { cpuSecondsWhenQuiet, diskBytesOf, watchMemory } from './usage.js';
 import type { Piece } from '../corpus/made-up.js';
+import type { Bounds, Figure } from './report.js';
 import type { System } from './systems.js';
 
 export interface Run {
@@ -22,12 +23,6 @@ export interface Run {
   readonly quietSeconds: number;
   /** How often each question is timed. */
   readonly rounds: number;
-}
-
-export interface Figure {
-  readonly name: string;
-  readonly value: number;
-  readonly bounds?: Bounds | undefined;
 }
 
 /** What is kept beside a data directory, so that a later run can check the answers. */

@@ -1,11 +1,9 @@
 /** What a dashboard asks, in both languages, and the right answers. */
 import { stepMs, substring, word, type Subjects, type Tally } from './fleet.js';
+import type { Bounds } from './report.js';
 
 /** Numbers by the value of the label `by`, or else one number under the empty name. Zeros are left out. */
 export type Answer = ReadonlyMap<string, number>;
-
-/** The most that Logboom's figure may be, and should be, as a multiple of VictoriaLogs'. */
-export type Bounds = readonly [floor: number, goal: number];
 
 export interface Question {
   readonly name: string;

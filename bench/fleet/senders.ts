@@ -36,17 +36,20 @@ async function* paced({ fleet, progress: { sent }, linesPerSecond }: Load): Asyn
   }
 }
 
+export const pushBodyOf = ({ pod, entries }: Burst): string =>
+  JSON.stringify({ streams: [{ stream: { ...pod.labels, container: 'main' }, values: entries }] });
+
 /** Sends each burst as one push of Loki's protocol, over so many connections. Resolves with the time that each took. */
 export async function push(load: Load, connections: number): Promise<number[]> {
   const bursts = paced(load);
   const timesMs: number[] = [];
   const sendSome = async (): Promise<void> => {
-    for await (const { pod, entries, tally } of bursts) {
-      const body = JSON.stringify({ streams: [{ stream: { ...pod.labels, container: 'main' }, values: entries }] });
+    for await (const burst of bursts) {
+      const body = pushBodyOf(burst);
       const sentMs = performance.now();
       await call(load.system.pushUrl, body);
       timesMs.push(performance.now() - sentMs);
-      addTo(load.progress.acknowledged, tally);
+      addTo(load.progress.acknowledged, burst.tally);
     }
   };
   await Promise.all(Array.from({ length: connections }, sendSome));

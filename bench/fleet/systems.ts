@@ -2,7 +2,7 @@
 import { Agent, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { apiPortOf, runVictoriaLogs } from '../ingest/servers.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
 import { stepMs } from './fleet.js';
 import { linesMax, type Answer, type Question, type Scope } from './questions.js';
 
@@ -54,7 +54,10 @@ export async function logboomIn(
   flags: readonly string[],
   nodeFlags: readonly string[],
 ): Promise<System> {
-  const node = await startNodeProcess({ parentDirectory: dataDirectory, dataDirectory, flags, nodeFlags });
+  return logboomOf(await startNodeProcess({ parentDirectory: dataDirectory, dataDirectory, flags, nodeFlags }));
+}
+
+export function logboomOf(node: NodeProcess): System {
   const loki = `http://127.0.0.1:${apiPortOf(node)}/loki/api/v1`;
   return {
     pid: node.pid,

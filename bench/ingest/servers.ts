@@ -105,11 +105,16 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
   };
 }
 
+/** Returns the path of a program that scripts/ci-services.mjs has installed. */
+export function findProgram(service: string): string | undefined {
+  const services = path.resolve(import.meta.dirname, '../../scripts/ci-services.mjs');
+  return execFileSync(process.execPath, [services, '--where', service], { encoding: 'utf8' }).trim() || undefined;
+}
+
 /** Returns the program's path, or exits and says how to install it. A benchmark asks before it starts anything. */
 export function requireProgram(service: 'victoria-logs' | 'otelcol' | 'ripgrep'): string {
-  const services = path.resolve(import.meta.dirname, '../../scripts/ci-services.mjs');
-  const program = execFileSync(process.execPath, [services, '--where', service], { encoding: 'utf8' }).trim();
-  if (program !== '') return program;
+  const program = findProgram(service);
+  if (program !== undefined) return program;
   const ofPeer = service === 'ripgrep' ? '' : ', which needs Go, or measure Logboom alone with --no-peer';
   console.error(`${service} is missing: run \`node scripts/ci-services.mjs ${service}\`${ofPeer}`);
   process.exit(2);

@@ -32,6 +32,8 @@ export interface NodeProcessOptions {
   readonly nodeFlags?: readonly string[];
   /** Goes on with this one instead of making one. */
   readonly dataDirectory?: string;
+  /** The built checkout to run in place of this one. */
+  readonly root?: string;
 }
 
 export async function startNodeProcess(options: NodeProcessOptions): Promise<NodeProcess> {
@@ -41,7 +43,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
     process.execPath,
     [
       ...(options.nodeFlags ?? []),
-      path.join(root, 'bin/logboom.cjs'),
+      path.join(options.root ?? root, 'bin/logboom.cjs'),
       'dev',
       `--data-dir=${dataDirectory}`,
       `--port=${port}`,
