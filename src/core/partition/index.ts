@@ -12,3 +12,5 @@ export type { ReplicaObserver, ReplicaStart } from './common/observer.js';
 export { RepositoryConnection, type RepositoryAccess } from './archive/repository-access.js';
 export { defaultArchivingOptions, type ArchivingOptions } from './common/snapshot-options.js';
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
+export { segmentTarget } from './install/segment-target.js';
+export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';

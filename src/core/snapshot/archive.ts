@@ -11,7 +11,8 @@ import { confirmationOf, encodeConfirmation } from './format/confirmation.js';
 import { onObject } from './common/failures.js';
 import { FreshChunks } from './write/fresh-chunks.js';
 import type { SnapshotTools } from './common/options.js';
-import type { Manifest, ManifestEntry, WrittenSnapshot } from './common/types.js';
+import type { Manifest, ManifestEntry, ManifestSegment, WrittenSnapshot } from './common/types.js';
+import { storeSegment } from './write/segment-objects.js';
 import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
 
 /**
@@ -37,7 +38,8 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Writes the chunks, then the manifest. A retry after a failure reuses the chunks that this process has uploaded.
+   * Writes the chunks and segments, then the manifest. A retry after a failure reuses the chunks that this process has uploaded, and
+   * the segments that any process has.
    *
    * @throws LogboomError DATA_CORRUPT if the stored state is corrupt (nothing of it is archived then); SNAPSHOT_EXPIRED
    * if it took too long; SNAPSHOT_CORRUPT if a chunk is missing or has the wrong size before the manifest is written
@@ -46,14 +48,19 @@ export class PartitionArchive extends ArchivedObjects {
     return new SnapshotWriter(this, parts, this.#fresh).write();
   }
 
+  /** Puts a sound copy in the place of a damaged or missing object. @throws LogboomError as `storeSegment` does */
+  repairSegment(segment: ManifestSegment, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
+    return storeSegment(this, segment, bytes, signal);
+  }
+
   /**
-   * Reads a manifest back, and checks that each of its chunks exists with the right size.
+   * Reads a manifest back, and checks that each of its chunks and segments exists with the right size.
    *
-   * @throws LogboomError as {@link read} does, and SNAPSHOT_CORRUPT when a chunk is missing
+   * @throws LogboomError as {@link read} does, and SNAPSHOT_CORRUPT when one of them is missing
    */
   async readBack(name: string, options: ObjectOptions = {}): Promise<Manifest> {
     const manifest = await this.read(name, options);
-    await this.requireChunks(`${this.prefixes.manifests}${name}`, manifest.chunks, options);
+    await this.requireObjects(`${this.prefixes.manifests}${name}`, manifest, options);
     return manifest;
   }
 
@@ -72,7 +79,7 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Deletes old manifests and unreferenced chunks. An object is deleted only after calls with the same memory, at most
+   * Deletes old manifests and unreferenced chunks and segments. An object is deleted only after calls with the same memory, at most
    * half a grace period apart, have seen it unused for the whole period. A process that may not delete yet must still
    * call that often, with `onlyLooks`.
    */

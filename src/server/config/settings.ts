@@ -465,6 +465,13 @@ export const settings = {
       description:
         'Grace period before garbage collection deletes unreferenced objects from the repository. A snapshot that takes longer than half of it fails. Use the same value on every node.',
     }),
+    scrubIntervalMs: durationMs({
+      default: 30 * dayMs,
+      min: 0,
+      max: 365 * dayMs,
+      description:
+        'Time in which each leader downloads and checks all of its sealed segments in the repository, to repair damaged ones from a replica; 0 means never.',
+    }),
   },
   ...sealingSettings,
   retention: {

@@ -5,7 +5,7 @@ import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
-import { manifestSha256, readIndexEntries } from '../../core/snapshot/index.js';
+import { manifestSha256, snapshotBytes, readIndexEntries } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
@@ -170,8 +170,8 @@ async function chooseSnapshot(
 }
 
 function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
-  const { lsn, term, createdUnixMs, chunks } = manifest;
-  const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
+  const { lsn, term, createdUnixMs } = manifest;
+  const bytes = snapshotBytes(manifest);
   return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes };
 }
 

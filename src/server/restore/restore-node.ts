@@ -4,6 +4,7 @@
  * ```
  *   restored.json    written first: the plan and this directory's mark. Without node.json, no other file counts
  *   partitions/7     each replica's store, restored (src/core/partition/install/restored-replica.ts)
+ *   partitions/7.segments   the files of its sealed segments, which are fetched before the store
  *   wal/             each replica's log, empty, beginning after its store's LSN
  *   cluster.json     the new cluster
  *   node.json        written last: from here on a node can use the directory
@@ -27,7 +28,13 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asNodeId, asReplicaId, type NodeId, type PartitionId } from '../../lib/base/ids.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import { beginLogs, restoreReplica } from '../../core/partition/index.js';
+import {
+  beginLogs,
+  restoreReplica,
+  SegmentFiles,
+  segmentsDirectory,
+  segmentTarget,
+} from '../../core/partition/index.js';
 import type { ReplicaPlacement, RestoredLog, RestoredReplica } from '../../core/partition/index.js';
 import { manifestSha256, restoreSnapshot } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotProgress, SnapshotRepository } from '../../core/snapshot/index.js';
@@ -281,11 +288,13 @@ class NodeRestore {
     const sizes = storeSizes === undefined ? {} : { sizes: storeSizes };
     const archive = this.#repository.partition(plan.sourceClusterId, partitionId);
     const manifest = await readPlanned(archive, snapshot, signal);
+    const store = `${this.#directory}/partitions/${partitionId}`;
+    const files = await SegmentFiles.open(this.#environment, segmentsDirectory(store));
     return restoreReplica({
       disk,
       crc32,
       manifest,
-      directory: `${this.#directory}/partitions/${partitionId}`,
+      directory: store,
       confState,
       salt: plan.salt,
       createMachine: () => new StreamsStateMachine(),
@@ -299,6 +308,7 @@ class NodeRestore {
           storeProvider,
           crc32,
           ...sizes,
+          segments: segmentTarget(files, (segment, fetching) => archive.readSegment(segment, fetching)),
           reserveBytes: importReserveBytes?.(partitionId) ?? 0,
           logicalView: (state) => new StreamsStateMachine().logicalView(state),
           signal,

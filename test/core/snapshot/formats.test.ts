@@ -39,6 +39,7 @@ const manifest: Manifest = {
   softwareVersion: '0.1.0',
   nodeId: asNodeId(1),
   replicaId: asReplicaId(2),
+  segments: [],
   chunks: [
     {
       kind: 'index',
@@ -131,6 +132,7 @@ describe('the manifest', () => {
       stateHash: fc.record({ low: fc.nat(0xffff_ffff), high: fc.nat(0xffff_ffff) }),
       digest: hex(64),
       createdUnixMs: integer(0),
+      segments: fc.constant([]),
       softwareVersion: fc.stringMatching(/^[ -~é]{1,20}$/),
       nodeId: integer(1).map(asNodeId),
       replicaId: integer(1).map(asReplicaId),

@@ -2,8 +2,8 @@
  * Takes the snapshots of one partition, on its leader, and has them confirmed. A snapshot counts as archived only after
  * all of these steps:
  *
- * 1. Its chunks are stored, and then its manifest.
- * 2. The manifest is read back, and its chunks are found in the repository.
+ * 1. Its chunks and segments are stored, and then its manifest. A segment is stored once, and is read back then.
+ * 2. The manifest is read back, and its chunks and segments are found in the repository.
  * 3. A quorum of replicas reports the leader's state hash at the snapshot's LSN.
  * 4. A confirmation is stored beside the manifest. No replica installs a snapshot without one.
  * 5. The group commits the new archived LSN.
@@ -23,6 +23,7 @@ import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { isFencing } from '../common/state-errors.js';
 import { trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { SnapshotUnderWay } from '../common/types.js';
+import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { GarbageCollection } from './garbage-collection.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
@@ -42,6 +43,7 @@ export interface ArchiverParts extends ArchivingContext {
   readonly throttle: SnapshotThrottle;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
+  readonly segments: Pick<ReplicaSegments, 'files' | 'load'>;
   /** @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
   readonly checkpoint: () => Promise<PinnedCheckpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
@@ -173,6 +175,7 @@ export class Archiver {
     // partition waits too.
     await this.#parts.collection.ended();
     const release = await repository.takeSlot(signal);
+    const unpin = this.#parts.segments.files.pin(replica.raftStatus.applied);
     try {
       const checkpoint = await this.#parts.checkpoint();
       const { state, lsn, term, confState } = checkpoint;
@@ -183,6 +186,7 @@ export class Archiver {
           state,
           view: await this.#parts.logicalView(state),
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
+          loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
           signal,
           bytesPerSecondMax: options.bytesPerSecondMax,
           share: () => throttle.share,
@@ -212,6 +216,7 @@ export class Archiver {
       this.#parts.agreement.ask(lsn, undefined);
       return committed.state;
     } finally {
+      unpin();
       release();
     }
   }

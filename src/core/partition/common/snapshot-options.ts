@@ -29,6 +29,8 @@ export interface ArchivingOptions {
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
+  /** The leader reads all segments in the repository once in this time; 0: never. */
+  readonly scrubIntervalMs: number;
   readonly trimMarginEntries: number;
   readonly trimDelayMs: number;
   /** How long a replica that fetches a snapshot may block trimming. Grows if too short; see bootstrap-holds.ts. */
@@ -55,6 +57,7 @@ export const defaultArchivingOptions: ArchivingOptions = {
   hoursKept: 0,
   collectEveryMs: 10 * minuteMs,
   graceMs: 360 * minuteMs,
+  scrubIntervalMs: 30 * 24 * 60 * minuteMs,
   trimMarginEntries: 0,
   trimDelayMs: 10 * minuteMs,
   bootstrapHoldMs: 30 * minuteMs,

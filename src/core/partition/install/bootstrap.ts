@@ -29,11 +29,15 @@ export interface BootstrapParts {
   readonly permits: ImportPermits;
   readonly retryMsMin: number;
   readonly retryMsMax: number;
-  /** Builds a complete, closed, durable store in the staging directory. Resumes an interrupted import. */
+  /**
+   * Fetches the segments, and builds a complete, closed, durable store in the staging directory. Resumes an interrupted import.
+   * `from` is as for `install`.
+   */
   readonly restore: (
     source: ChunkSource,
     manifest: Manifest,
     options: { readonly signal: AbortSignal; readonly onProgress: (progress: SnapshotProgress) => void },
+    from?: ReplicaId,
   ) => Promise<void>;
   readonly removeStaging: () => Promise<void>;
   /** LSN of the partially imported snapshot; undefined if there is none. */
@@ -310,16 +314,24 @@ export class Bootstrap {
     this.#show({ ...status, snapshotLsn: lsn, isWaiting: true });
     // Take the permit only once the offer is ready, so that it is not held while the sender serves other nodes.
     const release = await this.#permitFor(peer, signal);
+    const ended = new AbortController();
+    // Requests for segments do not keep the offer alive. If it is lost all the same, the first chunk fails.
+    if (peer.manifest.segments.length > 0) peer.keep(AbortSignal.any([signal, ended.signal])).catch(() => {});
     try {
       this.#show({ ...status, snapshotLsn: lsn });
-      await restore(peer, peer.manifest, {
-        signal,
-        onProgress: (progress) => {
-          permits.begun(partitionId);
-          this.#peer = { replica, failures: 0 };
-          this.#show({ ...status, snapshotLsn: lsn, progress });
+      await restore(
+        peer,
+        peer.manifest,
+        {
+          signal,
+          onProgress: (progress) => {
+            permits.begun(partitionId);
+            this.#peer = { replica, failures: 0 };
+            this.#show({ ...status, snapshotLsn: lsn, progress });
+          },
         },
-      });
+        replica,
+      );
       environment.logger.info('state imported from another replica', { lsn, replica });
       const isInstalled = await install({ lsn, term, confState }, replica);
       // Close only after installing: if the last small write fails, the next attempt can resume from the same state.
@@ -327,6 +339,7 @@ export class Bootstrap {
       this.#peer = undefined;
       return isInstalled;
     } finally {
+      ended.abort();
       release();
     }
   }

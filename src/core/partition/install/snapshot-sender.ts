@@ -29,6 +29,8 @@ export interface SnapshotSenderParts {
    */
   readonly pin: (signal: AbortSignal) => Promise<PinnedCheckpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+  /** Keeps the files of the segments that the state names from now on, which receivers fetch. Returns what lets them go. */
+  readonly pinSegments: () => () => void;
   /** Limits how many states the node offers at once. */
   readonly slots: Semaphore;
   readonly sizes: SnapshotSizes;
@@ -54,7 +56,7 @@ interface Preparing {
 
 interface Offered {
   readonly snapshot: PinnedSnapshot;
-  /** Releases the node's offer slot. */
+  /** Releases the node's offer slot, and the segments. */
   readonly release: () => void;
   /** Limits how many chunks are built at once. */
   readonly making: Semaphore;
@@ -179,7 +181,12 @@ export class SnapshotSender {
     const { partitionId, clusterId, environment, facts, slots, sizes, bytesPerSecondMax, pin, logicalView } =
       this.#parts;
     const { signal } = preparing.abort;
-    const release = await slots.acquire(1, signal);
+    const releaseSlot = await slots.acquire(1, signal);
+    const unpin = this.#parts.pinSegments();
+    const release = (): void => {
+      unpin();
+      releaseSlot();
+    };
     try {
       const { state, lsn, term, confState } = await pin(signal);
       preparing.lsn = lsn;

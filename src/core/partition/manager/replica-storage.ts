@@ -8,6 +8,7 @@ import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
 import { finishInstallation, holdsState, removeState } from '../install/installation.js';
+import { segmentsDirectory } from '../segments/segment-files.js';
 import { FencedReplicas } from './fenced-replicas.js';
 import type { ReplicaPlacement } from './partition-manager-options.js';
 import { RemovedReplicas } from './removed-replicas.js';
@@ -15,7 +16,7 @@ import { RemovedReplicas } from './removed-replicas.js';
 type ReplicaName = Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>;
 
 export class ReplicaStorage {
-  /** Absolute; holds `partitions/<id>/` and `diverged/<id>/`. */
+  /** Absolute; holds `partitions/<id>/` and `diverged/<id>/`, each with its `<id>.segments/`. */
   readonly directory: string;
   readonly fenced: FencedReplicas;
   readonly #removed: RemovedReplicas;
@@ -140,7 +141,7 @@ export class ReplicaStorage {
     const folder = `${this.directory}/diverged`;
     const [state, target] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
     try {
-      // If the process was killed after the rename, only the sync remains to be done.
+      // If the process was killed after the rename, only the rest remains to be done.
       const isThere = await disk.exists(state);
       if (!(await disk.exists(folder))) {
         if (!isThere) return;
@@ -150,8 +151,12 @@ export class ReplicaStorage {
       await disk.syncDirectory(this.directory);
       if (isThere) {
         await disk.removeTree(target);
+        await disk.removeTree(segmentsDirectory(target));
         await disk.rename(state, target);
       }
+      // The segments follow the store, so a start that resumes this never deletes the ones that it has kept.
+      if ((await disk.exists(segmentsDirectory(state))) && !(await disk.exists(segmentsDirectory(target))))
+        await disk.rename(segmentsDirectory(state), segmentsDirectory(target));
       await disk.syncDirectory(folder);
       if (!isThere) return;
       logger.warn('diverged state kept for inspection', { partition: partitionId, directory: target });

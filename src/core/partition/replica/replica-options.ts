@@ -3,7 +3,7 @@ import type { NodeId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import type { LogicalView, StateMachine, StateScan } from '../../../lib/base/state-machine.js';
-import type { ChunkSource, Manifest, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
+import type { ChunkSource, Manifest, SegmentTarget, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
 import type { StateStore, StateStoreOptions } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import type { ReplicaObserver, ReplicaStart } from '../common/observer.js';
@@ -64,6 +64,7 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
     options: {
       readonly directory: string;
       readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+      readonly segments: SegmentTarget;
       readonly signal: AbortSignal;
       readonly onProgress: (progress: SnapshotProgress) => void;
       readonly bytesPerSecondMax: number;

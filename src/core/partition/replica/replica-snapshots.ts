@@ -4,10 +4,12 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { noReplica, type Lsn, type NodeId, type ReplicaId, type Term } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { isQuorum } from '../../raft/index.js';
 import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
+import { ArchivedSegments } from '../archive/archived-segments.js';
 import { Archiver, type PinnedCheckpoint } from '../archive/archiver.js';
 import type { ArchivingContext } from '../archive/archiving-context.js';
 import { BootstrapHolds } from '../archive/bootstrap-holds.js';
@@ -30,6 +32,8 @@ import {
   type ImportedStart,
 } from '../install/installation.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
+import { repositoryFirst, segmentTarget } from '../install/segment-target.js';
+import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SnapshotReceiver } from '../install/snapshot-receiver.js';
 import { leadershipLost } from '../common/errors.js';
 import type { ReplicaParts } from './replica-options.js';
@@ -55,6 +59,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #schedule: SnapshotSchedule;
   readonly #collection: GarbageCollection;
   readonly #archiver: Archiver;
+  readonly #archivedSegments: ArchivedSegments;
   readonly #trimProposer: TrimProposer;
   readonly #responder: CheckpointResponder;
   readonly #bootstrap: Bootstrap;
@@ -68,7 +73,12 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   /** Total bytes sent to readers. */
   servedBytes = 0;
 
-  constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshotHost, reader: StateReader) {
+  constructor(
+    parts: ReplicaParts<Result, Machine>,
+    replica: SnapshotHost,
+    reader: StateReader,
+    segments: ReplicaSegments,
+  ) {
     this.#parts = parts;
     this.#replica = replica;
     const { environment, options, repository, log, machine } = parts;
@@ -104,8 +114,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#schedule = new SnapshotSchedule({ ...context, age: this.#age, pressure: this.#pressure });
     this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
+    this.#archivedSegments = new ArchivedSegments({ ...context, segments });
     this.#archiver = new Archiver({
       ...context,
+      segments,
       schedule: this.#schedule,
       collection: this.#collection,
       throttle: parts.throttle,
@@ -131,6 +143,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       isSnapshotUnderWay: () => this.#archiver.underWay !== undefined,
       proposeCheckpoint: () => replica.propose(encodePartitionCommand({ type: 'checkpoint' })).lsn,
     });
+    const leader = (): ReplicaId | undefined => {
+      const { leader: id } = replica.raftStatus;
+      return id === noReplica || id === replica.replicaId ? undefined : id;
+    };
     this.#bootstrap = new Bootstrap({
       partitionId: log.partitionId,
       environment,
@@ -139,9 +155,15 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       permits: parts.importPermits,
       retryMsMin: options.archiving.retryMsMin,
       retryMsMax: options.archiving.retryMsMax,
-      restore: (source, manifest, restoreOptions) =>
+      restore: (source, manifest, restoreOptions, from) =>
         parts.restoreSnapshot(source, manifest, {
           ...restoreOptions,
+          segments: segmentTarget(
+            segments.files,
+            from === undefined
+              ? repositoryFirst(this.#archivedSegments, segments, leader)
+              : (segment, fetching) => segments.fetch(segment, fetching, from),
+          ),
           bytesPerSecondMax: options.archiving.bytesPerSecondMax,
           directory: stagingDirectory(parts.directory),
           logicalView: (state) => machine.logicalView(state),
@@ -151,10 +173,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         const { disk, crc32 } = environment;
         return (await readProgress(disk, stagingDirectory(parts.directory), crc32))?.lsn;
       },
-      leader: () => {
-        const { leader } = replica.raftStatus;
-        return leader === noReplica || leader === replica.replicaId ? undefined : leader;
-      },
+      leader,
       openPeer: (from, minLsn, openOptions) =>
         SnapshotReceiver.open(
           {
@@ -179,6 +198,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       isLeader: () => replica.isLeader,
       pin: (signal) => this.#pin(signal),
       logicalView: (state) => machine.logicalView(state),
+      pinSegments: () => segments.files.pin(replica.raftStatus.applied),
       slots: parts.offerSlots,
       sizes: parts.snapshotSizes,
       bytesPerSecondMax: options.archiving.bytesPerSecondMax,
@@ -256,6 +276,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#tickArchiving();
   }
 
+  /** A segment's file from the repository. @throws LogboomError as `ArchivedSegments.readAny` does */
+  readSegment(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#archivedSegments.readAny(segment, signal);
+  }
+
   take(): Promise<ArchiveState> {
     return this.#archiver.snapshot();
   }
@@ -283,6 +308,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (repository !== undefined) this.#collection.tick(repository, this.#archiver.isBusy);
     this.#archiver.tick();
     this.#trimProposer.tick();
+    if (!this.isBootstrapping) this.#archivedSegments.tick();
   }
 
   /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
@@ -360,7 +386,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
     const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder, this.#age];
-    const others = [this.#comparison, this.#bootstrap, this.#sender];
+    const others = [this.#archivedSegments, this.#comparison, this.#bootstrap, this.#sender];
     // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
     await Promise.all([
       Promise.allSettled(archiving.map((part) => part.ended())),

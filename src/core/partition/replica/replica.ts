@@ -159,7 +159,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       cache: parts.segmentCache,
       ask: parts.host.ask,
       peers: () => this.#peers,
-      fromRepository: undefined,
+      fromRepository: parts.repository && ((segment, signal) => this.#snapshots.readSegment(segment, signal)),
     });
     const snapshotted = new SnapshotHost({
       replicaId: this.replicaId,
@@ -175,7 +175,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       installed: (from) => this.#installed(from),
       fail: (error) => this.fail(error),
     });
-    this.#snapshots = new ReplicaSnapshots(parts, snapshotted, store);
+    this.#snapshots = new ReplicaSnapshots(parts, snapshotted, store, this.segments);
     this.#trimming = new LogTrimming({
       mode: parts.options.trimMode,
       hasRepository: parts.repository !== undefined,

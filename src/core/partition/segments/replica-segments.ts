@@ -82,6 +82,11 @@ export class ReplicaSegments {
     );
   }
 
+  /** This replica's own file, or another copy if that is missing or damaged. @throws LogboomError as `fetch` does */
+  async load(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
+    return (await this.files.readChecked(segment)) ?? this.fetch(segment, signal);
+  }
+
   /** Resolves when the other replica has the file synced. @throws LogboomError as `ReplicaTransport.ask` */
   async askToCopy(to: ReplicaId, descriptor: Uint8Array, signal: AbortSignal): Promise<void> {
     const { ask, partitionId, replicaId: holder } = this.#parts;

@@ -1,5 +1,6 @@
 /** The stored form of a partition's snapshot, and this package's input and output types. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ConfState } from '../../raft/types.js';
 import type { StateHash } from '../../state-store/index.js';
 
@@ -40,6 +41,12 @@ export interface IndexChunk extends ChunkFacts {
 
 export type ManifestChunk = RecordsChunk | IndexChunk;
 
+/** An object that holds the file of a sealed segment, byte for byte. */
+export interface ManifestSegment extends SegmentRef {
+  /** The last part of the object's name. */
+  readonly name: string;
+}
+
 export interface Manifest extends SnapshotFacts {
   readonly clusterId: string;
   readonly partitionId: PartitionId;
@@ -49,6 +56,8 @@ export interface Manifest extends SnapshotFacts {
   readonly digest: string;
   /** Index chunks in the order of their keys, then records chunks in the order of their LSNs; ranges do not overlap. */
   readonly chunks: readonly ManifestChunk[];
+  /** The sealed segments that the index names, by ascending id. */
+  readonly segments: readonly ManifestSegment[];
 }
 
 /** The fields encoded in a manifest's name. */
@@ -61,9 +70,9 @@ export interface ManifestEntry {
 export interface WrittenSnapshot {
   readonly name: string;
   readonly manifest: Manifest;
-  /** Stored bytes of the uploaded chunks and the manifest. */
+  /** Stored bytes of the uploaded chunks and segments, and the manifest. */
   readonly uploadedBytes: number;
-  /** Stored bytes of the chunks that already existed. */
+  /** Stored bytes of the chunks and segments that already existed. */
   readonly reusedBytes: number;
 }
 

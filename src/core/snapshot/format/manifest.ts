@@ -1,5 +1,5 @@
 /**
- * The manifest: immutable, human-readable JSON with one line per chunk. `sha256` covers the compact JSON of the other
+ * The manifest: immutable, human-readable JSON with one line per chunk and segment. `sha256` covers the compact JSON of the other
  * fields, in the order in which `encodeManifest` writes them, so a truncated, edited or corrupt manifest is rejected.
  */
 import { createHash } from 'node:crypto';
@@ -9,10 +9,11 @@ import type { ConfState } from '../../raft/types.js';
 import { formatStateHash, type StateHash } from '../../state-store/index.js';
 import { corrupt } from '../common/failures.js';
 import { Fields } from './fields.js';
-import { hashOfChunkName } from './names.js';
-import type { IndexChunk, Manifest, ManifestChunk, RecordsChunk } from '../common/types.js';
+import { hashOfChunkName, parseSegmentName, segmentPattern } from './names.js';
+import type { IndexChunk, Manifest, ManifestChunk, ManifestSegment, RecordsChunk } from '../common/types.js';
 
-export const manifestVersion = 1;
+/** Only a manifest with segments has the newer version. A build that does not know it then collects no garbage. */
+const versions = { withoutSegments: 1, withSegments: 2 };
 /** Each chunk takes about 300 bytes of a manifest. */
 export const manifestBytesMax = 256 << 20;
 
@@ -24,13 +25,13 @@ const clusterIdPattern = /^[A-Za-z0-9._-]{1,128}$/;
 const anyText = /^[^\p{Cc}]{1,200}$/u;
 
 export function encodeManifest(manifest: Manifest): Uint8Array {
-  const { header, chunks } = plain(manifest);
+  const { header, chunks, segments } = plain(manifest);
+  const list = (name: string, items: readonly object[]): string =>
+    `  "${name}": [\n${items.map((item) => `    ${JSON.stringify(item)}`).join(',\n')}\n  ]`;
   const lines = [
     ...Object.entries(header).map(([name, value]) => `  ${JSON.stringify(name)}: ${JSON.stringify(value)},`),
     `  "sha256": ${JSON.stringify(manifestChecksum(manifest))},`,
-    '  "chunks": [',
-    chunks.map((chunk) => `    ${JSON.stringify(chunk)}`).join(',\n'),
-    '  ]',
+    [list('chunks', chunks), ...(segments.length === 0 ? [] : [list('segments', segments)])].join(',\n'),
   ];
   return new TextEncoder().encode(`{\n${lines.join('\n')}\n}\n`);
 }
@@ -51,11 +52,11 @@ export function manifestChecksum(manifest: Manifest): string {
 }
 
 function checksumOf(manifest: Manifest): string {
-  const { header, chunks } = plain(manifest);
+  const { header, chunks, segments } = plain(manifest);
   const hash = createHash('sha256');
   let text = JSON.stringify(header);
-  for (const [at, chunk] of chunks.entries()) {
-    text += JSON.stringify(chunk);
+  for (const [at, item] of [...chunks, ...segments].entries()) {
+    text += JSON.stringify(item);
     if ((at + 1) % chunksAtOnce > 0) continue;
     hash.update(text);
     text = '';
@@ -64,11 +65,11 @@ function checksumOf(manifest: Manifest): string {
 }
 
 /** The fields as they are written, in their order. */
-function plain(manifest: Manifest): { header: Record<string, unknown>; chunks: readonly object[] } {
+function plain(manifest: Manifest): { header: Record<string, unknown>; chunks: object[]; segments: object[] } {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = manifest.confState;
   return {
     header: {
-      formatVersion: manifestVersion,
+      formatVersion: manifest.segments.length === 0 ? versions.withoutSegments : versions.withSegments,
       clusterId: manifest.clusterId,
       partition: manifest.partitionId,
       lsn: manifest.lsn,
@@ -82,6 +83,7 @@ function plain(manifest: Manifest): { header: Record<string, unknown>; chunks: r
       replicaId: manifest.replicaId,
     },
     chunks: manifest.chunks.map(plainChunk),
+    segments: manifest.segments.map(({ name, fileBytes }) => ({ name, bytes: fileBytes })),
   };
 }
 
@@ -100,7 +102,7 @@ function plainChunk(chunk: ManifestChunk): object {
  */
 export function parseManifest(object: string, bytes: Uint8Array): Manifest {
   const fields = Fields.parse(object, bytes);
-  fields.version('formatVersion', manifestVersion);
+  const version = fields.version('formatVersion', versions.withSegments, versions.withoutSegments);
   const manifest: Manifest = {
     clusterId: fields.text('clusterId', clusterIdPattern),
     partitionId: asPartitionId(fields.integer('partition', 0)),
@@ -114,11 +116,13 @@ export function parseManifest(object: string, bytes: Uint8Array): Manifest {
     nodeId: asNodeId(fields.integer('nodeId', 1)),
     replicaId: asReplicaId(fields.integer('replicaId', 1)),
     chunks: fields.list('chunks', parseChunk),
+    segments: version === versions.withSegments ? fields.list('segments', parseSegment) : [],
   };
   const checksum = fields.text('sha256', hex64);
   fields.end();
   if (checksum !== manifestChecksum(manifest)) throw corrupt(object, 'is damaged: its checksum does not match');
   requireOrder(object, manifest);
+  requireSegmentOrder(object, manifest);
   return manifest;
 }
 
@@ -153,6 +157,21 @@ function parseChunk(fields: Fields): ManifestChunk {
   }
   const firstKeyHex = fields.text('firstKey', keyHex);
   return { kind: 'index', ...facts, firstKeyHex, lastKeyHex: fields.text('lastKey', keyHex) };
+}
+
+function parseSegment(fields: Fields): ManifestSegment {
+  const name = fields.text('name', segmentPattern);
+  const parsed = parseSegmentName(name);
+  assert(parsed !== undefined, () => `${name} is no segment's name`);
+  return { id: parsed.id, sha256: parsed.sha256, fileBytes: fields.integer('bytes', 1), name };
+}
+
+function requireSegmentOrder(object: string, { lsn, segments }: Manifest): void {
+  let lastId = 0;
+  for (const { id } of segments) {
+    if (id <= lastId || id > lsn) throw corrupt(object, `is inconsistent: segment ${id} is out of place`);
+    lastId = id;
+  }
 }
 
 /** Hex strings sort in the same order as the bytes that they encode. */
@@ -190,6 +209,13 @@ export function indexChunksOf(chunks: readonly ManifestChunk[]): IndexChunk[] {
 export function recordsChunksOf(chunks: readonly ManifestChunk[]): RecordsChunk[] {
   return chunks.filter((chunk) => chunk.kind === 'records');
 }
+
+export const fileBytesOf = (segments: readonly { readonly fileBytes: number }[]): number =>
+  segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+
+/** What a replica stores of a snapshot: the content of its chunks, and its segments. */
+export const snapshotBytes = ({ chunks, segments }: Manifest): number =>
+  chunks.reduce((sum, { bytes }) => sum + bytes, fileBytesOf(segments));
 
 export function contentHashOf(chunk: ManifestChunk): string {
   const hash = hashOfChunkName(chunk.name);

@@ -3,6 +3,7 @@
  *
  *     manifest   <2^53 - 1 - LSN, 14 hex>-<2^53 - 1 - term, 14 hex>-<replica id>-<8 random hex>.json
  *     chunk      <SHA-256 of its content, 64 hex>-<16 random hex>
+ *     segment    <id>-<SHA-256 of the file, 64 hex>-<LSN of the snapshot that uploaded it>-<16 random hex>
  *
  * Manifests sort by descending LSN, then by descending term. Every upload has a unique name. So old and new leaders
  * never collide, and a delayed delete request cannot hit a later upload. src/core/snapshot/gc/collector.ts relies on this.
@@ -10,6 +11,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { asLsn, asTerm, type Lsn, type PartitionId, type ReplicaId, type Term } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import { whole } from '../../../lib/base/whole-numbers.js';
 import type { ManifestEntry } from '../common/types.js';
 
@@ -18,25 +20,31 @@ export const repositoryName = 'repository.json';
 const numberDigits = 14;
 const manifestPattern = /^([0-9a-f]{14})-([0-9a-f]{14})-[1-9][0-9]{0,15}-[0-9a-f]{8}\.json$/;
 const chunkPattern = /^([0-9a-f]{64})-[0-9a-f]{16}$/;
+export const segmentPattern = /^([1-9][0-9]{0,15})-([0-9a-f]{64})-([1-9][0-9]{0,15})-[0-9a-f]{16}$/;
 const clusterIdPattern = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,128}$/;
 
 export const isClusterId = (text: string): boolean => clusterIdPattern.test(text);
 
 /** Prefixes of a partition's objects. */
 export interface PartitionPrefixes {
+  /** Of all the others. */
+  readonly partition: string;
   readonly manifests: string;
   /** A confirmation has the same name as its manifest. */
   readonly confirmations: string;
   readonly chunks: string;
+  readonly segments: string;
 }
 
 export function partitionPrefixes(clusterId: string, partitionId: PartitionId): PartitionPrefixes {
   assert(isClusterId(clusterId), () => `the cluster id '${clusterId}' cannot be part of an object's name`);
   const partition = `${clusterId}/${partitionId}`;
   return {
+    partition: `${partition}/`,
     manifests: `${partition}/manifests/`,
     confirmations: `${partition}/confirmations/`,
     chunks: `${partition}/chunks/`,
+    segments: `${partition}/segments/`,
   };
 }
 
@@ -64,6 +72,26 @@ export function chunkName(sha256: string, random: Random): string {
 /** The hash in a chunk's name; undefined if `name` is not a chunk name. */
 export function hashOfChunkName(name: string): string | undefined {
   return chunkPattern.exec(name)?.[1];
+}
+
+/** The common name prefix of all objects that hold one segment. */
+export const segmentPrefix = ({ id, sha256 }: Pick<SegmentRef, 'id' | 'sha256'>): string => `${id}-${sha256}-`;
+
+export function segmentName(segment: SegmentRef, snapshotLsn: Lsn, random: Random): string {
+  return `${segmentPrefix(segment)}${snapshotLsn}-${randomHex(random, 2)}`;
+}
+
+/** Undefined if `name` is not a segment's name. */
+export function parseSegmentName(name: string): { id: number; sha256: string; snapshotLsn: number } | undefined {
+  const [, id, sha256, snapshotLsn] = segmentPattern.exec(name) ?? [];
+  return sha256 === undefined ? undefined : { id: Number(id), sha256, snapshotLsn: Number(snapshotLsn) };
+}
+
+/** The highest LSN among the names of manifests; 0 if there is none. */
+export function newestLsn(manifests: Iterable<string>): number {
+  let newest = 0;
+  for (const name of manifests) newest = Math.max(newest, parseManifestName(name)?.lsn ?? 0);
+  return newest;
 }
 
 /** Each word has 32 random bits. */

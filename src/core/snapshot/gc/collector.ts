@@ -28,6 +28,11 @@
  * A collector that lists manifests after p sees M. It decides from a listing made just before it deletes. A delayed
  * delete request cannot hit a later upload (unique names).
  *
+ * Segments are collected like chunks, but a writer may also take up one that an interrupted attempt has left, however long ago.
+ * Its name has the LSN of that attempt. A collector counts it as unreferenced only after it has seen a confirmation of that LSN
+ * or a later one, and a writer takes it up only if it sees none after t. The newest confirmation stays, so again all observations
+ * are later than t. A lost segment is stored again under its name, but only while a manifest references it, as in case 2.
+ *
  * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
  * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
  * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
@@ -45,8 +50,8 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 import { onObject } from '../common/failures.js';
-import { listAll } from '../common/listing.js';
-import { NamedChunks } from './named-chunks.js';
+import { newestLsn, parseSegmentName } from '../format/names.js';
+import { NamedChunks, referencesOf, segmentsFolder } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
 import type { ManifestEntry } from '../common/types.js';
 
@@ -74,6 +79,7 @@ export interface CollectionOptions extends ObjectOptions {
 export interface CollectionReport {
   /** Names of manifests that were deleted. */
   readonly deletedManifests: readonly string[];
+  /** Segments count as chunks, here and below. */
   readonly deletedChunks: number;
   readonly deletedBytes: number;
   /** Number of chunks that no manifest references, including the deleted ones. */
@@ -123,10 +129,14 @@ export async function collectGarbage(
   const left = (await run.findManifests(chunks)).map(({ name }) => name);
   const unreadableManifests = left.filter((name) => run.isUnreadable(name));
   const useless =
-    unreadableManifests.length === 0 ? unreferenced(chunks.keys(), [memory.named.chunks.keys()]) : new Set<string>();
+    unreadableManifests.length === 0
+      ? unreferenced(run.collectable(chunks.keys()), [memory.named.chunks.keys()])
+      : new Set<string>();
   const deleted = observe(memory.chunks, useless, beganMs);
   await run.deleteConfirmations(observe(memory.confirmations, run.orphans(left), beganMs));
-  const objects = deleted.map((name) => `${archive.prefixes.chunks}${name}`);
+  const objects = deleted.map(
+    (name) => `${name.startsWith(segmentsFolder) ? archive.prefixes.partition : archive.prefixes.chunks}${name}`,
+  );
   for (let at = 0; at < objects.length; at += deletionObjects) {
     await run.delete(objects.slice(at, at + deletionObjects));
   }
@@ -154,16 +164,23 @@ class CollectionRun {
     this.#options = signal === undefined ? {} : { signal };
   }
 
-  /** Maps each chunk's name to its stored size. */
+  /** The stored size of each chunk and segment, by the names of `referencesOf`. */
   async listChunks(): Promise<Map<string, number>> {
-    const { prefixes, tools } = this.#archive;
-    const chunks = new Map<string, number>();
-    for await (const { name, bytes } of listAll(tools.store, prefixes.chunks, this.#options)) {
-      chunks.set(name.slice(prefixes.chunks.length), bytes);
-    }
+    const { prefixes } = this.#archive;
+    const chunks = await this.#archive.sizesBelow(prefixes.chunks, this.#options);
+    for (const [name, bytes] of await this.#archive.sizesBelow(prefixes.segments, this.#options))
+      chunks.set(`${segmentsFolder}${name}`, bytes);
     // If a cached chunk is missing or has changed size, its manifest is now corrupt or deleted, so drop the cache.
     if (!this.#named.areAllIn(chunks)) this.#named.clear();
     return chunks;
+  }
+
+  /** Leaves out the segments that wait for their first confirmed snapshot. */
+  collectable(names: Iterable<string>): string[] {
+    const confirmedLsn = newestLsn(this.#confirmed);
+    const uploadLsn = (name: string): number =>
+      parseSegmentName(name.slice(segmentsFolder.length))?.snapshotLsn ?? Infinity;
+    return [...names].filter((name) => !name.startsWith(segmentsFolder) || uploadLsn(name) <= confirmedLsn);
   }
 
   /** Newest first. */
@@ -208,9 +225,10 @@ class CollectionRun {
   /** Returns false if the manifest was deleted meanwhile. */
   async #readOne(name: string, there: ReadonlyMap<string, number>): Promise<boolean> {
     try {
-      const { chunks, createdUnixMs } = await this.#archive.read(name, this.#options);
-      this.#named.add(name, { chunks, createdUnixMs }, this.#archive.tools.clock.monotonicMs());
-      if (!chunks.every((chunk) => there.get(chunk.name) === chunk.storedBytes)) this.#flawed.set(name, 'damaged');
+      const manifest = await this.#archive.read(name, this.#options);
+      this.#named.add(name, manifest, this.#archive.tools.clock.monotonicMs());
+      if ([...referencesOf(manifest)].some(([object, bytes]) => there.get(object) !== bytes))
+        this.#flawed.set(name, 'damaged');
       return true;
     } catch (error) {
       if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return false;

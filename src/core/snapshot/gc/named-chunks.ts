@@ -1,17 +1,28 @@
 import type { Manifest } from '../common/types.js';
 
-/** The union of the chunks that some manifests reference. Caching the manifests themselves would take gigabytes. */
+export const segmentsFolder = 'segments/';
+
+/** The stored size of each object that a manifest references. A chunk goes by its name, and a segment has its folder before that. */
+export function* referencesOf({
+  chunks,
+  segments,
+}: Pick<Manifest, 'chunks' | 'segments'>): Generator<[string, number]> {
+  for (const { name, storedBytes } of chunks) yield [name, storedBytes];
+  for (const { name, fileBytes } of segments) yield [`${segmentsFolder}${name}`, fileBytes];
+}
+
+/** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {
   /** The manifests: name to the wall time of its creation. */
   readonly manifests = new Map<string, number>();
-  /** Name to stored bytes. */
+  /** As `referencesOf` gives them. */
   readonly chunks = new Map<string, number>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
-  add(manifest: string, { chunks, createdUnixMs }: Pick<Manifest, 'chunks' | 'createdUnixMs'>, nowMs: number): void {
-    for (const { name, storedBytes } of chunks) this.chunks.set(name, storedBytes);
-    this.manifests.set(manifest, createdUnixMs);
+  add(name: string, manifest: Manifest, nowMs: number): void {
+    for (const [object, bytes] of referencesOf(manifest)) this.chunks.set(object, bytes);
+    this.manifests.set(name, manifest.createdUnixMs);
     this.#sinceMs ??= nowMs;
   }
 

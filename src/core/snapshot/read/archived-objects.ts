@@ -1,19 +1,26 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
 import { manifestBytesMax, parseManifest } from '../format/manifest.js';
-import { manifestPrefix, parseManifestName, partitionPrefixes, type PartitionPrefixes } from '../format/names.js';
+import {
+  manifestPrefix,
+  parseManifestName,
+  partitionPrefixes,
+  segmentPrefix,
+  type PartitionPrefixes,
+} from '../format/names.js';
 import type { SnapshotTools } from '../common/options.js';
-import type { Manifest, ManifestChunk, ManifestEntry } from '../common/types.js';
+import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment } from '../common/types.js';
 
 /** An LSN normally has one manifest. It has more if a writer retried after a lost response. */
 const sameLsnMax = 8;
 
-const isUnusable = (error: unknown): boolean =>
+export const isUnusable = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
   isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
   isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
@@ -40,11 +47,55 @@ export class ArchivedObjects implements ChunkSource {
     return `${this.prefixes.chunks}${name}`;
   }
 
-  async getStored(chunk: ManifestChunk, signal: AbortSignal): Promise<Uint8Array> {
-    const { store } = this.tools;
-    const object = this.objectOf(chunk);
+  getStored(chunk: ManifestChunk, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#getNamed(this.objectOf(chunk), chunk.storedBytes, signal);
+  }
+
+  /** A segment's file, checked against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
+  async readSegment(segment: ManifestSegment, signal: AbortSignal): Promise<Uint8Array> {
+    const object = `${this.prefixes.segments}${segment.name}`;
+    const bytes = await this.#getNamed(object, segment.fileBytes, signal);
+    const hash = await this.tools.sha256(bytes);
+    if (hash === segment.sha256) return bytes;
+    throw corrupt(object, `is damaged: it has ${bytes.length} bytes with SHA-256 ${hash}`);
+  }
+
+  /** Whether a segment's object is there and sound. It is read twice if not, to rule out a transfer error. */
+  async isSound(segment: ManifestSegment, signal: AbortSignal): Promise<boolean> {
     try {
-      return await onObject(store, object, () => store.get(object, { bytesMax: chunk.storedBytes, signal }));
+      await this.readSegment(segment, signal).catch((error: unknown) => {
+        if (!isUnusable(error)) throw error;
+        return this.readSegment(segment, signal);
+      });
+      return true;
+    } catch (error) {
+      if (!isUnusable(error)) throw error;
+      return false;
+    }
+  }
+
+  /** The objects whose names say that they hold the segment, whether or not a snapshot names them. */
+  async copiesOf(segment: SegmentRef, options: ObjectOptions): Promise<ManifestSegment[]> {
+    const { id, sha256, fileBytes } = segment;
+    const { segments: prefix } = this.prefixes;
+    const copies: ManifestSegment[] = [];
+    for await (const { name } of listAll(this.tools.store, `${prefix}${segmentPrefix(segment)}`, options))
+      copies.push({ id, sha256, fileBytes, name: name.slice(prefix.length) });
+    return copies;
+  }
+
+  /** The size of each object below one of the prefixes, by the rest of its name. */
+  async sizesBelow(prefix: string, options: ObjectOptions): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>();
+    for await (const { name, bytes } of listAll(this.tools.store, prefix, options))
+      sizes.set(name.slice(prefix.length), bytes);
+    return sizes;
+  }
+
+  async #getNamed(object: string, bytesMax: number, signal: AbortSignal): Promise<Uint8Array> {
+    const { store } = this.tools;
+    try {
+      return await onObject(store, object, () => store.get(object, { bytesMax, signal }));
     } catch (error) {
       if (!isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) throw error;
       throw corrupt(object, `is missing (${store.description})`, error);
@@ -63,8 +114,8 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and all its chunks have the
-   * right sizes. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
+   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and its chunks and segments have
+   * the right sizes. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
    * chunks.
    */
   async hasSnapshotOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
@@ -72,7 +123,7 @@ export class ArchivedObjects implements ChunkSource {
     for (const name of await this.#manifestsOf(lsn, options)) {
       try {
         const manifest = await this.readConfirmed(name, options);
-        await this.requireChunks(`${manifests}${name}`, manifest.chunks, options);
+        await this.requireObjects(`${manifests}${name}`, manifest, options);
         return true;
       } catch (error) {
         if (!isUnusable(error)) throw error;
@@ -143,20 +194,35 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Checks that each chunk exists in the repository with the right size.
+   * Checks that each chunk and segment exists in the repository with the right size.
    *
-   * @param owner the manifest that references the chunks, for errors
+   * @param owner the manifest that references them, for errors
    * @throws LogboomError SNAPSHOT_CORRUPT
    */
-  async requireChunks(owner: string, chunks: Manifest['chunks'], options: ObjectOptions): Promise<void> {
-    const expected = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
-    const { chunks: prefix } = this.prefixes;
+  async requireObjects(
+    owner: string,
+    { chunks, segments }: Pick<Manifest, 'chunks' | 'segments'>,
+    options: ObjectOptions,
+  ): Promise<void> {
+    const chunkSizes = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
+    await this.#requireBelow(this.prefixes.chunks, owner, chunkSizes, options);
+    if (segments.length === 0) return;
+    const segmentSizes = new Map(segments.map(({ name, fileBytes }) => [name, fileBytes]));
+    await this.#requireBelow(this.prefixes.segments, owner, segmentSizes, options);
+  }
+
+  async #requireBelow(
+    prefix: string,
+    owner: string,
+    expected: Map<string, number>,
+    options: ObjectOptions,
+  ): Promise<void> {
     for await (const { name, bytes } of listAll(this.tools.store, prefix, options)) {
-      const chunk = name.slice(prefix.length);
-      const storedBytes = expected.get(chunk);
+      const rest = name.slice(prefix.length);
+      const storedBytes = expected.get(rest);
       if (storedBytes === undefined) continue;
       if (storedBytes !== bytes) throw corrupt(name, `has ${bytes} bytes; ${owner} says ${storedBytes}`);
-      expected.delete(chunk);
+      expected.delete(rest);
     }
     for (const name of expected.keys()) throw corrupt(`${prefix}${name}`, `is missing; ${owner} names it`);
   }

@@ -5,6 +5,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, LogicalView, StateScan } from '../../../lib/base/state-machine.js';
 import {
   defaultStateStoreSizes,
@@ -22,10 +23,25 @@ import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
 import { corrupt } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { isOfMachine } from '../common/liveness.js';
-import { indexChunksOf, manifestChecksum, recordsChunksOf } from '../format/manifest.js';
+import { fileBytesOf, indexChunksOf, manifestChecksum, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
+import { segmentPrefix } from '../format/names.js';
 import { readProgress, removeProgress, type RestoreProgress, writeProgress } from './restore-progress.js';
 import { indexPages } from '../common/state-pages.js';
-import type { IndexChunk, Manifest, ManifestChunk, RecordsChunk, SnapshotProgress } from '../common/types.js';
+import type {
+  IndexChunk,
+  Manifest,
+  ManifestChunk,
+  ManifestSegment,
+  RecordsChunk,
+  SnapshotProgress,
+} from '../common/types.js';
+
+/** Where the files of a snapshot's segments go. They stay there, whatever becomes of the restore. */
+export interface SegmentTarget {
+  has(segment: SegmentRef): boolean;
+  /** Resolves when the file is checked and durable. */
+  fetch(segment: ManifestSegment, signal: AbortSignal): Promise<void>;
+}
 
 export interface RestoreSnapshotParts {
   readonly source: ChunkSource;
@@ -37,6 +53,8 @@ export interface RestoreSnapshotParts {
   readonly sizes?: StateStoreSizes;
   readonly crc32: Crc32;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+  /** Required if the manifest has segments. */
+  readonly segments?: SegmentTarget;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
@@ -59,7 +77,7 @@ export interface RestoreSnapshotParts {
  * A records value is imported only if a live index entry points to it. Three checks cover the result:
  *
  * - Each chunk matches its SHA-256 and its number of entries.
- * - The index, as stored, matches the manifest's digest.
+ * - The index, as stored, matches the manifest's digest, and names exactly the manifest's segments.
  * - The number of imported values equals the number of index entries that point to one. Each entry names an LSN, no two
  *   entries name the same, and no LSN is imported twice. Equal counts therefore mean that no value is missing.
  *
@@ -114,7 +132,7 @@ class Restore {
     this.#recordsChunks = recordsChunksOf(manifest.chunks);
     this.#bandwidth = new Bandwidth(source.tools.clock, parts.bytesPerSecondMax);
     this.#object = `the manifest of LSN ${manifest.lsn} and term ${manifest.term}`;
-    this.#bytesTotal = manifest.chunks.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#bytesTotal = snapshotBytes(manifest);
     this.#progress = {
       manifestSha256: manifestChecksum(manifest),
       lsn: manifest.lsn,
@@ -128,7 +146,10 @@ class Restore {
   async run(): Promise<void> {
     const { manifest, directory, disk } = this.#parts;
     await this.#prepareDirectory();
+    const missing = manifest.segments.filter((segment) => this.#parts.segments?.has(segment) !== true);
+    this.#bytesDone += fileBytesOf(manifest.segments) - fileBytesOf(missing);
     await this.#requireSpace();
+    await this.#fetchSegments(missing);
     try {
       const { lastRecordsLsn } = this.#progress;
       const { storeProvider: provider, crc32 } = this.#parts;
@@ -188,8 +209,9 @@ class Restore {
   async #requireSpace(): Promise<void> {
     const { directory, disk, manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
+    const chunkBytes = this.#bytesTotal - fileBytesOf(manifest.segments);
     const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
-    const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * this.#bytesTotal);
+    const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
     // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,
     // only finishing frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
     const reserveBytes = this.#bytesDone > 0 ? 0 : (this.#parts.reserveBytes ?? 0);
@@ -205,6 +227,22 @@ class Restore {
         `only ${freeBytes} are free`,
       { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes, reserve_bytes: reserveBytes } },
     );
+  }
+
+  async #fetchSegments(missing: readonly ManifestSegment[]): Promise<void> {
+    const { segments, source, onProgress } = this.#parts;
+    const { signal } = this.#abort;
+    const fetch = async (segment: ManifestSegment): Promise<void> => {
+      assert(segments !== undefined, () => 'a snapshot with segments is restored without a place for them');
+      await this.#bandwidth.admit(segment.fileBytes, signal);
+      signal.throwIfAborted();
+      await segments.fetch(segment, signal);
+    };
+    const abandon = (): void => this.#abort.abort();
+    for await (const { item } of readAhead(missing, ({ fileBytes }) => fileBytes, source.tools.sizes, fetch, abandon)) {
+      this.#bytesDone += item.fileBytes;
+      onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
+    }
   }
 
   async #importIndex(target: StateImport): Promise<void> {
@@ -223,6 +261,7 @@ class Restore {
   async #verifyIndex(target: StateImport): Promise<{ view: LogicalView; pointers: number }> {
     const view = await this.#parts.logicalView(target);
     const digest = createHash('sha256');
+    const unnamed = new Set(this.#parts.manifest.segments.map(segmentPrefix));
     let pointers = 0;
     for await (const page of indexPages(target)) {
       this.#abort.signal.throwIfAborted();
@@ -231,12 +270,16 @@ class Restore {
         if (!isOfMachine(key)) continue;
         if (!view.isLive(key, value))
           throw corrupt(this.#object, `has an entry that is not part of the state, of key ${hexOf(key)}`);
+        const segment = view.segmentOf(key, value);
+        if (segment !== undefined && !unnamed.delete(segmentPrefix(segment)))
+          throw corrupt(this.#object, `is inconsistent: it lacks segment ${segment.id}, which its index names`);
         const lsn = view.recordsLsn(key, value);
         if (lsn === undefined) continue;
         pointers += 1;
         if (lsn > this.#parts.manifest.lsn) throw corrupt(this.#object, `has an entry that points to LSN ${lsn}`);
       }
     }
+    if (unnamed.size > 0) throw corrupt(this.#object, 'is inconsistent: it has a segment that its index does not name');
     const found = digest.digest('hex');
     const { manifest } = this.#parts;
     if (found === manifest.digest) return { view, pointers };

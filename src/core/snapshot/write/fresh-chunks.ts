@@ -12,6 +12,8 @@ export interface FreshChunk {
  * reuses them. A chunk is dropped once it is too old for a manifest to be written before the writer's deadline.
  */
 export class FreshChunks {
+  /** The names of segments' objects that this process has read back, and that no confirmed snapshot names yet. They do not expire. */
+  readonly segments = new Set<string>();
   readonly #clock: Clock;
   readonly #ageMsMax: number;
   readonly #chunks = new Map<string, FreshChunk>();

@@ -4,10 +4,11 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, LogicalView } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
-import type { ArchivedObjects } from '../read/archived-objects.js';
+import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
 import { ChunkBuilder, chunkHeaderBytes, indexEntryBytes, recordsEntryBytes } from '../format/chunk.js';
 import { onObject } from '../common/failures.js';
@@ -16,15 +17,17 @@ import { TasksInFlight } from '../common/in-flight.js';
 import { KeyCuts } from './key-cuts.js';
 import { listAll } from '../common/listing.js';
 import { isLiveEntry, isLiveRecord, isOfMachine } from '../common/liveness.js';
-import { contentHashOf, encodeManifest, recordsChunksOf } from '../format/manifest.js';
-import { chunkName, manifestName } from '../format/names.js';
+import { contentHashOf, encodeManifest, fileBytesOf, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
+import { chunkName, manifestName, segmentName } from '../format/names.js';
 import { Pace } from './pace.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
+import { findObjects, storeSegment, type FoundObject } from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
   Manifest,
   ManifestChunk,
+  ManifestSegment,
   RecordsChunk,
   SnapshotFacts,
   SnapshotProgress,
@@ -37,6 +40,8 @@ export interface WriteSnapshotParts extends ObjectOptions {
   /** The logical view of `state`. */
   readonly view: LogicalView;
   readonly facts: SnapshotFacts;
+  /** A segment's file, checked against its hash. Without this, the manifest only lists the segments, for a replica that fetches them. */
+  readonly loadSegment?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
   /** The fraction of time for which the writer may work, above 0 and at most 1. Polled repeatedly. Default: 1. */
@@ -76,6 +81,9 @@ export class SnapshotWriter {
   readonly #earlier = new Map<string, ManifestChunk>();
   /** In the order of the manifest; filled as uploads end. */
   readonly #chunks: (ManifestChunk | undefined)[] = [];
+  #earlierSnapshot: { readonly name: string; readonly manifest: Manifest } | undefined;
+  /** Those that the index names. */
+  readonly #sealed: SegmentRef[] = [];
   #uploadedBytes = 0;
   #reusedBytes = 0;
   #bytesDone = 0;
@@ -123,13 +131,15 @@ export class SnapshotWriter {
     const plan = new RecordsPlan(recordsChunksOf(usable), facts.lsn, sizes.recordsChunkBytes);
     const digest = await this.#writeIndex(plan);
     const steps = plan.steps();
-    this.#bytesTotal = this.#bytesDone + steps.reduce((sum, step) => sum + bytesOf(step), 0);
+    this.#bytesTotal = this.#bytesDone + steps.reduce((sum, step) => sum + bytesOf(step), fileBytesOf(this.#sealed));
+    // The segments go first, because they last from one attempt to the next.
+    const segments = await this.#writeSegments();
     for (const step of steps) {
       if ('reuse' in step) this.#reuse(this.#chunks.push(undefined) - 1, step.reuse);
       else await this.#writeRecords(step);
     }
     await this.#tasks.finish();
-    return this.#writeManifest(digest);
+    return this.#writeManifest(digest, segments);
   }
 
   /**
@@ -146,7 +156,8 @@ export class SnapshotWriter {
     for (const { name } of entries.slice(0, previousMax)) {
       const manifest = await this.#readEarlier(name);
       if (manifest === undefined) continue;
-      this.#bytesTotal = manifest.chunks.reduce((sum, { bytes }) => sum + bytes, 0);
+      this.#bytesTotal = snapshotBytes(manifest);
+      this.#earlierSnapshot = { name, manifest };
       return this.#present(manifest);
     }
     return [];
@@ -156,11 +167,7 @@ export class SnapshotWriter {
     try {
       return await this.#archive.read(name, { signal: this.#abort.signal });
     } catch (error) {
-      const isUseless =
-        isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
-        isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
-        isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
-      if (!isUseless) throw error;
+      if (!isUnusable(error)) throw error;
       this.#archive.tools.logger.warn('an earlier snapshot cannot be the base of an incremental one', {
         name,
         error: error.message,
@@ -203,6 +210,8 @@ export class SnapshotWriter {
         if (isOfMachine(key)) {
           const lsn = view.recordsLsn(key, value);
           if (lsn !== undefined) plan.countLive(requireLsn(lsn, facts.lsn), view.recordsBytes(key, value));
+          const segment = view.segmentOf(key, value);
+          if (segment !== undefined) this.#sealed.push(segment);
         }
         if (builder.entries === 0) firstKeyHex = hexOf(key);
         builder.addIndex(entry);
@@ -216,6 +225,48 @@ export class SnapshotWriter {
     }
     await end();
     return digest.digest('hex');
+  }
+
+  /** Resolves when the last upload has begun. */
+  async #writeSegments(): Promise<ManifestSegment[]> {
+    const { facts, loadSegment } = this.#parts;
+    const { signal } = this.#abort;
+    const find =
+      this.#sealed.length === 0
+        ? undefined
+        : await findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
+    const segments: ManifestSegment[] = [];
+    for (const sealed of this.#sealed.sort((one, other) => one.id - other.id)) {
+      const { id, sha256, fileBytes } = sealed;
+      const found = find?.(sealed);
+      const name = found?.name ?? segmentName(sealed, facts.lsn, this.#archive.tools.random);
+      const segment = { id, sha256, fileBytes, name };
+      segments.push(segment);
+      if (loadSegment === undefined || found?.state === 'sound') {
+        this.#reusedBytes += fileBytes;
+        this.#progress(fileBytes);
+      } else await this.#start(fileBytes, () => this.#storeSegment(segment, found, loadSegment));
+    }
+    return segments;
+  }
+
+  async #storeSegment(
+    segment: ManifestSegment,
+    found: FoundObject | undefined,
+    load: NonNullable<WriteSnapshotParts['loadSegment']>,
+  ): Promise<void> {
+    const { signal } = this.#abort;
+    this.#pace.waited(await this.#bandwidth.admit(segment.fileBytes, signal));
+    signal.throwIfAborted();
+    this.#requireTime();
+    if (found?.state === 'unchecked' && (await this.#archive.isSound(segment, signal))) {
+      this.#reusedBytes += segment.fileBytes;
+    } else {
+      await storeSegment(this.#archive, segment, await load(segment, signal), signal);
+      this.#uploadedBytes += segment.fileBytes;
+    }
+    this.#fresh.segments.add(segment.name);
+    this.#progress(segment.fileBytes);
   }
 
   async #writeRecords({ from, to, live }: Extract<RecordsStep, { from: Lsn }>): Promise<void> {
@@ -263,9 +314,13 @@ export class SnapshotWriter {
     const content = builder.seal();
     digest?.update(content.subarray(chunkHeaderBytes));
     const at = this.#chunks.push(undefined) - 1;
-    await this.#tasks.start(content.length, () => this.#store(at, content, entries, range));
+    await this.#start(content.length, () => this.#store(at, content, entries, range));
+  }
+
+  async #start(bytes: number, task: () => Promise<void>): Promise<void> {
+    await this.#tasks.start(bytes, task);
     if (!this.#pace.givesWay) return;
-    // While throttled, store chunks one at a time, so that the time for each counts toward a step.
+    // While throttled, store objects one at a time, so that the time for each counts toward a step.
     await this.#tasks.finish();
     await this.#pace.rest(this.#abort.signal);
   }
@@ -315,17 +370,18 @@ export class SnapshotWriter {
     this.#progress(content.length);
   }
 
-  async #writeManifest(digest: string): Promise<WrittenSnapshot> {
+  async #writeManifest(digest: string, segments: readonly ManifestSegment[]): Promise<WrittenSnapshot> {
     const { clusterId, partitionId, prefixes, tools } = this.#archive;
     const { facts } = this.#parts;
     const chunks = this.#chunks.filter((chunk) => chunk !== undefined);
     assert(chunks.length === this.#chunks.length, () => 'a chunk of a snapshot was not written');
     const createdUnixMs = Math.max(0, Math.floor(tools.clock.wallMs()));
-    const manifest: Manifest = { ...pick(facts), clusterId, partitionId, createdUnixMs, digest, chunks };
+    const manifest: Manifest = { ...pick(facts), clusterId, partitionId, createdUnixMs, digest, chunks, segments };
     const name = manifestName(facts, tools.random);
     const object = `${prefixes.manifests}${name}`;
     try {
-      await this.#archive.requireChunks(object, chunks, { signal: this.#abort.signal });
+      const stored = this.#parts.loadSegment === undefined ? [] : segments;
+      await this.#archive.requireObjects(object, { chunks, segments: stored }, { signal: this.#abort.signal });
     } catch (error) {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#fresh.forget();
       throw error;
@@ -358,7 +414,8 @@ export class SnapshotWriter {
     throw new LogboomError(
       'SNAPSHOT_EXPIRED',
       `the snapshot of LSN ${this.#parts.facts.lsn} took longer than half the grace period of ${graceMs} ms, so ` +
-        'garbage collection may delete its chunks. Raise snapshots.bytesPerSecond or snapshots.collectGraceMs',
+        'garbage collection may delete its chunks. The next attempt keeps the segments that it has uploaded. If this ' +
+        'recurs, raise snapshots.bytesPerSecond or snapshots.collectGraceMs',
       { facts: { lsn: this.#parts.facts.lsn, grace_ms: graceMs } },
     );
   }

@@ -69,6 +69,7 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
     graceMs: snapshots.collectGraceMs,
     // If two runs are more than half the grace period apart, the grace period of unused objects starts over.
     collectEveryMs: Math.min(defaultArchivingOptions.collectEveryMs, snapshots.collectGraceMs / 4),
+    scrubIntervalMs: snapshots.scrubIntervalMs,
     trimMarginEntries: trim.marginEntries,
     trimDelayMs: trim.delayMs,
     bootstrapHoldMs: trim.bootstrapHoldMs,

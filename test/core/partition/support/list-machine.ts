@@ -76,6 +76,7 @@ export class ListMachine implements StateMachine<Added> {
       isLive: () => true,
       recordsLsn: (key) => (key[0] === recordsPrefix ? asLsn(Buffer.from(key).readUInt32BE(1)) : undefined),
       recordsBytes: () => 0,
+      segmentOf: () => undefined,
       ownerOf: recordsPointer,
     });
   }

@@ -1,0 +1,131 @@
+/**
+ * A partition's segments in the repository, as one replica sees them. It reads them for the replica, and puts a sound copy in the
+ * place of an object that it finds damaged. The leader also reads all of them, slowly and all the time.
+ */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { nextInteger } from '../../../lib/base/ports/random.js';
+import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import type { ReplicaSegments } from '../segments/replica-segments.js';
+import { noRepository } from './archiver.js';
+import type { ArchivingContext } from './archiving-context.js';
+
+export interface ArchivedSegmentsParts extends ArchivingContext {
+  readonly segments: Pick<ReplicaSegments, 'load'>;
+}
+
+/** A pass begins this soon after a start, so that a node which is often restarted checks something too. */
+const firstLookMs = 3_600_000;
+
+export class ArchivedSegments {
+  readonly #parts: ArchivedSegmentsParts;
+  /** The ids of the segments that could not be read. */
+  readonly #suspects = new Set<number>();
+  /** What is left of this pass. */
+  #left: ManifestSegment[] = [];
+  #pauseMs = 0;
+  #scrubAtMs: number;
+  #retryAtMs = 0;
+  #underWay: Promise<void> | undefined;
+
+  constructor(parts: ArchivedSegmentsParts) {
+    this.#parts = parts;
+    const { environment, options, jitter } = parts;
+    this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstLookMs, options.scrubIntervalMs);
+  }
+
+  /** From any object that holds the segment. @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
+  async readAny(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
+    let failure = new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
+    for (const copy of await this.#archive.copiesOf(segment, { signal })) {
+      try {
+        return await this.read(copy, signal);
+      } catch (error) {
+        if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  /** @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
+  async read(segment: ManifestSegment, signal: AbortSignal): Promise<Uint8Array> {
+    try {
+      return await this.#archive.readSegment(segment, signal);
+    } catch (error) {
+      if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#suspects.add(segment.id);
+      throw error;
+    }
+  }
+
+  /** About once a second, unless the replica is fetching a snapshot. */
+  tick(): void {
+    const { environment, options, replica, repository, committed, signal } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const isScrubDue = replica.isLeader && options.scrubIntervalMs > 0 && nowMs >= this.#scrubAtMs;
+    if ((!isScrubDue && this.#suspects.size === 0) || this.#underWay !== undefined || nowMs < this.#retryAtMs) return;
+    if (repository?.problem !== '' || committed.state.archivedLsn === 0) return;
+    this.#underWay = (isScrubDue ? this.#scrub() : Promise.resolve())
+      .then(() => this.#repairSuspects())
+      .catch((error: unknown) => {
+        if (signal.aborted) return;
+        this.#retryAtMs = environment.clock.monotonicMs() + options.retryMsMax;
+        environment.logger.warn('a segment in the snapshot repository could not be checked or repaired', {
+          error: String(error),
+        });
+      })
+      .finally(() => (this.#underWay = undefined));
+  }
+
+  /** Resolves when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#underWay;
+  }
+
+  get #archive(): PartitionArchive {
+    const { repository, partitionId } = this.#parts;
+    if (repository === undefined) throw noRepository(partitionId);
+    return repository.archive(partitionId);
+  }
+
+  async #archived(): Promise<readonly ManifestSegment[]> {
+    const { committed, signal } = this.#parts;
+    return (await this.#archive.read(committed.state.manifest, { signal })).segments;
+  }
+
+  async #scrub(): Promise<void> {
+    const { environment, options, signal } = this.#parts;
+    if (this.#left.length === 0) {
+      const all = await this.#archived();
+      const start = all.length === 0 ? 0 : nextInteger(environment.random, all.length);
+      this.#left = [...all.slice(start), ...all.slice(0, start)];
+      this.#pauseMs = options.scrubIntervalMs / Math.max(1, all.length);
+    }
+    const segment = this.#left.pop();
+    this.#scrubAtMs = environment.clock.monotonicMs() + this.#pauseMs;
+    if (segment !== undefined && !(await this.#archive.isSound(segment, signal))) this.#suspects.add(segment.id);
+  }
+
+  /** A suspect that the archived snapshot does not name has been retired, and no replica has it any more. */
+  async #repairSuspects(): Promise<void> {
+    const { environment, segments, signal } = this.#parts;
+    if (this.#suspects.size === 0) return;
+    const archived = new Map((await this.#archived()).map((segment) => [segment.id, segment]));
+    for (const id of [...this.#suspects]) {
+      const segment = archived.get(id);
+      this.#suspects.delete(id);
+      if (segment === undefined) continue;
+      try {
+        if (await this.#archive.isSound(segment, signal)) continue;
+        await this.#archive.repairSegment(segment, await segments.load(segment, signal), signal);
+        environment.logger.warn('a damaged or missing segment in the snapshot repository was repaired', {
+          object: segment.name,
+        });
+      } catch (error) {
+        // It goes behind the others, so that it does not keep them from being repaired.
+        this.#suspects.add(id);
+        throw error;
+      }
+    }
+  }
+}
