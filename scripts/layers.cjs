@@ -257,6 +257,7 @@ const rooms = {
     'pipeline',
     'metrics',
     'segment',
+    'sealed',
     'columns',
     'index',
     'scan',

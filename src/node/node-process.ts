@@ -24,6 +24,7 @@ import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../server/auth/node-security.js';
 import { WorkerPool } from '../lib/platform/worker-pool.js';
 import { startSearch } from '../services/query/search-service.js';
+import { workerSegmentCodec } from '../services/query/sealed/worker-codec.js';
 import { SqlService } from '../services/sql/sql-service.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
@@ -130,6 +131,7 @@ class NodeProcess implements RunningNode {
   readonly #stops: StopSequence;
   readonly #queryWorkers: WorkerPool;
   readonly #indexWorkers: WorkerPool;
+  readonly #sealedWorkers: WorkerPool;
   #server: NodeServer | undefined;
   #listeners: Listeners | undefined;
   #draining: Promise<void> | undefined;
@@ -174,6 +176,15 @@ class NodeProcess implements RunningNode {
       heapBytes: Math.max(heapBytes, indexHeapBytesMin),
       timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),
     });
+    this.#sealedWorkers = new WorkerPool({
+      module: new URL('../../dist/node/sealed-worker.js', import.meta.url),
+      wording: { section: 'query', advice: 'read less at a time' },
+      logger: this.#environment.logger,
+      // It keeps what it has decoded for the next read.
+      threads: 1,
+      heapBytes: indexHeapBytesMin,
+      timeoutMs: indexTimeoutMsMin,
+    });
   }
 
   get api(): Api {
@@ -212,6 +223,7 @@ class NodeProcess implements RunningNode {
       () => this.#compressor.stop(),
       () => this.#queryWorkers.stop(),
       () => this.#indexWorkers.stop(),
+      () => this.#sealedWorkers.stop(),
     );
     // First: a certificate that cannot be used is told before anything is made.
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
@@ -276,6 +288,7 @@ class NodeProcess implements RunningNode {
       makeGrpcServer: (parts) => new GrpcServer(parts),
       makeGrpcClient,
       storeProvider: new LevelDbProvider(environment, new TableCheck(environment)),
+      segmentCodec: workerSegmentCodec({ builders: this.#indexWorkers, readers: this.#sealedWorkers }),
       connectRepository: (clusterId) => connectRepository(environment, configuration, clusterId),
       dataDirectory: this.dataDirectory,
       holder: { pid: process.pid, hostname: hostname() },

@@ -8,8 +8,7 @@
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../base/varint.js';
 import { RecordReader, type ErrorOf } from './reader.js';
-import { labelSetNumberTag, labelSetTag, recordTag } from './tags.js';
-import { beginValue, writeTimestamp } from './writer.js';
+import { labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from './tags.js';
 
 const hole = { value: 1, timestamp: 2, number: 3 } as const;
 const holesMax = 3;
@@ -173,43 +172,46 @@ export function shapeFieldsStart(bytes: Uint8Array, start: number): number {
   return at;
 }
 
-/** The parts of one record. They last until the next record is asked for. */
+/** The parts of one record at a time. */
 export interface RecordParts {
-  /** The value is `bytes[start, end)`. */
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
+  /** Moves to the record at an index of the batch. */
+  moveTo(index: number): void;
+  readonly valueBytes: number;
   /** The shape is `shapes[shapeStart, shapeEnd)`. */
   readonly shapes: Uint8Array;
   readonly shapeStart: number;
   readonly shapeEnd: number;
+  /** The timestamp is these milliseconds and the nanoseconds after them. */
+  readonly ms: number;
+  readonly nanos: number;
   /** As they are encoded in a label set. */
   labelBytes(): Uint8Array;
-  timeNanos(): bigint;
+  /** Is told where the record's value belongs in the output. */
+  placeValue(at: number): void;
 }
 
-const record = new ByteBuffer(4096);
-
 /**
- * Appends the RecordSet to `out`.
+ * Appends the RecordSet to `out`, with a gap for each value. The caller fills them, in whatever order it has the values.
  *
- * @param partsOf gives the record at an index of the batch
  * @param errorOf makes the error for parts that do not fit together
  */
 export function joinRecordSet(
   out: ByteBuffer,
   { labelSets, numbers }: Frame,
-  partsOf: (index: number) => RecordParts,
+  parts: RecordParts,
   errorOf: ErrorOf,
 ): void {
-  const firstRecords = new Map<number, number>();
-  for (let at = 0, index = 0; at < numbers.length; index += numbers[at + 1] as number, at += 2)
-    if (!firstRecords.has(numbers[at] as number)) firstRecords.set(numbers[at] as number, index);
+  const firstRecords = new Array<number | undefined>(labelSets.length + 1);
+  for (let at = 0, index = 0; at < numbers.length; index += numbers[at + 1] as number, at += 2) {
+    if ((numbers[at] as number) > labelSets.length) throw errorOf('a record has a label set that is not there');
+    firstRecords[numbers[at] as number] ??= index;
+  }
   let written = 0;
   const writeLabelSets = (recordsBefore: number): void => {
     for (let set = labelSets[written]; set?.recordsBefore === recordsBefore; set = labelSets[written]) {
-      const first = firstRecords.get(++written);
-      const labels = first === undefined ? set.labels : partsOf(first).labelBytes();
+      const first = firstRecords[++written];
+      if (first !== undefined) parts.moveTo(first);
+      const labels = first === undefined ? set.labels : parts.labelBytes();
       if (labels === undefined) throw errorOf(`label set ${written} has no labels`);
       out.reserve(fieldBytes(labels.length));
       out.head(labelSetTag, labels.length);
@@ -220,34 +222,46 @@ export function joinRecordSet(
   for (let at = 0; at < numbers.length; at += 2) {
     for (const end = index + (numbers[at + 1] as number); index < end; index += 1) {
       if (written < labelSets.length) writeLabelSets(index);
-      fillShape(partsOf(index), numbers[at] as number, errorOf);
-      out.reserve(fieldHeadBytesMax + record.length);
-      out.head(recordTag, record.length);
-      out.append(record);
+      parts.moveTo(index);
+      writeRecord(out, parts, numbers[at] as number, errorOf);
     }
   }
   writeLabelSets(index);
 }
 
-function fillShape(parts: RecordParts, labelSet: number, errorOf: ErrorOf): void {
-  const { shapes, shapeStart, shapeEnd } = parts;
+function writeRecord(out: ByteBuffer, parts: RecordParts, labelSet: number, errorOf: ErrorOf): void {
+  const { shapes, shapeStart, shapeEnd, valueBytes, ms, nanos } = parts;
+  // The product is too large to be exact, but it is off by far less than the higher word's unit.
+  const low = (Math.imul(ms, 1e6) + nanos) >>> 0;
+  const high = Math.round((ms * 1e6 + nanos - low) / 2 ** 32);
   const fieldsStart = shapeFieldsStart(shapes, shapeStart);
+  let bytes = shapeEnd - fieldsStart;
+  if (bytes < 0) throw errorOf('a shape is cut short');
+  for (let kinds = shapes[shapeStart] as number; kinds !== 0; kinds >>= 2) {
+    if ((kinds & 3) === hole.timestamp) bytes += 1 + wordsBytes(low, high);
+    else bytes += (kinds & 3) === hole.number ? 1 + varintBytes(labelSet) : fieldBytes(valueBytes);
+  }
+  out.reserve(fieldHeadBytesMax + bytes);
+  out.head(recordTag, bytes);
   let from = fieldsStart;
-  record.length = 0;
-  for (let kinds = shapes[shapeStart] ?? 0, at = shapeStart + 1; ; kinds >>= 2) {
-    const before = kinds === 0 ? shapeEnd - fieldsStart : readVarint(shapes, at, errorOf);
+  for (let kinds = shapes[shapeStart] as number, at = shapeStart + 1; kinds !== 0; kinds >>= 2) {
+    const before = readVarint(shapes, at, errorOf);
     const to = fieldsStart + before;
     if (to < from || to > shapeEnd) throw errorOf('a shape has a hole outside of it');
-    record.reserve(to - from + fieldHeadBytesMax);
-    if (to > from) record.copy(shapes, from, to);
-    if (kinds === 0) return;
+    if (to > from) out.copy(shapes, from, to);
     from = to;
     at += varintBytes(before);
-    if ((kinds & 3) === hole.timestamp) writeTimestamp(record, parts.timeNanos());
-    else if ((kinds & 3) === hole.number) record.head(labelSetNumberTag, labelSet);
+    if ((kinds & 3) === hole.timestamp) out.words(timestampTag, low, high);
+    else if ((kinds & 3) === hole.number) out.head(labelSetNumberTag, labelSet);
     else {
-      beginValue(record, parts.end - parts.start);
-      record.copy(parts.bytes, parts.start, parts.end);
+      out.head(valueTag, valueBytes);
+      parts.placeValue(out.length);
+      out.length += valueBytes;
     }
   }
+  if (shapeEnd > from) out.copy(shapes, from, shapeEnd);
 }
+
+/** Of the varint of 64 bits. */
+const wordsBytes = (low: number, high: number): number =>
+  high === 0 ? varintBytes(low) : ((70 - Math.clz32(high)) / 7) | 0;

@@ -1,7 +1,7 @@
 /** The name of a segment file says all that the main thread needs of it, and which records it was made from. */
 import { createHash } from 'node:crypto';
 import type { Segment } from '../common/segments.js';
-import { formatVersion } from '../segment/directory.js';
+import { derivedVersion, formatVersion } from '../segment/directory.js';
 
 const namePattern = /^(\d+)_(\d+)_(\d+)_(\d+)_([01])_(-?\d+)_(-?\d+)_[0-9a-f]{16}\.seg$/;
 
@@ -9,7 +9,10 @@ const namePattern = /^(\d+)_(\d+)_(\d+)_(\d+)_([01])_(-?\d+)_(-?\d+)_[0-9a-f]{16
 export function segmentName(segment: Omit<Segment, 'path'>, origin: string): string {
   const { fromSeq, toSeq, blockCount, weight, hasText, minNanos, maxNanos } = segment;
   const stem = [fromSeq, toSeq, blockCount, weight, Number(hasText), minNanos, maxNanos].join('_');
-  const seal = createHash('sha256').update(`${formatVersion} ${stem} ${origin}`).digest('hex').slice(0, 16);
+  const seal = createHash('sha256')
+    .update(`${formatVersion}.${derivedVersion} ${stem} ${origin}`)
+    .digest('hex')
+    .slice(0, 16);
   return `${stem}_${seal}.seg`;
 }
 

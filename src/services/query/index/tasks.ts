@@ -10,7 +10,7 @@ import { segmentWeightOf } from '../common/segments.js';
 import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeBatches } from '../segment/decode.js';
 import { encodeSegment } from '../segment/encode.js';
-import { SegmentUnreadable } from '../segment/part.js';
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
 import { finalShare } from './build-choice.js';
 import { segmentName } from './segment-name.js';

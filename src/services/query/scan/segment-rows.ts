@@ -4,10 +4,9 @@ import { rejected, TextMissing, type BlockRows } from '../columns/block-rows.js'
 import { Period } from '../columns/period.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import { recordsIn } from '../common/spans.js';
-import type { BatchFacts } from '../segment/batch-facts.js';
-import { readListed } from '../segment/batch-list.js';
+import { readTable } from '../segment/batch-table.js';
 import { groupRowsMax } from '../segment/directory.js';
-import { SegmentUnreadable } from '../segment/part.js';
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { attributesOf } from './row-attributes.js';
@@ -101,14 +100,10 @@ class RowsReader {
   #readAppendTimes(): Float64Array {
     const { range } = this.#input;
     const timesMs = new Float64Array(recordsIn(range));
-    const input = this.#file.read(this.#file.directory.batches);
-    let facts: BatchFacts | undefined;
-    for (let end = 0; end < timesMs.length;) {
-      ({ facts } = readListed(input, facts));
-      const start = end;
-      end = Math.max(0, facts.firstSeq + facts.recordCount - range.fromSeq);
-      timesMs.fill(facts.appendTimeMs, start, end);
-    }
+    const { directory } = this.#file;
+    const { firstSeqs, appendTimesMs } = readTable(this.#file.read(directory.headers), directory);
+    const placeOf = (batch: number): number => Math.max(0, (firstSeqs[batch] as number) - range.fromSeq);
+    appendTimesMs.forEach((ms, batch) => timesMs.fill(ms, placeOf(batch), placeOf(batch + 1)));
     return timesMs;
   }
 

@@ -7,7 +7,7 @@ import type { Segment, Span } from '../common/segments.js';
 import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
 import { overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
-import { SegmentUnreadable } from '../segment/part.js';
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { readSummary } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';

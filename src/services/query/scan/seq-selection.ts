@@ -3,7 +3,7 @@ import { rejected, TextMissing } from '../columns/block-rows.js';
 import { Period } from '../columns/period.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import type { Segment } from '../common/segments.js';
-import { SegmentUnreadable } from '../segment/part.js';
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { SegmentBlocks } from './segment-blocks.js';

@@ -1,20 +1,11 @@
-/** What a segment keeps of a batch beside its records, and how batches get to the thread that writes a segment. */
+/** Batches as the writer of a segment takes them, and how they get to its thread. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import { isCodec, type Codec } from '../../../lib/base/ports/compressor.js';
+import type { Codec } from '../../../lib/base/ports/compressor.js';
+import type { BatchHeader } from '../../../lib/base/ports/segment-codec.js';
 import type { LoadedBatch } from '../../../core/streams/index.js';
-import { PartReader, PartWriter, unreadable } from './part.js';
+import { PartReader, PartWriter } from './part.js';
 
-export interface BatchFacts {
-  readonly lsn: number;
-  readonly firstSeq: number;
-  readonly recordCount: number;
-  readonly appendTimeMs: number;
-  readonly codec: Codec;
-  readonly uncompressedBytes: number;
-  /** Of the RecordSet. */
-  readonly contentCrc: number;
-  readonly producer: LoadedBatch['records']['producer'];
-}
+export type BatchFacts = BatchHeader;
 
 export interface WholeBatch {
   readonly facts: BatchFacts;
@@ -23,7 +14,7 @@ export interface WholeBatch {
 }
 
 /** @param before the batch that was written before it, from which it differs little */
-export function writeFacts(out: PartWriter, facts: BatchFacts, before: BatchFacts | undefined): void {
+function writeFacts(out: PartWriter, facts: BatchFacts, before: BatchFacts | undefined): void {
   const { producer } = facts;
   out.signed(facts.lsn - (before?.lsn ?? 0));
   out.signed(facts.firstSeq - seqAfter(before));
@@ -32,25 +23,27 @@ export function writeFacts(out: PartWriter, facts: BatchFacts, before: BatchFact
   out.number(facts.codec);
   out.number(facts.uncompressedBytes);
   out.number(facts.contentCrc);
+  out.number(facts.storedBytes);
   out.number(Number(producer !== undefined));
   if (producer === undefined) return;
   out.sized(Buffer.from(producer.id));
   out.number(producer.epoch);
+  out.number(producer.lsn);
   out.number(producer.firstRecordNumber);
 }
 
-/** @throws SegmentUnreadable */
-export function readFacts(input: PartReader, before: BatchFacts | undefined): BatchFacts {
+function readFacts(input: PartReader, before: BatchFacts | undefined): BatchFacts {
   const lsn = (before?.lsn ?? 0) + input.signed();
   const firstSeq = seqAfter(before) + input.signed();
   const recordCount = input.number();
   const appendTimeMs = (before?.appendTimeMs ?? 0) + input.signed();
-  const codec = input.number();
-  if (!isCodec(codec)) throw unreadable(`a batch has the codec ${codec}`);
-  const [uncompressedBytes, contentCrc] = [input.number(), input.number()];
+  const codec = input.number() as Codec;
+  const [uncompressedBytes, contentCrc, storedBytes] = [input.number(), input.number(), input.number()];
   const producer =
-    input.atMost(1) === 0 ? undefined : { id: input.text(), epoch: input.number(), firstRecordNumber: input.number() };
-  return { lsn, firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, contentCrc, producer };
+    input.number() === 0
+      ? undefined
+      : { id: input.text(), epoch: input.number(), lsn: input.number(), firstRecordNumber: input.number() };
+  return { lsn, firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, contentCrc, storedBytes, producer };
 }
 
 const seqAfter = (batch: BatchFacts | undefined): number => (batch ? batch.firstSeq + batch.recordCount : 0);
@@ -60,8 +53,9 @@ export interface StoredBatch {
   readonly payload: Uint8Array;
 }
 
+/** For a derived file, which nobody asks for producers. */
 export const storedBatchOf = ({ lsn, records }: LoadedBatch): StoredBatch => ({
-  facts: { ...records, lsn },
+  facts: { ...records, lsn, storedBytes: records.payload.length, producer: undefined },
   payload: records.payload,
 });
 

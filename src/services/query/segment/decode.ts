@@ -1,110 +1,170 @@
-/** Gives back the batches of a segment file, byte for byte. */
+/** Gives back the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
-import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import type { BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
-import { readListed, type ListedBatch } from './batch-list.js';
-import { GroupReader, type Run } from './group-reader.js';
-import { unreadable } from './part.js';
-import { RowView } from './row-view.js';
-import type { SegmentFile } from './segment-file.js';
+import { headerOf, readTable } from './batch-table.js';
+import type { Contents, StoredGroup } from './directory.js';
+import { findFrames, readFrame } from './frames.js';
+import type { PartFile } from './part-file.js';
+import { unreadable, type PartReader } from './part.js';
+import { GroupRows, readPlaces, rowBits } from './stored-rows.js';
 
-/** @throws SegmentUnreadable, also for a segment without text */
-export function decodeBatches(file: SegmentFile): WholeBatch[] {
-  if (!file.directory.hasText) throw unreadable('it has no text');
-  const listed = listBatches(file);
-  const records = new RecordsBySeq(file);
-  const out = new ByteBuffer(records.textBytes + 2 ** 12);
-  const ends = listed.map((batch) => {
-    const start = out.length;
-    const { firstSeq, uncompressedBytes, contentCrc } = batch.facts;
-    if ('frame' in batch) joinRecordSet(out, batch.frame, (index) => records.at(firstSeq + index), unreadable);
-    else {
-      const copy = file.bytesOf(batch.copy);
+/** All batches of the file. */
+export function decodeBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
+  const table = readTable(file.read(file.directory.headers), file.directory);
+  const indexes = Array.from(table.lsns, (_, index) => index);
+  const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes);
+  let end = 0;
+  return indexes.map((index) => {
+    const facts = headerOf(table, index);
+    return { facts, content: contents.subarray(end, (end += facts.uncompressedBytes)) };
+  });
+}
+
+const textRoom = reusedRoom();
+const rowMask = 2 ** rowBits - 1;
+
+/** It keeps the columns that it has read, and no text. The file need only be open during a call. */
+export class BatchDecoder {
+  readonly #contents: Contents;
+  readonly #table: BatchTable;
+  readonly #frames: PartReader;
+  readonly #frameStarts: Uint32Array;
+  readonly #places: Int32Array;
+  readonly #groups: (GroupRows | undefined)[];
+
+  constructor(file: PartFile, contents: Contents, table: BatchTable) {
+    if (!contents.hasText) throw unreadable('it has no text');
+    this.#contents = contents;
+    this.#table = table;
+    this.#frames = file.read(contents.frames);
+    this.#frameStarts = findFrames(this.#frames, table.lsns.length);
+    this.#places = readPlaces(file, contents);
+    this.#groups = contents.groups.map(() => undefined);
+  }
+
+  /** Of memory. */
+  get bytes(): number {
+    const own = this.#frames.bytes.length + this.#frameStarts.byteLength + this.#places.byteLength;
+    return this.#groups.reduce((sum, group) => sum + (group?.bytes ?? 0), own);
+  }
+
+  /**
+   * The RecordSets of the batches, one after another. Records that follow each other lie in different blocks. So it writes all
+   * but the values first, and then decompresses each block that has some of them, once.
+   *
+   * @param indexes no two alike
+   */
+  decode(file: PartFile, indexes: readonly number[]): Buffer {
+    const { firstSeqs, uncompressedBytes, contentCrcs } = this.#table;
+    const out = new ByteBuffer(indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), 16));
+    const rows = new RowsBySeq(this.#places, (number) => this.#group(file, number));
+    for (const index of indexes) {
+      const end = out.length + (uncompressedBytes[index] as number);
+      this.#join(file, index, rows, out);
+      if (out.length !== end) throw unreadable(`the batch at seq ${firstSeqs[index]} has another size than it says`);
+    }
+    const { length } = out;
+    rows.touched.forEach((touched, number) => {
+      if (touched) fillValues(file, this.#contents.groups[number] as StoredGroup, touched, out);
+    });
+    let end = 0;
+    for (const index of indexes)
+      if (crc32(out.bytes.subarray(end, (end += uncompressedBytes[index] as number))) !== contentCrcs[index])
+        throw unreadable(`the batch at seq ${firstSeqs[index]} fails its checksum`);
+    return out.bytes.subarray(0, length);
+  }
+
+  #join(file: PartFile, index: number, rows: RowsBySeq, out: ByteBuffer): void {
+    const { firstSeqs } = this.#table;
+    const firstSeq = firstSeqs[index] as number;
+    this.#frames.position = this.#frameStarts[index] as number;
+    const frame = readFrame(this.#frames, (firstSeqs[index + 1] as number) - firstSeq);
+    if ('copy' in frame) {
+      const copy = file.readInto(frame.copy, textRoom);
       out.reserve(copy.length);
       out.copy(copy, 0, copy.length);
-    }
-    if (out.length - start !== uncompressedBytes || crc32(out.bytes.subarray(start, out.length)) !== contentCrc)
-      throw unreadable(`the batch at seq ${firstSeq} fails its checksum`);
-    return out.length;
-  });
-  return listed.map(({ facts }, at) => ({ facts, content: out.bytes.subarray(ends[at - 1] ?? 0, ends[at]) }));
-}
-
-function listBatches(file: SegmentFile): ListedBatch[] {
-  const { fromSeq, toSeq, batches } = file.directory;
-  const listed: ListedBatch[] = [];
-  let seq = fromSeq;
-  for (const input = file.read(batches); input.left > 0;) {
-    const batch = readListed(input, listed.at(-1)?.facts);
-    if (batch.facts.firstSeq !== seq) throw unreadable('its batches do not follow each other');
-    seq += batch.facts.recordCount;
-    listed.push(batch);
-  }
-  if (seq !== toSeq) throw unreadable('its batches do not have the records of its range');
-  return listed;
-}
-
-interface PlacedRun {
-  readonly group: GroupReader;
-  readonly run: Run;
-  readonly text: Buffer;
-  /** Of the block, in the group's `bounds`. */
-  readonly textStart: number;
-}
-
-/** Records that follow each other lie in different blocks, so it holds all of them decoded. */
-class RecordsBySeq extends RowView implements RecordParts {
-  textBytes = 0;
-  readonly #fromSeq: number;
-  readonly #runs: PlacedRun[] = [];
-  /** By seq: the number of the record's run from 1, and its row. */
-  readonly #runNumbers: Uint32Array;
-  readonly #rows: Uint16Array;
-  #placed: PlacedRun | undefined;
-
-  constructor(file: SegmentFile) {
-    super();
-    const { fromSeq, toSeq, groups } = file.directory;
-    this.#fromSeq = fromSeq;
-    this.#runNumbers = new Uint32Array(toSeq - fromSeq);
-    this.#rows = new Uint16Array(toSeq - fromSeq);
-    for (const stored of groups) {
-      const group = new GroupReader(file, stored, '');
-      for (const block of stored.blocks) {
-        const runs = group.runsOf(block);
-        const textStart = group.bounds[runs[0]?.from ?? 0] as number;
-        const text = file.bytesOf(block.text);
-        this.textBytes += text.length;
-        for (const run of runs) this.#place({ group, run, text, textStart });
-      }
+    } else {
+      rows.first = firstSeq - this.#contents.fromSeq;
+      joinRecordSet(out, frame, rows, unreadable);
     }
   }
 
-  at(seq: number): this {
-    const placed = (this.#placed = this.#runs[(this.#runNumbers[seq - this.#fromSeq] as number) - 1]);
-    if (placed === undefined) throw unreadable(`no row has seq ${seq}`);
-    const { group, run, text, textStart } = placed;
-    const row = this.#rows[seq - this.#fromSeq] as number;
-    group.show(this, run, row);
-    this.bytes = text;
-    this.start = (group.bounds[row] as number) - textStart;
-    this.end = (group.bounds[row + 1] as number) - textStart;
-    return this;
+  #group(file: PartFile, number: number): GroupRows {
+    return (this.#groups[number] ??= new GroupRows(file, this.#contents.groups[number] as StoredGroup));
+  }
+}
+
+interface TouchedGroup {
+  readonly rows: GroupRows;
+  /** By row: where its value belongs in the output, or 0. */
+  readonly targets: Uint32Array;
+}
+
+class RowsBySeq implements RecordParts {
+  /** The batch's first seq, less the segment's. */
+  first = 0;
+  valueBytes = 0;
+  shapes: Uint8Array = Buffer.alloc(0);
+  shapeStart = 0;
+  shapeEnd = 0;
+  ms = NaN;
+  nanos = 0;
+  readonly touched: (TouchedGroup | undefined)[] = [];
+  readonly #places: Int32Array;
+  readonly #rowsOf: (group: number) => GroupRows;
+  #group: TouchedGroup | undefined;
+  #row = 0;
+
+  constructor(places: Int32Array, rowsOf: (group: number) => GroupRows) {
+    this.#places = places;
+    this.#rowsOf = rowsOf;
+  }
+
+  moveTo(index: number): void {
+    const place = this.#places[this.first + index] as number;
+    const row = (this.#row = place & rowMask);
+    const { rows } = (this.#group = this.touched[place >> rowBits] ?? this.#touch(place >> rowBits));
+    const { bounds, nanos, rowCount, shapes } = rows;
+    const shape = shapes.codes[row] as number;
+    this.valueBytes = (bounds[row + 1] as number) - (bounds[row] as number);
+    this.shapes = shapes.bytes;
+    this.shapeStart = shapes.bounds[shape] as number;
+    this.shapeEnd = shapes.bounds[shape + 1] as number;
+    this.ms = rows.times[row] as number;
+    this.nanos =
+      (nanos[row] as number) | ((nanos[rowCount + row] as number) << 8) | ((nanos[2 * rowCount + row] as number) << 16);
   }
 
   labelBytes(): Uint8Array {
-    const { group, run } = this.#placed as PlacedRun;
-    return group.labelBytes.subarray(run.labelsStart, run.labelsEnd);
+    const { runBytes, runOfRow, labelBounds } = (this.#group as TouchedGroup).rows;
+    const run = runOfRow[this.#row] as number;
+    return runBytes.subarray(labelBounds[2 * run], labelBounds[2 * run + 1]);
   }
 
-  #place(placed: PlacedRun): void {
-    const number = this.#runs.push(placed);
-    const { seqs } = placed.group;
-    for (let row = placed.run.from; row < placed.run.to; row += 1) {
-      const index = (seqs[row] as number) - this.#fromSeq;
-      this.#runNumbers[index] = number;
-      this.#rows[index] = row;
+  placeValue(at: number): void {
+    (this.#group as TouchedGroup).targets[this.#row] = at;
+  }
+
+  #touch(number: number): TouchedGroup {
+    const rows = this.#rowsOf(number);
+    return (this.touched[number] = { rows, targets: new Uint32Array(rows.rowCount) });
+  }
+}
+
+function fillValues(file: PartFile, { blocks }: StoredGroup, { rows, targets }: TouchedGroup, out: ByteBuffer): void {
+  const { bounds } = rows;
+  let row = 0;
+  for (const block of blocks) {
+    const textStart = bounds[row] as number;
+    let text: Buffer | undefined;
+    for (const end = row + block.rowCount; row < end; row += 1) {
+      if (targets[row] === 0) continue;
+      text ??= file.readInto(block.text, textRoom);
+      out.length = targets[row] as number;
+      out.copy(text, (bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart);
     }
   }
 }

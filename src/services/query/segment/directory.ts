@@ -2,11 +2,13 @@
 import type { SeqRange } from '../common/records.js';
 import type { Span } from '../common/segments.js';
 import { stripeCount, type FilterShape } from '../filter/bloom.js';
-import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
+import { noPart, unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 export const magic = 0x4c425347;
-/** Changes with whatever an earlier release would misread, and with what is taken for a record's time, level or fields. */
-export const formatVersion = 2;
+/** Of all that gives the batches back. Sealed files are the only copy of their records, so every version stays readable. */
+export const formatVersion = 3;
+/** Of all else. It changes with the filters, and with what is taken for a record's event time, level or fields. */
+export const derivedVersion = 1;
 /** The size and the checksum of the directory, the version and the magic number. */
 export const trailerBytes = 16;
 
@@ -18,18 +20,23 @@ export const nanosPerMs = 1_000_000;
 /** A time is kept as milliseconds and the nanoseconds after them, because a number cannot hold both. */
 export const nanosOf = (ms: number, nanos: number): bigint => BigInt(ms) * 1_000_000n + BigInt(nanos);
 
-/** Rows whose values are compressed together and have one filter. They are some of the records of its range of seqs. */
-export interface Block extends SeqRange, FilterShape {
+/** Rows whose values are compressed together. They are some of the records of its range of seqs. */
+export interface StoredBlock extends SeqRange {
   readonly rowCount: number;
   readonly runCount: number;
+  /** Its `length` is 0 in a segment without text. */
+  readonly text: Part;
+}
+
+interface BlockFacts extends FilterShape {
   readonly minMs: number;
   readonly minNanos: number;
   readonly maxMs: number;
   readonly maxNanos: number;
   readonly hasFoldingLetters: boolean;
-  /** Its `length` is 0 in a segment without text. */
-  readonly text: Part;
 }
+
+export interface Block extends StoredBlock, BlockFacts {}
 
 export const spanOf = (block: Block): Span => ({
   fromSeq: block.fromSeq,
@@ -38,47 +45,86 @@ export const spanOf = (block: Block): Span => ({
   maxNanos: nanosOf(block.maxMs, block.maxNanos),
 });
 
-export const groupParts = ['runs', 'seqs', 'times', 'nanos', 'lengths', 'shapes', 'fields'] as const;
-export type GroupPart = (typeof groupParts)[number];
+const storedParts = ['runs', 'seqs', 'times', 'nanos', 'lengths', 'shapes'] as const;
+type StoredPart = (typeof storedParts)[number];
+export type GroupPart = StoredPart | 'fields';
 
 /** Blocks that share their columns. */
+export interface StoredGroup {
+  readonly blocks: readonly StoredBlock[];
+  readonly parts: Readonly<Record<StoredPart, Part>>;
+}
+
 export interface Group {
   readonly blocks: readonly Block[];
   readonly parts: Readonly<Record<GroupPart, Part>>;
 }
 
-export interface Directory extends SeqRange {
-  /** Of the file. */
+/** The payloads of consecutive batches, in a plain file. */
+export interface Pack {
+  readonly batchCount: number;
+  readonly part: Part;
+}
+
+/** The part of the directory that gives the batches back. A file has either packs or groups. */
+export interface Contents extends SeqRange {
+  /** Of the file. One that ends with a hyphen is only its beginning. */
   readonly name: string;
   readonly hasText: boolean;
-  readonly batches: Part;
+  readonly headers: Part;
+  readonly spans: Part;
+  readonly frames: Part;
+  readonly packs: readonly Pack[];
+  readonly groups: readonly StoredGroup[];
+}
+
+/** With what was derived from the records, for searches. */
+export interface Directory extends Contents {
   readonly summary: Part;
   readonly groups: readonly Group[];
   readonly stripes: readonly Part[];
 }
 
-export function writeDirectory(out: PartWriter, directory: Directory): void {
-  const { name, fromSeq, toSeq, hasText, batches, summary, groups, stripes } = directory;
+export function writeDirectory(out: PartWriter, directory: Contents | Directory): void {
+  writeContents(out, directory);
+  if (!('summary' in directory)) return out.number(0);
+  out.number(derivedVersion);
+  out.part(directory.summary);
+  for (const stripe of directory.stripes) out.part(stripe);
+  for (const { blocks, parts } of directory.groups) {
+    out.part(parts.fields);
+    for (const block of blocks) writeBlockFacts(out, block);
+  }
+}
+
+function writeContents(out: PartWriter, contents: Contents): void {
+  const { name, fromSeq, toSeq, hasText, headers, spans, frames, packs, groups } = contents;
   out.sized(Buffer.from(name));
   out.number(fromSeq);
   out.number(toSeq - fromSeq);
   out.number(Number(hasText));
-  out.part(batches);
-  out.part(summary);
-  for (const stripe of stripes) out.part(stripe);
+  // The last is reserved for a list of erased records.
+  for (const part of [headers, spans, frames, noPart]) out.part(part);
+  out.number(packs.length);
+  for (const { batchCount, part } of packs) {
+    out.number(batchCount);
+    out.part(part);
+  }
   out.number(groups.length);
   for (const { blocks, parts } of groups) {
-    for (const part of groupParts) out.part(parts[part]);
+    for (const part of storedParts) out.part(parts[part]);
     out.number(blocks.length);
-    for (const block of blocks) writeBlock(out, block, fromSeq);
+    for (const block of blocks) {
+      out.number(block.rowCount);
+      out.number(block.runCount);
+      out.number(block.fromSeq - fromSeq);
+      out.number(block.toSeq - fromSeq);
+      out.part(block.text);
+    }
   }
 }
 
-function writeBlock(out: PartWriter, block: Block, fromSeq: number): void {
-  out.number(block.rowCount);
-  out.number(block.runCount);
-  out.number(block.fromSeq - fromSeq);
-  out.number(block.toSeq - fromSeq);
+function writeBlockFacts(out: PartWriter, block: BlockFacts): void {
   out.signed(block.minMs);
   out.number(block.minNanos);
   out.signed(block.maxMs);
@@ -86,48 +132,78 @@ function writeBlock(out: PartWriter, block: Block, fromSeq: number): void {
   out.number(Number(block.hasFoldingLetters));
   out.number(block.stripeBytes);
   out.number(block.probes);
-  out.part(block.text);
 }
 
-/** @throws SegmentUnreadable */
-export function readDirectory(input: PartReader): Directory {
+/** Far more than a segment can have. It keeps a wrong count from asking for gigabytes. */
+const recordsMax = 2 ** 25;
+
+/** It reads nothing that was derived. @throws SegmentUnreadable */
+export function readContents(input: PartReader): Contents {
   const name = input.text();
   const fromSeq = input.number();
-  const range = { fromSeq, toSeq: fromSeq + input.number() };
+  const range = { fromSeq, toSeq: fromSeq + input.atMost(recordsMax) };
   const hasText = input.atMost(1) === 1;
-  const batches = input.part();
-  const summary = input.part();
-  const stripes = Array.from({ length: stripeCount }, () => input.part());
+  const [headers, spans, frames] = [input.part(), input.part(), input.part()];
+  if (input.part().size > 0) throw unreadable('it has erased records, which this version does not know');
+  const packs = Array.from({ length: input.count() }, () => ({ batchCount: input.number(), part: input.part() }));
   let rows = 0;
-  const groups = Array.from({ length: input.count() }, (): Group => {
-    const parts = {} as Record<GroupPart, Part>;
-    for (const part of groupParts) parts[part] = input.part();
+  const groups = Array.from({ length: input.count() }, (): StoredGroup => {
+    const parts = {} as Record<StoredPart, Part>;
+    for (const part of storedParts) parts[part] = input.part();
     const blocks = Array.from({ length: input.count() }, () => readBlock(input, range));
     const rowCount = blocks.reduce((sum, block) => sum + block.rowCount, 0);
     if (rowCount === 0 || rowCount > groupRowsMax) throw unreadable(`a group has ${rowCount} rows`);
     rows += rowCount;
     return { blocks, parts };
   });
-  if (rows !== range.toSeq - fromSeq) throw unreadable('its groups do not have the records of its range');
-  return { name, ...range, hasText, batches, summary, groups, stripes };
+  if (rows !== (packs.length > 0 ? 0 : range.toSeq - fromSeq))
+    throw unreadable('its groups do not have the records of its range');
+  return { name, ...range, hasText, headers, spans, frames, packs, groups };
 }
 
-const probesMax = 32;
-
-function readBlock(input: PartReader, { fromSeq, toSeq }: SeqRange): Block {
+function readBlock(input: PartReader, { fromSeq, toSeq }: SeqRange): StoredBlock {
   const rowCount = input.number();
   return {
     rowCount,
     runCount: input.atMost(rowCount),
     fromSeq: fromSeq + input.atMost(toSeq - fromSeq),
     toSeq: fromSeq + input.atMost(toSeq - fromSeq),
-    minMs: input.signed(),
-    minNanos: input.atMost(nanosPerMs - 1),
-    maxMs: input.signed(),
-    maxNanos: input.atMost(nanosPerMs - 1),
-    hasFoldingLetters: input.atMost(1) === 1,
-    stripeBytes: input.number(),
-    probes: input.atMost(probesMax),
     text: input.part(),
   };
+}
+
+/** @throws SegmentUnreadable, also for a plain file, and for one with another `derivedVersion` */
+export function readDirectory(input: PartReader): Directory {
+  const contents = readContents(input);
+  if (input.number() !== derivedVersion) throw unreadable('it has nothing that this version can search by');
+  const summary = input.part();
+  const stripes = Array.from({ length: stripeCount }, () => input.part());
+  const groups = contents.groups.map(({ parts, blocks }) => ({
+    parts: { ...parts, fields: input.part() },
+    blocks: blocks.map((block) => withFacts(block, input)),
+  }));
+  return { ...contents, summary, groups, stripes };
+}
+
+const probesMax = 32;
+
+const withFacts = ({ rowCount, runCount, fromSeq, toSeq, text }: StoredBlock, input: PartReader): Block => ({
+  rowCount,
+  runCount,
+  fromSeq,
+  toSeq,
+  text,
+  minMs: input.signed(),
+  minNanos: input.atMost(nanosPerMs - 1),
+  maxMs: input.signed(),
+  maxNanos: input.atMost(nanosPerMs - 1),
+  hasFoldingLetters: input.atMost(1) === 1,
+  stripeBytes: input.number(),
+  probes: input.atMost(probesMax),
+});
+
+/** @throws SegmentUnreadable if the directory is that of another file */
+export function requireName({ name }: Contents, path: string): void {
+  const own = path.slice(path.lastIndexOf('/') + 1);
+  if (name.endsWith('-') ? !own.startsWith(name) : own !== name) throw unreadable('it is another segment');
 }

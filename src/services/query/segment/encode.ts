@@ -4,10 +4,11 @@ import type { Segment } from '../common/segments.js';
 import { stripeCount, type Filter } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
-import { writeListed } from './batch-list.js';
+import { writeHeaders, writeSpans } from './batch-table.js';
 import { spanOf } from './directory.js';
 import { otherFields } from './field-list.js';
 import { FileWriter } from './file-writer.js';
+import { writeFrame } from './frames.js';
 import { writeGroup } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { PartWriter, type Part } from './part.js';
@@ -33,19 +34,13 @@ export function encodeSegment(
   batches: readonly WholeBatch[],
   { topic, blockBytes, textlessWeightMin, nameOf }: EncodeOptions,
 ): { readonly facts: SegmentFacts; readonly name: string; readonly bytes: Buffer } {
-  const sum = (of: (batch: WholeBatch) => number): number => batches.reduce((total, batch) => total + of(batch), 0);
-  const weight = sum(({ facts }) => weightOf(facts));
-  const hasText =
-    weight < textlessWeightMin || sum(({ content }) => (looksRandom(content) ? content.length : 0)) < weight / 2;
+  const weight = sum(batches, ({ facts }) => weightOf(facts));
+  const hasText = weight < textlessWeightMin || !looksMostlyRandom(batches);
   const file = new FileWriter();
-  const rows = new Rows(sum(({ facts }) => facts.recordCount));
-  const list = new PartWriter(1024);
-  batches.forEach((batch, at) => {
-    const { facts, content } = batch;
-    const frame = rows.add(batch);
-    const listed = frame ? { facts, frame } : { facts, copy: file.storeBytes(hasText ? content : Buffer.alloc(0)) };
-    writeListed(list, listed, batches[at - 1]?.facts);
-  });
+  const rows = new Rows(sum(batches, ({ facts }) => facts.recordCount));
+  const frames = new PartWriter(1024);
+  for (const batch of batches)
+    writeFrame(frames, rows.add(batch) ?? { copy: file.storeBytes(hasText ? batch.content : Buffer.alloc(0)) });
 
   const fromSeq = batches[0]?.facts.firstSeq ?? 0;
   const { order, groups: places } = groupRows(rows, blockBytes);
@@ -74,13 +69,23 @@ export function encodeSegment(
   };
   const name = nameOf(facts);
   const listed = attributeNames.has(otherFields) ? undefined : attributeNames;
+  const headers = batches.map((batch) => batch.facts);
   const parts = {
-    batches: file.storeBytes(list.written),
+    frames: file.storeBytes(frames.written),
+    headers: file.store((out) => writeHeaders(out, headers)),
+    spans: file.store((out) => writeSpans(out, headers)),
     summary: file.store((out) => writeSummary(out, rows, order, listed)),
     stripes: storeStripes(file, draft.filters),
   };
-  return { facts, name, bytes: file.finish({ ...facts, ...parts, name, groups }) };
+  return { facts, name, bytes: file.finish({ ...facts, ...parts, name, groups, packs: [] }) };
 }
+
+export const looksMostlyRandom = (batches: readonly WholeBatch[]): boolean =>
+  sum(batches, ({ content }) => (looksRandom(content) ? content.length : 0)) >=
+  sum(batches, ({ facts }) => weightOf(facts)) / 2;
+
+const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number): number =>
+  batches.reduce((total, batch) => total + of(batch), 0);
 
 /** A part has the same stripe of all blocks, so that a look-up reads little for each key. */
 function storeStripes(file: FileWriter, filters: readonly Filter[]): Part[] {

@@ -1,7 +1,7 @@
 /** The bytes of a segment file, part by part. */
 import { crc32 } from '@node-rs/crc32';
 import { compressZstd } from '../../../lib/zstd/sync.js';
-import { formatVersion, magic, trailerBytes, writeDirectory, type Directory } from './directory.js';
+import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from './directory.js';
 import { PartWriter, type Part } from './part.js';
 
 export class FileWriter {
@@ -26,7 +26,7 @@ export class FileWriter {
     return { offset, length: bytes.length, size, crc: crc32(bytes) };
   }
 
-  finish(directory: Directory): Buffer {
+  finish(directory: Contents | Directory): Buffer {
     const file = this.#file;
     const start = file.length;
     writeDirectory(file, directory);

@@ -1,9 +1,7 @@
 /** A part of a segment file is numbers and bytes, which are compressed and checked together. */
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
-
-/** The file is gone, is another's, or is not as it was written. */
-export class SegmentUnreadable extends Error {}
 
 export const unreadable = (problem: string): SegmentUnreadable => new SegmentUnreadable(problem);
 
@@ -15,6 +13,11 @@ export interface Part {
   readonly size: number;
   readonly crc: number;
 }
+
+export const noPart: Part = { offset: 0, length: 0, size: 0, crc: 0 };
+
+/** No part comes near it. It keeps a wrong size from asking for gigabytes. */
+export const partBytesMax = 2 ** 28;
 
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
 
@@ -126,7 +129,7 @@ export class PartReader {
   }
 
   part(): Part {
-    return { offset: this.number(), length: this.number(), size: this.number(), crc: this.number() };
+    return { offset: this.number(), length: this.number(), size: this.atMost(partBytesMax), crc: this.number() };
   }
 
   #longNumber(): number {

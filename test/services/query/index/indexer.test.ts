@@ -19,7 +19,7 @@ import type { SegmentOrder } from '../../../../src/services/query/index/segment-
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { unpackStored } from '../../../../src/services/query/segment/batch-facts.js';
 import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
-import { SegmentUnreadable } from '../../../../src/services/query/segment/part.js';
+import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
 import { MemoryTransaction } from '../../../core/streams/support/memory-store.js';

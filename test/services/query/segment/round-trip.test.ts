@@ -82,7 +82,7 @@ function contents(isOdd: boolean): fc.Arbitrary<{ content: Buffer; recordCount: 
 
 const producer = fc.option(
   fc.record(
-    { id: fc.constantFrom('', 'agent/é'), epoch: fc.maxSafeNat(), firstRecordNumber: fc.maxSafeNat() },
+    { id: fc.constantFrom('', 'agent/é'), epoch: fc.maxSafeNat(), lsn: fc.nat(3), firstRecordNumber: fc.maxSafeNat() },
     { noNullPrototype: true },
   ),
   { nil: undefined },

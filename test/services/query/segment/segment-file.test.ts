@@ -15,7 +15,8 @@ import { writeDirectory } from '../../../../src/services/query/segment/directory
 import { fieldKinds, readFieldList, writeFieldList } from '../../../../src/services/query/segment/field-list.js';
 import { FileWriter } from '../../../../src/services/query/segment/file-writer.js';
 import { GroupReader } from '../../../../src/services/query/segment/group-reader.js';
-import { PartWriter, SegmentUnreadable, type Part } from '../../../../src/services/query/segment/part.js';
+import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
+import { PartWriter, type Part } from '../../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { crc32 } from '@node-rs/crc32';
 import { rounds } from '../../../support/rounds.js';
@@ -118,12 +119,12 @@ describe('a segment file', () => {
     });
   });
 
-  it('is written as version 2 was', async () => {
+  it('is written as version 3 was', async () => {
     const { path } = writeSample();
     const hex = readFileSync(path)
       .toString('hex')
       .replaceAll(/.{128}/g, '$&\n');
-    await expect(`${basename(path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v2.txt');
+    await expect(`${basename(path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v3.txt');
   });
 
   it('says nothing wrong, wherever it is damaged or cut', () => {
@@ -230,7 +231,8 @@ function rewritten(segment: Segment, choice: number, change: (bytes: Buffer) => 
       ...directory,
       groups,
       stripes,
-      batches: copy(file.bytesOf(directory.batches)),
+      headers: copy(file.bytesOf(directory.headers)),
+      frames: copy(file.bytesOf(directory.frames)),
       summary: copy(file.bytesOf(directory.summary)),
     };
     const bytes = out.finish(changed);

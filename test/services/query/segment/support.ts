@@ -59,7 +59,10 @@ export const contentOf = (batch: Batch): Buffer => recordSetOf(batch, batch.payl
 export function storedOf(batch: Batch, given: Partial<BatchFacts> = {}): StoredBatch {
   const { payload, ...head } = batch;
   const contentCrc = given.contentCrc ?? crc32(contentOf(batch));
-  return { facts: { ...head, lsn: 7 + batch.firstSeq, producer: undefined, contentCrc, ...given }, payload };
+  return {
+    facts: { ...head, lsn: 7 + batch.firstSeq, producer: undefined, contentCrc, storedBytes: payload.length, ...given },
+    payload,
+  };
 }
 
 export const orderOf = (

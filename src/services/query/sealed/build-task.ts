@@ -1,0 +1,35 @@
+/** Builds a sealed file in a worker thread. */
+import type { BuiltSegment, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
+import { freeBytes, hasOwnMemory } from '../../../lib/platform/free-bytes.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import { recordSetOf } from '../../../lib/zstd/sync.js';
+import { unpackStored } from '../segment/batch-facts.js';
+import { buildSealed, damagedBatch } from './build.js';
+
+interface BuildOrder {
+  readonly id: number;
+  readonly layout: SegmentLayout;
+  /** Each of `packStored`. */
+  readonly loads: readonly Uint8Array[];
+}
+
+export const buildSealedTask: Task<BuildOrder, BuiltSegment> = {
+  name: 'build-sealed',
+  run({ id, layout, loads }) {
+    const stored = loads.flatMap(unpackStored);
+    const room = Buffer.allocUnsafeSlow(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0));
+    let used = 0;
+    const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
+    try {
+      const batches = stored.map(({ facts, payload }) => ({
+        facts,
+        payload,
+        content: recordSetOf(facts, payload, roomFor, (problem) => damagedBatch(facts, problem)),
+      }));
+      return buildSealed(batches, layout, id);
+    } finally {
+      for (const bytes of [room, ...loads]) freeBytes(bytes);
+    }
+  },
+  moved: ({ bytes }) => (hasOwnMemory(bytes) ? [bytes.buffer as ArrayBuffer] : []),
+};

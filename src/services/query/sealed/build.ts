@@ -1,0 +1,96 @@
+/** Builds a sealed file, and checks that it gives every batch back. */
+import { crc32 } from '@node-rs/crc32';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import {
+  SegmentUnreadable,
+  type BatchHeader,
+  type BuiltSegment,
+  type SegmentLayout,
+} from '../../../lib/base/ports/segment-codec.js';
+import { ProtobufError } from '../../../lib/base/protobuf.js';
+import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
+import { headerOf } from '../segment/batch-table.js';
+import { derivedVersion } from '../segment/directory.js';
+import { encodeSegment, looksMostlyRandom } from '../segment/encode.js';
+import { bytesInMemory, PartFile } from '../segment/part-file.js';
+import { unreadable } from '../segment/part.js';
+import { encodePlain, PlainDecoder } from './plain-file.js';
+import { nameOfSealed, openSealed } from './sealed-file.js';
+
+export type SealedBatch = StoredBatch & WholeBatch;
+
+/** The error for a stored batch that cannot be sealed. */
+export const damagedBatch = ({ firstSeq }: BatchHeader, problem: string): LogboomError =>
+  new LogboomError('DATA_CORRUPT', `The stored batch at seq ${firstSeq} cannot be read: ${problem}.`, {
+    facts: { seq: firstSeq },
+  });
+
+/**
+ * @param batches consecutive, one at least
+ * @throws LogboomError DATA_CORRUPT
+ */
+export function buildSealed(batches: readonly SealedBatch[], layout: SegmentLayout, id: number): BuiltSegment {
+  for (const { facts, content } of batches)
+    if (content.length !== facts.uncompressedBytes || crc32(content) !== facts.contentCrc)
+      throw damagedBatch(facts, 'it fails its checksum');
+  const name = nameOfSealed(id);
+  const built = withColumns(batches, layout, name);
+  if (built !== undefined) return built;
+  const bytes = encodePlain(batches, name);
+  try {
+    requireBatches(bytes, batches, name);
+  } catch (error) {
+    if (!(error instanceof SegmentUnreadable)) throw error;
+    throw new LogboomError('DATA_CORRUPT', `Segment ${id} does not give its batches back: ${error.message}.`);
+  }
+  return { bytes, search: undefined };
+}
+
+/** Undefined if the batches do not suit columns. */
+function withColumns(
+  batches: readonly SealedBatch[],
+  { topic, blockBytes }: SegmentLayout,
+  name: string,
+): BuiltSegment | undefined {
+  if (blockBytes === undefined || looksMostlyRandom(batches)) return undefined;
+  try {
+    const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
+    const { bytes, facts } = encodeSegment(batches, options);
+    requireBatches(bytes, batches, name);
+    const { blockCount, weight, minNanos, maxNanos } = facts;
+    return { bytes, search: { version: derivedVersion, blockBytes, blockCount, weight, minNanos, maxNanos } };
+  } catch (error) {
+    const isMalformed = error instanceof ProtobufError || isLogboomError(error, 'DATA_CORRUPT');
+    if (isMalformed || error instanceof SegmentUnreadable) return undefined;
+    throw error;
+  }
+}
+
+/** Reads the file as any reader will. @throws SegmentUnreadable */
+function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string): void {
+  const file = new PartFile(bytesInMemory(bytes));
+  const { table, decoder } = openSealed(file, name);
+  if (table.lsns.length !== batches.length || !batches.every(({ facts }, at) => isSame(headerOf(table, at), facts)))
+    throw unreadable('it has other headers');
+  const indexes = batches.map((_, index) => index);
+  // This decoder checks each batch against the checksum in its header.
+  if (!(decoder instanceof PlainDecoder)) decoder.decode(file, indexes);
+  else if (!decoder.payloads(file, indexes).every((own, at) => own.equals((batches[at] as SealedBatch).payload)))
+    throw unreadable('it has other payloads');
+}
+
+const numberFields = [
+  'lsn',
+  'firstSeq',
+  'recordCount',
+  'appendTimeMs',
+  'codec',
+  'uncompressedBytes',
+  'contentCrc',
+  'storedBytes',
+] as const;
+const producerFields = ['id', 'epoch', 'lsn', 'firstRecordNumber'] as const;
+
+const isSame = (a: BatchHeader, b: BatchHeader): boolean =>
+  numberFields.every((field) => a[field] === b[field]) &&
+  producerFields.every((field) => a.producer?.[field] === b.producer?.[field]);

@@ -1,0 +1,66 @@
+/** The codec of sealed segments on the caller's thread and over ports, for the simulator and for tests. It keeps nothing between calls. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { CompressionError, type Codec, type Compressor } from '../../../lib/base/ports/compressor.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { isDiskError, type Disk } from '../../../lib/base/ports/disk.js';
+import type { SegmentCodec, SegmentDraft, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
+import type { StoredBatch } from '../segment/batch-facts.js';
+import { bytesInMemory, PartFile } from '../segment/part-file.js';
+import { unreadable } from '../segment/part.js';
+import { buildSealed, damagedBatch, type SealedBatch } from './build.js';
+import { PlainDecoder } from './plain-file.js';
+import { openSealed, recordSetsOf, spansOf, tableOf } from './sealed-file.js';
+
+interface Parts {
+  readonly disk: Pick<Disk, 'readFile'>;
+  /** For the payloads of batches. The parts of a file are in zstd whatever it is. */
+  readonly compressor: Compressor;
+}
+
+export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec {
+  const open = async (path: string, signal: AbortSignal | undefined): Promise<PartFile> => {
+    const bytes = await disk.readFile(path).catch((error: unknown) => {
+      if (!isDiskError(error)) throw error;
+      if (error.code === 'ENOENT' || error.code === 'EIO') throw unreadable(error.message);
+      throw new LogboomError('SEGMENT_UNAVAILABLE', `The sealed segment ${path} cannot be read now: ${error.message}.`);
+    });
+    signal?.throwIfAborted();
+    return new PartFile(bytesInMemory(bytes));
+  };
+  return {
+    draft: (layout) => draftOf(layout, compressor),
+    table: async (path, signal) => tableOf(await open(path, signal), path),
+    producerSpans: async (path, signal) => spansOf(await open(path, signal), path),
+    async payloads(path, { indexes }, signal) {
+      const file = await open(path, signal);
+      const { table, decoder } = openSealed(file, path);
+      if (decoder instanceof PlainDecoder) return decoder.payloads(file, indexes);
+      const contents = recordSetsOf(file, { table, decoder }, indexes);
+      return Promise.all(
+        indexes.map((index, at) => compressor.compress(table.codecs[index] as Codec, contents[at] as Buffer)),
+      );
+    },
+  };
+}
+
+function draftOf(layout: SegmentLayout, compressor: Compressor): SegmentDraft {
+  const stored: StoredBatch[] = [];
+  const withContent = async ({ facts, payload }: StoredBatch): Promise<SealedBatch> => {
+    try {
+      const content = await compressor.decompress(facts.codec, payload, facts.uncompressedBytes);
+      return { facts, payload, content: asBuffer(content) };
+    } catch (error) {
+      throw error instanceof CompressionError ? damagedBatch(facts, error.message) : error;
+    }
+  };
+  return {
+    add(batches) {
+      for (const { header, payload } of batches) stored.push({ facts: header, payload: Buffer.from(payload) });
+    },
+    async finish(id, signal) {
+      const batches = await Promise.all(stored.map(withContent));
+      signal.throwIfAborted();
+      return buildSealed(batches, layout, id);
+    },
+  };
+}

@@ -1,0 +1,81 @@
+/** A plain file has the payloads of its batches as they were sent, and nothing to search by. */
+import type { StoredBatch } from '../segment/batch-facts.js';
+import { looksRandom } from '../filter/looks-random.js';
+import { writeHeaders, writeSpans } from '../segment/batch-table.js';
+import type { Contents, Pack } from '../segment/directory.js';
+import { FileWriter } from '../segment/file-writer.js';
+import type { PartFile } from '../segment/part-file.js';
+import { PartWriter, unreadable } from '../segment/part.js';
+
+/** A pack ends with the batch that reaches it. */
+const packBytes = 2 ** 18;
+
+/** @param batches consecutive, one at least */
+export function encodePlain(batches: readonly StoredBatch[], name: string): Buffer {
+  const file = new FileWriter();
+  const pack = new PartWriter(1024);
+  const packs: Pack[] = [];
+  let batchCount = 0;
+  batches.forEach(({ payload }, at) => {
+    pack.raw(payload);
+    batchCount += 1;
+    if (pack.length < packBytes && at < batches.length - 1) return;
+    const { written } = pack;
+    packs.push({ batchCount, part: looksRandom(written) ? file.storeAsIs(written) : file.storeBytes(written) });
+    pack.reset((batchCount = 0));
+  });
+  const headers = batches.map(({ facts }) => facts);
+  const fromSeq = headers[0]?.firstSeq ?? 0;
+  return file.finish({
+    name,
+    fromSeq,
+    toSeq: headers.reduce((seq, { recordCount }) => seq + recordCount, fromSeq),
+    hasText: true,
+    frames: file.store((out) => batches.forEach(({ payload }) => out.number(payload.length))),
+    headers: file.store((out) => writeHeaders(out, headers)),
+    spans: file.store((out) => writeSpans(out, headers)),
+    packs,
+    groups: [],
+  });
+}
+
+/** All methods throw SegmentUnreadable. The file need only be open during a call. */
+export class PlainDecoder {
+  readonly #packs: readonly Pack[];
+  /** By batch: its pack, and where it begins and ends in that. */
+  readonly #places: Uint32Array;
+
+  constructor(file: PartFile, { packs, frames }: Contents, batchCount: number) {
+    if (packs.reduce((sum, pack) => sum + pack.batchCount, 0) !== batchCount)
+      throw unreadable('its packs do not have its batches');
+    this.#packs = packs;
+    const places = (this.#places = new Uint32Array(3 * batchCount));
+    const lengths = file.read(frames);
+    let at = 0;
+    packs.forEach(({ batchCount: count, part }, pack) => {
+      let end = 0;
+      for (let left = count; left > 0; left -= 1) {
+        places[at++] = pack;
+        places[at++] = end;
+        places[at++] = end += lengths.atMost(part.size - end);
+      }
+      if (end !== part.size) throw unreadable('the payloads do not fill their pack');
+    });
+  }
+
+  /** Of memory. */
+  get bytes(): number {
+    return this.#places.byteLength;
+  }
+
+  /** The checksum of their packs vouches for them. */
+  payloads(file: PartFile, indexes: readonly number[]): Buffer[] {
+    const places = this.#places;
+    const read: Buffer[] = [];
+    return indexes.map((index) => {
+      const pack = places[3 * index] as number;
+      const bytes = (read[pack] ??= file.bytesOf((this.#packs[pack] as Pack).part));
+      return bytes.subarray(places[3 * index + 1], places[3 * index + 2]);
+    });
+  }
+}

@@ -1,0 +1,62 @@
+/** The codec of sealed segments for a node. Worker threads do all its work. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import {
+  SegmentUnreadable,
+  type SegmentCodec,
+  type SegmentDraft,
+  type SegmentLayout,
+} from '../../../lib/base/ports/segment-codec.js';
+import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
+import { packStored } from '../segment/batch-facts.js';
+import type { buildSealedTask } from './build-task.js';
+import type * as reads from './read-tasks.js';
+
+const buildTask: TaskName<typeof buildSealedTask> = { name: 'build-sealed' };
+const tableTask: TaskName<typeof reads.tableTask> = { name: 'read-table' };
+const spansTask: TaskName<typeof reads.spansTask> = { name: 'read-spans' };
+const payloadsTask: TaskName<typeof reads.payloadsTask> = { name: 'read-payloads' };
+
+interface CodecWorkers {
+  /** The pool of src/node/index-worker.ts. */
+  readonly builders: Workers;
+  /** The pool of src/node/sealed-worker.ts. It is another, so that no read waits for a build. */
+  readonly readers: Workers;
+}
+
+export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
+  return {
+    draft: (layout) => draftOf(layout, builders),
+    table: async (path, signal) => valueOf(await readers.run(tableTask, path, [], signal)),
+    producerSpans: async (path, signal) => valueOf(await readers.run(spansTask, path, [], signal)),
+    async payloads(path, wanted, signal) {
+      const { bytes, lengths } = valueOf(await readers.run(payloadsTask, { ...wanted, path }, [], signal));
+      const all = asBuffer(bytes);
+      let end = 0;
+      return Array.from(lengths, (length) => all.subarray(end, (end += length)));
+    },
+  };
+}
+
+function valueOf<Value>(read: reads.Read<Value>): Value {
+  if ('damage' in read) throw new SegmentUnreadable(read.damage);
+  return read.value;
+}
+
+function draftOf(layout: SegmentLayout, builders: Workers): SegmentDraft {
+  const loads: Uint8Array[] = [];
+  return {
+    add: (batches) => void loads.push(packStored(batches.map(({ header, payload }) => ({ facts: header, payload })))),
+    async finish(id, signal) {
+      try {
+        // The loads are copied, since a second attempt needs them.
+        if (layout.blockBytes !== undefined) return await builders.run(buildTask, { id, layout, loads }, [], signal);
+      } catch (error) {
+        // Content on which the parsers fail would otherwise keep its stream from being sealed for ever.
+        const hasFailed = isLogboomError(error, 'WORKER_FAILED') || isLogboomError(error, 'DEADLINE_EXCEEDED');
+        if (!hasFailed) throw error;
+      }
+      return builders.run(buildTask, { id, layout: { ...layout, blockBytes: undefined }, loads }, [], signal);
+    },
+  };
+}

@@ -1,0 +1,70 @@
+/** Reads the parts of a segment file, wherever its bytes are. Each is checked when it is read. All methods throw SegmentUnreadable. */
+import { crc32 } from '@node-rs/crc32';
+import { asBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { CompressionError } from '../../../lib/base/ports/compressor.js';
+import { decompressZstdInto } from '../../../lib/zstd/sync.js';
+import { formatVersion, magic, trailerBytes } from './directory.js';
+import { PartReader, unreadable, type Part } from './part.js';
+
+export interface FileBytes {
+  readonly size: number;
+  /** Answers how many bytes it has put into `target`. */
+  read(target: Buffer, offset: number): number;
+}
+
+export const bytesInMemory = (bytes: Uint8Array): FileBytes => ({
+  size: bytes.length,
+  read: (target, offset) => asBuffer(bytes).copy(target, 0, offset),
+});
+
+const storedRoom = reusedRoom();
+
+export class PartFile {
+  readonly directoryPart: Part;
+  readonly #bytes: FileBytes;
+
+  constructor(bytes: FileBytes) {
+    this.#bytes = bytes;
+    if (bytes.size < trailerBytes) throw unreadable('it is cut short');
+    const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedRoom);
+    const word = (index: number): number => trailer.readUInt32BE(4 * index);
+    if (word(3) !== magic || word(2) !== formatVersion) throw unreadable('it is no segment of this version');
+    const [length, crc] = [word(0), word(1)];
+    this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
+  }
+
+  /** In bytes of its own. */
+  bytesOf(part: Part): Buffer {
+    return this.readInto(part, (bytes) => Buffer.allocUnsafe(bytes));
+  }
+
+  read(part: Part): PartReader {
+    return new PartReader(this.bytesOf(part));
+  }
+
+  /** @param roomFor gives a Buffer of exactly so many bytes */
+  readInto(part: Part, roomFor: (bytes: number) => Buffer): Buffer {
+    if (part.length === part.size) return this.#stored(part, roomFor);
+    const stored = this.#stored(part, storedRoom);
+    const content = roomFor(part.size);
+    try {
+      decompressZstdInto(stored, content);
+    } catch (error) {
+      throw error instanceof CompressionError ? unreadable(error.message) : error;
+    }
+    return content;
+  }
+
+  #stored({ offset, length, crc }: Part, roomFor: (bytes: number) => Buffer): Buffer {
+    const bytes = this.#read(offset, length, roomFor);
+    if (crc32(bytes) !== crc) throw unreadable(`the part at byte ${offset} fails its checksum`);
+    return bytes;
+  }
+
+  #read(offset: number, length: number, roomFor: (bytes: number) => Buffer): Buffer {
+    if (offset < 0 || offset + length > this.#bytes.size) throw unreadable('a part lies outside of the file');
+    const bytes = roomFor(length);
+    if (this.#bytes.read(bytes, offset) < length) throw unreadable('it is cut short');
+    return bytes;
+  }
+}

@@ -1,0 +1,89 @@
+/** The columns that give the records of a segment back. They use nothing that was derived. All methods throw SegmentUnreadable. */
+import type { Contents, StoredGroup } from './directory.js';
+import type { PartFile } from './part-file.js';
+import { PartReader, unreadable } from './part.js';
+import { StoredValues } from './values.js';
+
+/** All but the values of a group's rows. */
+export class GroupRows {
+  readonly rowCount: number;
+  readonly times: Float64Array;
+  /** Three planes of bytes. */
+  readonly nanos: Buffer;
+  /** The value of a row is from `bounds[row]` up to `bounds[row + 1]` in the texts of all blocks, one after another. */
+  readonly bounds: Uint32Array;
+  readonly shapes: StoredValues;
+  readonly runBytes: Buffer;
+  readonly runOfRow: Uint16Array;
+  /** Of each run: where its labels begin and end in `runBytes`. */
+  readonly labelBounds: number[] = [];
+
+  constructor(file: PartFile, group: StoredGroup) {
+    const { parts, blocks } = group;
+    const rowCount = (this.rowCount = blocks.reduce((sum, block) => sum + block.rowCount, 0));
+    this.times = new Float64Array(rowCount);
+    this.bounds = new Uint32Array(rowCount + 1);
+    let start = 0;
+    // The array of the times serves for the ends of the values first.
+    readByBlock(file.read(parts.lengths), group, this.times, (input, ends, block) => {
+      input.sums(ends, start, false);
+      start += blocks[block]?.text.size ?? 0;
+      if (ends.at(-1) !== start || start >= 2 ** 31) throw unreadable('the values do not fill their block');
+    });
+    this.bounds.set(this.times, 1);
+    readByBlock(file.read(parts.times), group, this.times, (input, times) => input.sums(times, 0, true));
+    this.nanos = file.read(parts.nanos).raw(3 * rowCount);
+    this.shapes = new StoredValues(file.read(parts.shapes), new Uint16Array(rowCount));
+    this.runBytes = file.bytesOf(parts.runs);
+    this.runOfRow = new Uint16Array(rowCount);
+    this.#readRuns();
+  }
+
+  /** Of memory. */
+  get bytes(): number {
+    const { shapes, runBytes, labelBounds } = this;
+    return 21 * this.rowCount + shapes.bytes.length + 4 * shapes.size + runBytes.length + 8 * labelBounds.length;
+  }
+
+  #readRuns(): void {
+    const input = new PartReader(this.runBytes);
+    for (let row = 0, run = 0; row < this.rowCount; run += 1) {
+      this.labelBounds.push(input.skip(input.number()), input.position);
+      this.runOfRow.fill(run, row, (row += input.atMost(this.rowCount - row)));
+      // Its bytes and its times are for searches.
+      for (let left = 3; left > 0; left -= 1) input.number();
+    }
+  }
+}
+
+/** A record's place has the number of its group above so many bits, and its row in them. */
+export const rowBits = 14;
+
+/** The place of each record, by its seq less the segment's first. */
+export function readPlaces(file: PartFile, { groups, fromSeq, toSeq }: Contents): Int32Array {
+  const places = new Int32Array(toSeq - fromSeq).fill(-1);
+  const room = new Float64Array(Math.min(places.length, 2 ** rowBits));
+  groups.forEach((group, number) => {
+    const rowCount = readByBlock(file.read(group.parts.seqs), group, room, (input, seqs) => input.sums(seqs, 0, true));
+    for (let row = 0; row < rowCount; row += 1) {
+      const index = room[row] as number;
+      if (places[index] !== -1) throw unreadable('a row is outside of its range, or has the seq of another');
+      places[index] = (number << rowBits) | row;
+    }
+  });
+  return places;
+}
+
+/** Reads a column of numbers, and answers how many rows it has. */
+function readByBlock(
+  input: PartReader,
+  { blocks }: StoredGroup,
+  values: Float64Array,
+  read: (input: PartReader, values: Float64Array, block: number) => void,
+): number {
+  let row = 0;
+  blocks.forEach(({ rowCount }, block) =>
+    read(new PartReader(input.sized()), values.subarray(row, (row += rowCount)), block),
+  );
+  return row;
+}
