@@ -3,6 +3,7 @@
  * it. The result is only reported: such a repository still serves installations, and deleting may make room in it.
  */
 import type { ObjectStore } from '../core/object-store/index.js';
+import { repositoryProblemOf } from '../core/partition/index.js';
 import { Rounds } from '../lib/async/rounds.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import { nextIdentity } from '../lib/base/ports/random.js';
@@ -48,9 +49,7 @@ export class WriteCheck {
       this.#problem = '';
     } catch (error) {
       if (signal.aborted) return;
-      // Without the object's name, so that all nodes and all checks report the same cause.
-      const cause = (error instanceof Error ? error.message : String(error)).replaceAll(name, 'logboom-probe');
-      const problem = `a test write failed: ${cause}`;
+      const problem = `a test write failed: ${repositoryProblemOf(error)}`;
       if (this.#problem === '') logger.warn('the snapshot repository cannot be written', { problem });
       this.#problem = problem;
     }

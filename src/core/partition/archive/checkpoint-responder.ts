@@ -35,7 +35,7 @@ export class CheckpointResponder {
       if (replica.isLeader && membersOf(replica.confState).includes(from))
         this.#parts.agreement.reports.add(from, message, environment.clock.monotonicMs());
     } else if (message?.type === 'short-of-space') {
-      if (membersOf(replica.confState).includes(from)) this.#parts.pressure.onAsked();
+      if (membersOf(replica.confState).includes(from)) this.#parts.pressure.onAsked(message.lsn);
     } else if (message !== undefined) {
       this.#answer(from, message);
     }

@@ -40,6 +40,12 @@ export interface RepositoryConnectionOptions {
 const checksMissedMax = 3;
 const notReachedYet = 'the snapshot repository has not been reached yet';
 
+/** The error's text without the random names of temporary objects, so that a cause reads the same on every attempt. */
+export function repositoryProblemOf(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error);
+  return message.replaceAll(/(\.staging|logboom-probe)\/[\w-]+/g, '$1');
+}
+
 /** An unreachable repository does not stop a node from starting or serving. Only snapshots and trimming wait for it. */
 export class RepositoryConnection implements RepositoryAccess {
   readonly #environment: Environment;
@@ -144,7 +150,7 @@ export class RepositoryConnection implements RepositoryAccess {
       this.#reachedMs = this.#environment.clock.monotonicMs();
       return true;
     } catch (error) {
-      if (!signal.aborted) this.#complain(error instanceof Error ? error.message : String(error));
+      if (!signal.aborted) this.#complain(repositoryProblemOf(error));
       return false;
     }
   }

@@ -17,7 +17,7 @@ import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from '.
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
   readonly bootstrapHolds: BootstrapHolds;
-  readonly pressure: Pick<SpacePressure, 'isOn'>;
+  readonly pressure: Pick<SpacePressure, 'isOn' | 'neededLsn'>;
   /** The repository id that the metadata records for another replica's node; empty if there is none. */
   readonly recordedRepository: (replica: ReplicaId) => string;
 }
@@ -114,15 +114,15 @@ export class TrimProposer {
       delayMs: options.trimDelayMs,
       unverified,
       bootstrapping: this.#parts.bootstrapHolds.at(nowMs),
-      neededUpTo: this.#parts.pressure.isOn ? this.#replicatedLsn : undefined,
+      neededUpTo: this.#parts.pressure.isOn ? this.#neededLsn : undefined,
     });
   }
 
-  /** The LSN up to which all replicas that follow the log have it. The leader only probes one that is unreachable. */
-  get #replicatedLsn(): Lsn {
-    const { commit, progress } = this.#parts.replica.raftStatus;
+  /** Spares the replicas that follow the log. The leader only probes one that is unreachable. */
+  get #neededLsn(): Lsn {
+    const { progress } = this.#parts.replica.raftStatus;
     const following = progress.filter(({ state, recentActive }) => state === 'replicate' && recentActive);
-    return asLsn(Math.min(commit, ...following.map(({ match }) => match)));
+    return asLsn(Math.min(this.#parts.pressure.neededLsn, ...following.map(({ match }) => match)));
   }
 
   async #trim(repository: RepositoryAccess): Promise<void> {

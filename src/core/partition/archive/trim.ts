@@ -77,8 +77,8 @@ export interface TrimProposalFacts {
   readonly unverified: readonly ReplicaId[];
   readonly bootstrapping: readonly BootstrapHold[];
   /**
-   * Set while a disk is running out: the LSN up to which every responding replica has the log. Up to it, the margin and
-   * the delay give way, because they only save an absent replica the installation of a snapshot.
+   * Set while a disk is running out: the LSN up to which the margin and the delay give way. They only save an absent
+   * replica the installation of a snapshot.
    */
   readonly neededUpTo?: Lsn | undefined;
 }

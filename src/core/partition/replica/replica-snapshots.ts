@@ -270,8 +270,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   #onPressed(): void {
-    // The snapshot in progress may free enough.
-    if (!this.#archiver.isBusy) this.#schedule.request();
+    // The archived snapshot, or the one in progress, may free enough.
+    if (!this.#archiver.isBusy && this.#pressure.neededLsn > this.archive.archivedLsn) this.#schedule.request();
     // A quiesced replica is rarely ticked.
     this.#tickArchiving();
   }

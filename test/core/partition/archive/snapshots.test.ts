@@ -440,6 +440,22 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it('is kept as the first of its hour, while later ones are collected', async () => {
+    const objects = sharedObjects();
+    const over = { manifestsKept: 1, hoursKept: 1, collectEveryMs: 1000, graceMs: 10_000 };
+    await three(16, archived(objects, over), async (group, leader) => {
+      const written: string[] = [];
+      for (let round = 0; round < 4; round += 1) {
+        await group.propose(leader, 'more');
+        written.push((await leader.replica.snapshot()).manifest);
+      }
+      await group.world.sleep(30_000);
+      const names = [...objects.objects.keys()];
+      const left = written.filter((name) => names.some((each) => each.endsWith(`/manifests/${name}`)));
+      expect(left).toEqual([written[0], written[3]]);
+    });
+  });
+
   it('is collected also where no leadership lasts as long as the grace period', async () => {
     const objects = sharedObjects();
     const over = { manifestsKept: 1, collectEveryMs: 1000, graceMs: 10_000 };

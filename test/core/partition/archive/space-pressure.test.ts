@@ -20,10 +20,11 @@ it.each(['leader', 'follower'])('frees the WAL of a %s that still accepts append
     expect(leader.replica.status.archivedLsn).toBeUndefined();
     expect(short.running.walStats.segments).toBeGreaterThan(4);
 
+    const { appliedLsn } = short.replica.status;
     setFree(short, 1.9);
     await group.until(() => short.running.walStats.oldestSegmentHeldBy === undefined, 20_000);
     const { archivedLsn, groupTrimPoint } = leader.replica.status;
-    expect(groupTrimPoint).toBe(archivedLsn);
+    expect(groupTrimPoint).toBeGreaterThanOrEqual(appliedLsn);
     await group.world.sleep(60_000);
     expect(leader.replica.status.archivedLsn).toBe(archivedLsn);
 
@@ -59,4 +60,19 @@ it('does not wait for a replica that is down', () =>
     setFree(leader, 1.1);
     await group.until(() => leader.running.walStats.oldestSegmentHeldBy === undefined, 30_000);
     expect(leader.replica.status.groupTrimPoint).toBeGreaterThan(40);
+  }));
+
+it('takes one snapshot for a follower that is stuck, and keeps the entries that it lacks', () =>
+  three(4, archived(sharedObjects(), patient), async (group, leader) => {
+    const stuck = group.nodes.find((node) => node !== leader)!;
+    await appendMany(group, 40, 8000);
+    group.travel = (message, _, to) => (to === stuck.id && message.type === 'append' ? undefined : 1);
+    await appendMany(group, 5);
+    setFree(stuck, 1.1);
+    await group.world.sleep(20_000);
+    const { archivedLsn } = leader.replica.status;
+    expect(archivedLsn).toBeGreaterThan(45);
+    await group.world.sleep(60_000);
+    expect(leader.replica.status.archivedLsn).toBe(archivedLsn);
+    expect(leader.replica.status.groupTrimPoint).toBeLessThanOrEqual(stuck.replica.status.appliedLsn);
   }));
