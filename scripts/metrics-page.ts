@@ -32,6 +32,7 @@ const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_state_comparisons_', 'Consistency checks'],
   ['logboom_snapshot', 'Snapshots'],
   ['logboom_bootstrap', 'Snapshot installation'],
+  ['logboom_sealing_', 'Sealing'],
   ['logboom_retention_', 'Retention'],
   ['logboom_link_', 'Peer connections'],
   ['logboom_wal_', 'Write-ahead log'],

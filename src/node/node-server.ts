@@ -179,6 +179,7 @@ export class NodeServer {
       partitions: member.partitions,
       drain: this.#drain.signal,
       nodeFacts: () => this.#facts(),
+      sealing: this.#storage.sealing,
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
       cluster: cluster.access,

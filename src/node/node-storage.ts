@@ -167,7 +167,8 @@ export class NodeStorage {
       featureLevel,
       advertisedAddresses,
       onReplica: (replica) => {
-        const ends = [this.#startRetention(replica), this.sealing.add(replica)];
+        const retention = this.#retentionOf(replica);
+        const ends = [this.#retention.add(retention), this.sealing.add(replica, () => releaseNow(replica, retention))];
         return async () => void (await Promise.all(ends.map((end) => end())));
       },
       onFatal: (error) =>
@@ -219,10 +220,9 @@ export class NodeStorage {
     return this.#member?.view.featureLevel ?? firstFeatureLevel;
   }
 
-  /** Answers what ends it. */
-  #startRetention(replica: OwnStreamsReplica): () => Promise<void> {
+  #retentionOf(replica: OwnStreamsReplica): RetentionTask {
     const { environment, configuration } = this.#parts;
-    const retention = new RetentionTask(environment, replica, {
+    return new RetentionTask(environment, replica, {
       limits: streamsLimitsOf(configuration),
       featureLevel: () => this.#featureLevel,
       holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
@@ -230,6 +230,12 @@ export class NodeStorage {
       restoredKeptUntilMs: () =>
         (this.#member?.enrollment.record?.formedUnixMs ?? 0) + configuration.retention.afterRestoreMs,
     });
-    return this.#retention.add(retention);
   }
+}
+
+/** Takes the steps from a seal entry to free space at once. Each would otherwise wait for its timer. */
+async function releaseNow(replica: OwnStreamsReplica, retention: RetentionTask): Promise<void> {
+  await replica.store.flush();
+  await retention.catchUp();
+  await replica.store.reclaim();
 }

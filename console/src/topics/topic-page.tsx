@@ -62,6 +62,7 @@ const columnsOf = (rates: Rates): Column<Shard>[] => [
   { title: 'Rate', class: 'number', cell: (shard) => <Rate rates={rates} shards={[shard]} /> },
   { title: 'Records', class: 'number', cell: (shard) => formatCount(recordsOf([shard])) },
   { title: 'Stored', class: 'number', cell: (shard) => formatBytes(shard.stored_bytes) },
+  { title: 'On disk', class: 'number wide-only', cell: (shard) => formatBytes(shard.disk_bytes || shard.stored_bytes) },
   { title: 'First seq', class: 'number wide-only', cell: (shard) => formatCount(shard.first_seq) },
   { title: 'Next seq', class: 'number wide-only', cell: (shard) => formatCount(shard.next_seq) },
   {

@@ -9,6 +9,7 @@ export interface Shard {
   readonly first_seq: number;
   readonly next_seq: number;
   readonly stored_bytes: number;
+  readonly disk_bytes: number;
   readonly last_append_unix_ms: number;
 }
 

@@ -175,6 +175,17 @@ Examples:
   withCommonOptions(command, io, ['text', 'json']);
 }
 
+/** None while nothing is sealed. */
+export function sealedRows(shards: readonly StreamInfo[]): [string, string][] {
+  const records = shards.reduce((sum, { sealedRecords = 0 }) => sum + sealedRecords, 0);
+  if (records === 0) return [];
+  const bytes = shards.reduce((sum, { diskBytes = 0 }) => sum + diskBytes, 0);
+  return [
+    ['sealed records', formatCount(records)],
+    ['on disk', formatBytes(bytes)],
+  ];
+}
+
 function description(info: StreamInfo): string {
   return formatFields([
     ['name', info.name],
@@ -184,6 +195,7 @@ function description(info: StreamInfo): string {
     ['first seq', formatCount(info.firstSeq)],
     ['next seq', formatCount(info.nextSeq)],
     ['stored', formatBytes(info.storedBytes)],
+    ...sealedRows([info]),
     ['created', formatTime(info.createdMs)],
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],

@@ -12,7 +12,7 @@ import { suggestName } from '../common/stream-names.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
-import { lastAppendText, noneText, print, streamTable } from './stream.js';
+import { lastAppendText, noneText, print, sealedRows, streamTable } from './stream.js';
 
 interface TopicOptions extends CommonOptions, RetentionOptions {
   readonly shards?: number;
@@ -187,6 +187,7 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ['shards', String(info.shardCount)],
     ['records', formatCount(recordsOf(info))],
     ['stored', formatBytes(storedOf(info))],
+    ...sealedRows(info.shards),
     ...retentionRows(info, ' per shard'),
     ['search index', info.indexDisabled ? 'off' : 'on'],
     ['event time', [info.time ?? 'as sent', info.timeZone].filter(Boolean).join(', ')],

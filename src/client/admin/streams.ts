@@ -25,7 +25,12 @@ export interface StreamInfo {
   readonly firstSeq: number;
   /** Position that the next record will have. */
   readonly nextSeq: number;
+  /** Of the batches as they were appended. Retention counts these. */
   readonly storedBytes: number;
+  /** The records that are in sealed segments. */
+  readonly sealedRecords?: number;
+  /** What the records take on each replica, after sealing. */
+  readonly diskBytes?: number;
   readonly createdMs: number;
   /** Undefined before the first append. */
   readonly lastAppendMs: number | undefined;
@@ -150,6 +155,8 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
   const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, ...same } = stream;
   return {
     ...same,
+    // Servers that do not seal send none.
+    diskBytes: same.diskBytes || same.storedBytes,
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
     indexDisabled: config?.indexDisabled ?? false,

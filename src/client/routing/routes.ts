@@ -112,8 +112,9 @@ export class Routes {
     }
     if (!isLogboomError(error)) return false;
     if (error.reason === 'SHUTTING_DOWN') this.#leave(route.address);
-    // Another replica may be further.
-    if (error.reason === 'REPLICA_LAGGING' && route.address === this.#home) this.#moveHome();
+    // Another replica may be further, or have the file.
+    if (['REPLICA_LAGGING', 'SEGMENT_UNAVAILABLE'].includes(error.reason) && route.address === this.#home)
+      this.#moveHome();
     // An isolated node may look for a leader for longer than a call lasts. But the call may also just have been slow, which is
     // no reason to risk an address that is only advertised.
     if (error.reason === 'DEADLINE_EXCEEDED' && route.address === this.#home)

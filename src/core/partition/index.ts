@@ -1,6 +1,7 @@
 export { PartitionManager } from './manager/partition-manager.js';
 export type { PartitionManagerOptions, ReplayProgress, ReplicaPlacement } from './manager/partition-manager-options.js';
 export { noRepository } from './archive/archiver.js';
+export { SnapshotThrottle } from './archive/snapshot-throttle.js';
 export { defaultReplicaOptions } from './replica/replica-options.js';
 export type { Replica } from './replica/replica.js';
 export { unfitError, type TransferOptions } from './consensus/leadership-transfer.js';

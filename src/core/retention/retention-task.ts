@@ -126,6 +126,13 @@ export class RetentionTask {
     return Math.min(streamsPerTurn, this.#streamCount());
   }
 
+  /** Deletes all that the persisted state allows, without waiting for the next round. */
+  async catchUp(): Promise<void> {
+    await this.#underWay;
+    this.beginRound();
+    await this.#underWay;
+  }
+
   /** For so much longer nothing is deleted by age, because the clock has leapt. */
   get pausedMs(): number {
     return Math.max(0, this.#distrustedUntilMs - this.#environment.clock.monotonicMs());

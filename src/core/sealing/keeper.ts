@@ -104,15 +104,18 @@ export class Keeper {
 
   /** @param bytesOf checks them against the hash */
   async #store(segment: SealedSegment, bytesOf: () => Promise<Uint8Array>): Promise<void> {
-    const { replica, fetches, requireRoom, signal } = this.#parts;
+    const { replica, fetches, room, metrics, signal } = this.#parts;
     const { files, codec } = replica.segments;
     if (files.has(segment)) return;
     const release = await fetches.acquire(1, signal);
     try {
-      await requireRoom(segment.fileBytes);
+      await room.require(segment.fileBytes);
       const check = async (path: string): Promise<void> =>
         requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
+      const isRepair = files.damaged.some((damage) => damage.segment.id === segment.id);
       await files.store(segment, { bytes: bytesOf, check });
+      metrics.count('copies');
+      if (isRepair) metrics.count('repairs');
     } catch (error) {
       if (!(error instanceof SegmentUnreadable)) throw error;
       throw new LogboomError('DATA_CORRUPT', `segment ${segment.id} cannot be read: ${error.message}`, {

@@ -25,6 +25,7 @@ export class Scrub {
     if (segment === undefined) this.#beginPass();
     this.#nextAtMs = nowMs + this.#pauseMs;
     const isSound = segment && (!files.has(segment) || (await files.readChecked(segment)) !== undefined);
+    if (segment && isSound) this.#parts.metrics.count('scrubbedBytes', segment.fileBytes);
     // Where one file is gone, others may be.
     if (isSound !== true) await files.noteMissing(segments.all());
   }

@@ -30,7 +30,7 @@ export async function buildSegment(
   const { bytes, search } = await draft.finish(id, signal);
   const sha256 = await parts.environment.sha256(bytes);
   const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation: 0 };
-  await parts.requireRoom(bytes.length);
+  await parts.room.require(bytes.length);
   await parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) });
   return segment;
 }

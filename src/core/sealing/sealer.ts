@@ -8,6 +8,7 @@ import { LogRate } from '../../lib/base/log-rate.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import type { StreamView } from '../streams/index.js';
+import { Backlog } from './backlog.js';
 import { loadPiece, type Piece, type PieceFacts } from './piece.js';
 import {
   dueTails,
@@ -35,14 +36,6 @@ interface UnderWay {
   outcome: Promise<boolean>;
 }
 
-/** As of the leader's last survey. */
-export interface SealingBacklog {
-  /** Of the tails that are due. */
-  readonly dueStoredBytes: number;
-  readonly dueSegments: number;
-}
-
-const noBacklog: SealingBacklog = { dueStoredBytes: 0, dueSegments: 0 };
 /** A piece that is smaller than this share of a segment was overestimated, and waits. */
 const wholeShareMin = 3 / 4;
 /** A file goes when its last record expires, so its first stays for at most this share of the retention longer. */
@@ -53,7 +46,7 @@ const retryIntervalsMax = 60;
 const logEveryMs = 60_000;
 
 export class Sealer {
-  backlog = noBacklog;
+  backlog: Backlog;
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
   /** In the order of their beginning. */
@@ -71,6 +64,7 @@ export class Sealer {
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
+    this.backlog = new Backlog(parts);
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
@@ -87,7 +81,7 @@ export class Sealer {
     this.#leading = undefined;
     this.#settledLsn = undefined;
     this.#failures.clear();
-    this.backlog = noBacklog;
+    this.backlog = new Backlog(this.#parts);
   }
 
   async ended(): Promise<void> {
@@ -105,7 +99,7 @@ export class Sealer {
       const due = await this.#survey();
       let hasBegun = false;
       // Streams take turns, one segment each.
-      for (const tail of due) hasBegun = (await this.#begin(tail, signal)) || hasBegun;
+      for (const tail of due) hasBegun = (await this.#beginInTurn(tail, signal)) || hasBegun;
       if (!hasBegun) return;
     }
   }
@@ -163,10 +157,7 @@ export class Sealer {
     for (const { facts } of this.#underWay) open.add(facts.streamId);
     for (const streamId of this.#failures.keys()) if (!open.has(streamId)) this.#failures.delete(streamId);
     this.#settledLsn = open.size === 0 && machine.segments.begun.size === 0 ? lsn : undefined;
-    this.backlog = {
-      dueStoredBytes: due.reduce((sum, { tail }) => sum + tail.storedBytes, 0),
-      dueSegments: due.reduce((sum, { size }) => sum + Math.max(1, Math.floor(segmentsIn(size, options))), 0),
-    };
+    this.backlog.surveyed(sized, due);
     return due;
   }
 
@@ -184,16 +175,33 @@ export class Sealer {
     return (this.#failures.get(streamId)?.retryAtMs ?? 0) > this.#parts.environment.clock.monotonicMs();
   }
 
+  /** A standing backlog yields to appends and reads. On a short disk, each segment gives its space back before the next takes some. */
+  async #beginInTurn(due: DueTail, signal: AbortSignal): Promise<boolean> {
+    const { room, pace, releaseNow } = this.#parts;
+    if (signal.aborted || this.#waits(due.tail.streamId)) return false;
+    const isShort = await room.isShort();
+    if (!isShort && !this.backlog.isStanding(due)) return (await this.#begin(due, signal)) !== undefined;
+    const endTurn = await pace.takeTurn(signal).catch(() => undefined);
+    if (endTurn === undefined) return false;
+    try {
+      const underWay = await this.#begin(due, signal);
+      if ((await underWay?.outcome) === true && isShort) await releaseNow();
+      return underWay !== undefined;
+    } finally {
+      endTurn();
+    }
+  }
+
   /** Loads the next segment of the stream, and sends it on its way. */
-  async #begin(due: DueTail, signal: AbortSignal): Promise<boolean> {
+  async #begin(due: DueTail, signal: AbortSignal): Promise<UnderWay | undefined> {
     const { builds, options } = this.#parts;
     const { streamId } = due.tail;
     // Slow followers hold the leader back, so that files which are not sealed do not pile up.
     while (this.#underWay.size >= 2 * options.builds)
       await Promise.race(Array.from(this.#underWay, ({ outcome }) => outcome));
-    if (signal.aborted || this.#waits(streamId)) return false;
+    if (signal.aborted || this.#waits(streamId)) return undefined;
     const release = await builds.acquire(1, signal).catch(() => undefined);
-    if (release === undefined) return false;
+    if (release === undefined) return undefined;
     let loaded: { draft: SegmentDraft; facts: PieceFacts } | undefined;
     const before = this.#lastUnderWay(streamId);
     try {
@@ -203,8 +211,9 @@ export class Sealer {
     }
     if (loaded === undefined) {
       release();
-      return false;
+      return undefined;
     }
+    this.backlog.begun(loaded.facts.bytesThrough - loaded.facts.bytesBefore);
     const afterLsn = this.#parts.replica.lsns.applied;
     const underWay: UnderWay = {
       facts: loaded.facts,
@@ -224,7 +233,7 @@ export class Sealer {
         for (const other of this.#underWay) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
         return isSealed;
       });
-    return true;
+    return underWay;
   }
 
   async #load(due: DueTail, signal: AbortSignal): Promise<{ draft: SegmentDraft; facts: PieceFacts } | undefined> {
@@ -232,7 +241,7 @@ export class Sealer {
     const stream = replica.machine.streamById(due.tail.streamId);
     const tail = stream && this.#tailOf(stream);
     if (stream === undefined || tail === undefined) return undefined;
-    await this.#parts.requireRoom(0);
+    await this.#parts.room.require(0);
     const { retentionAgeMs, indexDisabled } = stream.config;
     const isPlain = indexDisabled === true || due.size.gainsLittle;
     const draft = replica.segments.codec.draft({
@@ -273,6 +282,9 @@ export class Sealer {
     if ((await before?.outcome) === false || signal.aborted) return false;
     await commitSegment(parts, segment);
     this.#failures.delete(facts.streamId);
+    this.backlog.sealed();
+    parts.metrics.count('segments');
+    parts.metrics.count('bytes', facts.bytesThrough - facts.bytesBefore);
     return true;
   }
 
@@ -284,6 +296,7 @@ export class Sealer {
     const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);
     // Retention, a deletion or a change of leader got in the way. That is a problem only if it goes on.
     const passes = count < 3 && isLogboomError(error) && passingReasons.includes(error.reason);
+    if (!passes) this.#parts.metrics.count('failures');
     const problem = passes ? '' : (error as Error).message;
     this.#failures.set(streamId, { count, retryAtMs: nowMs + waitMs, problem });
     const heldBack = passes ? undefined : this.#logRate.take(nowMs);

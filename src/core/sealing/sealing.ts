@@ -8,18 +8,29 @@
  *
  * So every replica can at all times read every retained record from its own disk.
  */
+import { orAborted } from '../../lib/async/abort.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
+import { DiskRoom } from './disk-room.js';
 import { Keeper, type MissingSegment } from './keeper.js';
+import { SealingMetrics } from './metrics.js';
+import { SealingPace } from './pace.js';
 import { Scrub } from './scrub.js';
-import { Sealer, type SealingBacklog } from './sealer.js';
-import type { SealedReplica, SealingOptions, SealingParts } from './types.js';
+import { Sealer } from './sealer.js';
+import type { ReplicaSealingParts, SealedReplica, SealingOptions, SealingParts } from './types.js';
 
-export interface SealingStatus extends SealingBacklog {
+export interface SealingStatus {
+  readonly segments: number;
+  readonly fileBytes: number;
+  /** These are the leader's; see `Backlog`. */
+  readonly backlogBytes: number;
+  readonly backlogSegments: number;
+  readonly growthBytes: number;
+  readonly slowsAppends: boolean;
   /** Why the leader cannot seal; empty if it can. */
   readonly problem: string;
   readonly missing: readonly MissingSegment[];
@@ -34,6 +45,7 @@ export interface NodeSealingParts {
 }
 
 const fetchesMax = 4;
+const slowedRetryMs = 250;
 const logEveryMs = 60_000;
 
 export class Sealing {
@@ -48,7 +60,8 @@ export class Sealing {
       ...parts,
       builds: new Semaphore(options.builds),
       fetches: new Semaphore(fetchesMax),
-      requireRoom: (bytes) => requireRoom(parts, bytes),
+      room: new DiskRoom(environment.disk, parts.dataDirectory, options),
+      pace: new SealingPace(environment.clock),
     };
     this.#rounds = new Rounds(environment.clock, options.intervalMs, () => {
       for (const replica of this.#replicas.values()) replica.beginRounds();
@@ -64,10 +77,12 @@ export class Sealing {
   }
 
   /** Answers what ends it. */
-  add(replica: SealedReplica): () => Promise<void> {
-    const sealing = new ReplicaSealing(this.#parts, replica);
+  add(replica: SealedReplica, releaseNow: ReplicaSealingParts['releaseNow']): () => Promise<void> {
+    const sealing = new ReplicaSealing(this.#parts, replica, releaseNow);
+    const unwatch = this.#parts.pace.watch(() => replica.movedBytes);
     this.#replicas.set(replica.partitionId, sealing);
     return () => {
+      unwatch();
       if (this.#replicas.get(replica.partitionId) === sealing) this.#replicas.delete(replica.partitionId);
       return sealing.stop();
     };
@@ -76,21 +91,22 @@ export class Sealing {
   statusOf(partitionId: number): SealingStatus | undefined {
     return this.#replicas.get(partitionId)?.status;
   }
-}
 
-async function requireRoom({ environment, options, dataDirectory }: NodeSealingParts, bytes: number): Promise<void> {
-  const freeBytes = await environment.disk.freeBytes(dataDirectory);
-  if (freeBytes >= bytes + options.reserveBytes) return;
-  const needed = `a segment needs ${bytes} and leaves ${options.reserveBytes}`;
-  throw new LogboomError(
-    'DISK_FULL',
-    `the disk has ${freeBytes} bytes free, and ${needed}; enlarge it, or shorten retention`,
-  );
+  /** @throws LogboomError QUEUE_FULL while appends have outrun the partition's sealing too far */
+  admitAppend(partitionId: number): void {
+    if (this.#replicas.get(partitionId)?.slowsAppends !== true) return;
+    const [limit, max] = ['sealing.backlogGrowthBytes', this.#parts.options.backlogGrowthBytes];
+    throw new LogboomError(
+      'QUEUE_FULL',
+      `partition ${partitionId} takes appends faster than it can seal them (${limit}: ${max}); retry after the suggested delay`,
+      { facts: { limit, max }, retryAfterMs: slowedRetryMs },
+    );
+  }
 }
 
 /** The tasks of one replica. Each has rounds of its own, so that one which waits holds up no other. */
 class ReplicaSealing {
-  readonly #parts: SealingParts;
+  readonly #parts: ReplicaSealingParts;
   readonly #replica: SealedReplica;
   readonly #stopping = new AbortController();
   readonly #sealer: Sealer;
@@ -99,14 +115,23 @@ class ReplicaSealing {
   readonly #copies = new Set<Promise<void>>();
   readonly #unwatch: () => void;
   readonly #logRate = new LogRate(logEveryMs);
+  #segmentsSeen = 0;
 
-  constructor(nodeParts: SealingParts, replica: SealedReplica) {
-    this.#parts = nodeParts;
+  constructor(nodeParts: SealingParts, replica: SealedReplica, release: ReplicaSealingParts['releaseNow']) {
     this.#replica = replica;
-    const parts = { ...nodeParts, replica, signal: this.#stopping.signal };
+    const { signal } = this.#stopping;
+    const metrics = new SealingMetrics(nodeParts.environment.metrics, replica.partitionId);
+    const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
+    this.#parts = parts;
     const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts), new Scrub(parts)];
     [this.#sealer, this.#keeper] = [sealer, keeper];
-    const rounds = [() => sealer.round(), () => keeper.round(), () => scrub.step()];
+    const rounds = [
+      () => sealer.round(),
+      () => keeper.round(),
+      () => scrub.step(),
+      () => this.#report(),
+      () => this.#releaseIfShort(),
+    ];
     this.#tasks = rounds.map((round) => ({ round, underWay: undefined }));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
     replica.segments.onCopy = (...request) => {
@@ -116,8 +141,40 @@ class ReplicaSealing {
     };
   }
 
-  get status(): SealingStatus {
-    return { ...this.#sealer.backlog, problem: this.#sealer.problem, missing: this.#keeper.missing };
+  /** Sealing that is stuck on a fault holds up no append. */
+  get slowsAppends(): boolean {
+    return this.#sealer.backlog.isBehind && this.#sealer.problem === '';
+  }
+
+  /** Undefined while the replica cannot be read. */
+  get status(): SealingStatus | undefined {
+    const { bytes: backlogBytes, segments: backlogSegments, growthBytes } = this.#sealer.backlog;
+    const { slowsAppends } = this;
+    const backlog = { backlogBytes, backlogSegments, growthBytes, slowsAppends, problem: this.#sealer.problem };
+    try {
+      const { count: segments, fileBytes } = this.#replica.machine.segments;
+      return { ...backlog, segments, fileBytes, missing: this.#keeper.missing };
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      return undefined;
+    }
+  }
+
+  #report(): Promise<void> {
+    const { status } = this;
+    if (status !== undefined) {
+      this.#sealer.backlog.countAppends();
+      this.#parts.metrics.report({ ...status, isFailing: status.problem !== '', missingFiles: status.missing.length });
+    }
+    return Promise.resolve();
+  }
+
+  /** A follower's disk may be short while its leader's is not. */
+  async #releaseIfShort(): Promise<void> {
+    const { count } = this.#replica.machine.segments;
+    if (count === this.#segmentsSeen) return;
+    this.#segmentsSeen = count;
+    if (await this.#parts.room.isShort()) await this.#parts.releaseNow();
   }
 
   beginRounds(): void {

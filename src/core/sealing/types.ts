@@ -3,6 +3,9 @@ import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
 import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
+import type { DiskRoom } from './disk-room.js';
+import type { SealingMetrics } from './metrics.js';
+import type { SealingPace } from './pace.js';
 
 export interface SealingOptions {
   /** Without it the node seals nothing as a leader. It still copies, reads and repairs what others seal. */
@@ -20,6 +23,10 @@ export interface SealingOptions {
   readonly scrubIntervalMs: number;
   /** A new file must leave so much of the disk free. */
   readonly reserveBytes: number;
+  /** With less free space, sealing does not run ahead of the space that it gives back. */
+  readonly shortBelowBytes: number;
+  /** Appends wait when they have outrun sealing by so much; 0: never. */
+  readonly backlogGrowthBytes: number;
 }
 
 export type SealedReplica = Pick<
@@ -29,6 +36,7 @@ export type SealedReplica = Pick<
   | 'machine'
   | 'reader'
   | 'lsns'
+  | 'movedBytes'
   | 'segments'
   | 'isLeader'
   | 'confState'
@@ -48,12 +56,15 @@ export interface SealingParts {
   readonly builds: Semaphore;
   /** Likewise for the files that are fetched from elsewhere. */
   readonly fetches: Semaphore;
-  /** @throws LogboomError DISK_FULL */
-  readonly requireRoom: (bytes: number) => Promise<void>;
+  readonly room: DiskRoom;
+  readonly pace: SealingPace;
 }
 
 export interface ReplicaSealingParts extends SealingParts {
   readonly replica: SealedReplica;
+  readonly metrics: SealingMetrics;
+  /** Gives back the space of the replica's sealed batches now. @throws LogboomError */
+  readonly releaseNow: () => Promise<void>;
   /** Aborts when the replica's tasks stop. */
   readonly signal: AbortSignal;
 }

@@ -4,6 +4,7 @@ import type { LogboomError } from '../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore, waitingReads } from '../../lib/async/semaphore.js';
+import type { Sealing } from '../../core/sealing/sealing.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
@@ -55,6 +56,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
+  readonly sealing: Pick<Sealing, 'statusOf' | 'admitAppend'>;
   /** Also finds the metadata's replica. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
@@ -177,7 +179,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
 }
 
 function streamServices(parts: ServicesParts, shared: SharedServices): StreamServices {
-  const { environment, configuration, cluster, drain } = parts;
+  const { environment, configuration, cluster, drain, sealing } = parts;
   const { router, admission, readBudget: budget, forwarding, sessionError, hasReplica } = shared;
   const { append, read, limits } = configuration;
   const { clock, metrics, crc32 } = environment;
@@ -190,7 +192,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
   const streams = new StreamMethods({ ...writing, streamsMax: limits.streams, bounds, confirm });
-  const appender = new Appender({ ...writing, kafkaBatchRecordsMax: configuration.kafka.batchRecords });
+  const appender = new Appender({ ...writing, sealing, kafkaBatchRecordsMax: configuration.kafka.batchRecords });
   const localAppends = new LocalAppends(appender, sessionError);
   const sessionOptions = {
     inFlightBytesMax: append.sessionInFlightBytes,
@@ -258,6 +260,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     partitions,
     router,
     nodeFacts,
+    sealing: parts.sealing,
     others: nodes,
     leaders,
     ...accepted,

@@ -6,7 +6,8 @@ export const memoryBytesMin = 1024 * mib;
 
 /**
  * The most that each setting may be by default. With two threads of each kind, and the four budgets that `read.inFlightBytes`
- * sets, they add up to 23/32 of the memory. The rest is for the main thread, native libraries and the process that writes log.file.
+ * sets, they add up to 23/32 of the memory. The rest is for the main thread, the segments that
+ * are being built, native libraries and the process that writes log.file.
  */
 export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> {
   const part = (divisor: number): number => Math.floor(memoryBytes / divisor / mib) * mib;
@@ -17,6 +18,8 @@ export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> 
     ['stateStore.dirtyBudgetBytes', part(32)],
     ['workers.heapBytes', part(16)],
     ['query.heapBytes', part(16)],
+    // A build holds a few times as much.
+    ['sealing.segmentBytes', part(64)],
     ['query.concurrent', Math.floor(memoryBytes / (512 * mib))],
     // One statement gets the whole quarter, until that has room for two of the default size.
     ['sql.memoryBytes', part(4)],

@@ -32,6 +32,13 @@ export const sealingSettings = {
       description:
         'Number of unsealed batches in a partition above which its shards with the most are sealed, whatever their size. It bounds the work of a snapshot. 0 seals every batch, which makes many small files.',
     }),
+    backlogGrowthBytes: bytes({
+      default: 4096 * mib,
+      min: 0,
+      max: 2 ** 50,
+      description:
+        "Stored bytes by which a partition's appends may outrun its sealing. Above it they are slowed with QUEUE_FULL. A backlog from an upgrade does not count, and sealing that fails slows nothing. 0 turns the bound off.",
+    }),
     intervalMs: durationMs({
       default: 1000,
       min: 10,

@@ -85,6 +85,7 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...listenViolations(configuration),
     ...securityViolations(configuration),
     ...diskViolations(configuration),
+    ...sealingViolations(configuration),
     ...snapshotViolations(configuration),
     ...exportViolations(configuration),
     ...logViolations(configuration),
@@ -136,6 +137,18 @@ function listenViolations({ port, httpPort }: Configuration): Violation[] {
     });
   }
   return found;
+}
+
+function sealingViolations({ sealing: { backlogGrowthBytes, segmentBytes } }: Configuration): Violation[] {
+  if (backlogGrowthBytes === 0 || backlogGrowthBytes >= 2 * segmentBytes) return [];
+  return [
+    {
+      keys: ['sealing.backlogGrowthBytes', 'sealing.segmentBytes'],
+      message:
+        `sealing.backlogGrowthBytes (${formatBytes(backlogGrowthBytes)}) is less than twice sealing.segmentBytes ` +
+        `(${formatBytes(segmentBytes)}): appends would wait although sealing keeps up. 0 turns the bound off`,
+    },
+  ];
 }
 
 function diskViolations({ disk, stateStore }: Configuration): Violation[] {

@@ -21,7 +21,8 @@ const kept = 1e6 * (14 * 86_400 + 10);
 test('every node of three holds all records, and the repository one copy', async () => {
   const { data, snapshots, logs, shared_logs: shared } = await plan();
   expect(data.parts).toMatchObject({ records: kept, outage: 86_400e6, install: kept / 8 });
-  expect(snapshots.parts['records']).toBe(kept);
+  expect(snapshots.parts['records']).toBe(1.5 * kept);
+  expect((await plan('--sealing-enabled=false')).snapshots.parts['records']).toBe(kept);
   expect([logs.needed_bytes, shared.needed_bytes]).toEqual([gib / 2, 1.5 * gib]);
   expect(data.volume_bytes * 0.9).toBeGreaterThanOrEqual(data.needed_bytes);
   const { text } = await run('--rate 432GB/day --retention 2w');
@@ -43,9 +44,15 @@ test('the search index is planned somewhat larger than segments of ordinary line
   }));
   const batch = batchOf(0, lines);
   const share = writeBatches(await temporaryDirectory(), [batch]).fileBytes / batch.payload.length;
-  const planned = ((await plan()).data.parts['search_index'] ?? 0) / kept;
+  const planned = ((await plan('--sealing-enabled=false')).data.parts['search_index'] ?? 0) / kept;
   expect(planned / share).toBeGreaterThan(1);
   expect(planned / share).toBeLessThan(1.5);
+});
+
+test('sealed records are stored once, and leave little to reclaim', async () => {
+  const { records = 0, search_index: index = 0, deleted } = (await plan()).data.parts;
+  expect((records + index) / kept).toBeCloseTo(1.5, 2);
+  expect(deleted).toBeLessThan(gib);
 });
 
 test.each([
@@ -69,6 +76,7 @@ test.each([
   ['--rate 5MB/s --retention 1d --log-total-bytes 20MiB', 'three files'],
   ['--rate 5MB/s --retention 1d --log-file-age-ms 5h', 'must divide'],
   ['--rate 5MB/s --retention 1d --log-file data/logs/a.log', 'inside dataDir'],
+  ['--rate 5MB/s --retention 1d --sealing-backlog-growth-bytes 30MiB', 'twice sealing.segmentBytes'],
   ['--rate 5MB/s --retention 1d --log-topic --security-tokens-file t', 'log.tokenFile'],
 ])('%s is refused', async (flags, message) => {
   expect(await run(flags)).toMatchObject({ code: 2, text: '', errors: expect.stringContaining(message) as string });

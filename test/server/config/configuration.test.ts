@@ -157,6 +157,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'sealing.segmentBytes': ['64KiB', 65_536],
   'sealing.segmentBatches': ['7', 7],
   'sealing.tailBatches': ['0', 0],
+  'sealing.backlogGrowthBytes': ['1GiB', 2 ** 30],
   'sealing.intervalMs': ['5s', 5000],
   'sealing.scrubIntervalMs': ['1h', 3_600_000],
   'retention.checkIntervalMs': ['1h30m', 5_400_000],

@@ -47,6 +47,27 @@ groups:
         annotations:
           summary: 'Partition {{ $labels.partition }} has a record from {{ $value | humanizeDuration }} ago that is in no snapshot.'
           runbook: docs/operate/alerts.md#logboomrecoverypointmissed
+      - alert: LogboomSealingBehind
+        expr: logboom_sealing_backlog_growth_bytes >= 2 ^ 30 or max_over_time(logboom_sealing_slows_appends[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Partition {{ $labels.partition }} takes appends faster than {{ $labels.instance }} seals them.'
+          runbook: docs/operate/alerts.md#logboomsealingbehind
+      - alert: LogboomSealingFailing
+        expr: logboom_sealing_failing > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot seal the history of partition {{ $labels.partition }}.'
+          runbook: docs/operate/alerts.md#logboomsealingfailing
+      - alert: LogboomSegmentMissing
+        expr: logboom_sealing_missing_files > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} lacks a sound file of {{ $value }} sealed segments of partition {{ $labels.partition }}.'
+          runbook: docs/operate/alerts.md#logboomsegmentmissing
       - alert: LogboomDiskFilling
         # The WAL grows and shrinks with every snapshot, so the trend is taken over several.
         expr: predict_linear(logboom_disk_free_bytes[6h], 24 * 3600) < 0

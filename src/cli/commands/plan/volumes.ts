@@ -39,6 +39,10 @@ const gib = 2 ** 30;
 const minuteMs = 60_000;
 /** Segments have the records once more, with columns and filters. Plain text takes 1.2, and lines of many fields 1.5. */
 const searchIndexShare = 1.5;
+/** Sealed segments replace the records in the state store. Records that are kept no longer than this are not sealed. */
+const unsealedRetentionMs = 10 * minuteMs;
+/** From the append that fills a segment until its batches have given back their space. */
+const releaseMs = minuteMs;
 /** Of each shard: the oldest segment stays until its last record is deleted, and merged ones stay for searches that read them. */
 const spareSegments = 2;
 /** Blob files are compacted when a quarter of them is garbage. */
@@ -72,6 +76,10 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const spareIndexed =
     (shardsPerNode * spareSegments * segmentWeightOf(configuration.query.blockBytes)) / workload.compression;
 
+  const isSealed = configuration.sealing.enabled && workload.retentionMs > unsealedRetentionMs;
+  const segmentBytes = configuration.sealing.segmentBytes / workload.compression;
+  const unsealed = isSealed ? Math.min(records, shardsPerNode * segmentBytes + nodeRate * releaseMs) : records;
+
   const logFillsMs = (snapshots.logBytes * partitions) / clusterRate;
   const snapshotEveryMs = Math.min(scheduleJitter * logFillsMs, snapshots.maxAgeMs);
   const isArchived = trim.mode !== 'persisted';
@@ -86,12 +94,13 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const collectEveryMs = Math.min(10 * minuteMs, snapshots.collectGraceMs / 4);
   const historyMs = Math.max(snapshots.keep * snapshotEveryMs, hoursKeptOf(configuration) * 60 * minuteMs);
   const obsoleteMs = historyMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
+  const archivedShare = isSealed ? searchIndexShare : 1;
 
   return {
     data: volumeOf({
       records,
-      searchIndex: (records + Math.min(records, spareIndexed)) * searchIndexShare,
-      deleted: records * garbageShare + replicasPerNode * Math.min(sweep.bytes, partitionRate * sweep.ageMs),
+      searchIndex: (records + Math.min(records, spareIndexed)) * searchIndexShare - (records - unsealed),
+      deleted: unsealed * garbageShare + replicasPerNode * Math.min(sweep.bytes, partitionRate * sweep.ageMs),
       wal: entryBytes + (2 + wal.spareSegments) * wal.segmentBytes,
       outage: isArchived ? nodeRate * outageMs : 0,
       install: nodes > 1 ? Math.min(records, partitionRate * keptMs * snapshots.concurrent) : 0,
@@ -99,7 +108,10 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
     }),
     logs: volumeOf({ files: log.totalBytes }),
     sharedLogs: volumeOf({ files: nodes * log.totalBytes }),
-    snapshots: volumeOf({ records: clusterRate * keptMs, obsolete: (clusterRate + rewriteRate) * obsoleteMs }),
+    snapshots: volumeOf({
+      records: clusterRate * keptMs * archivedShare,
+      obsolete: (clusterRate * archivedShare + rewriteRate) * obsoleteMs,
+    }),
   };
 }
 

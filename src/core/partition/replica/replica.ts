@@ -408,6 +408,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#processor.store.verify(onProgress, signal);
   }
 
+  /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */
+  get movedBytes(): number {
+    return this.#processor.appliedBytes + this.#snapshots.servedBytes;
+  }
+
   storeBytes(): Promise<number> {
     return this.#processor.store.sizeBytes();
   }

@@ -24,6 +24,9 @@ export class SegmentTable {
   #hasChangedBegun = false;
   readonly #published = new Map<number, readonly SealedSegment[]>();
   readonly #publishedById = new Map<number, SealedSegment>();
+  /** By stream id. */
+  readonly #fileBytes = new Map<number, number>();
+  #allFileBytes = 0;
   #publishedBegun: ReadonlySet<number> = new Set();
   #news = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
 
@@ -72,6 +75,8 @@ export class SegmentTable {
   publishLoaded(): void {
     this.#publishedById.clear();
     this.#published.clear();
+    this.#fileBytes.clear();
+    this.#allFileBytes = 0;
     this.publish();
     this.#news = { isReloaded: true, sealed: [], retired: [] };
   }
@@ -90,16 +95,33 @@ export class SegmentTable {
     for (const segment of before.slice(0, indexAbove(before, now[0]?.fromSeq ?? Infinity))) {
       this.#publishedById.delete(segment.id);
       this.#news.retired.push(segment);
+      this.#addFileBytes(streamId, -segment.fileBytes);
     }
     for (const segment of now.slice(indexAbove(now, before.at(-1)?.toSeq ?? 0))) {
       this.#publishedById.set(segment.id, segment);
       this.#news.sealed.push(segment);
+      this.#addFileBytes(streamId, segment.fileBytes);
     }
     if (now.length === 0) this.#published.delete(streamId);
     else this.#published.set(streamId, now);
   }
 
+  #addFileBytes(streamId: number, bytes: number): void {
+    const sum = this.fileBytesOf(streamId) + bytes;
+    if (sum === 0) this.#fileBytes.delete(streamId);
+    else this.#fileBytes.set(streamId, sum);
+    this.#allFileBytes += bytes;
+  }
+
   // Readers' side.
+
+  get fileBytes(): number {
+    return this.#allFileBytes;
+  }
+
+  fileBytesOf(streamId: number): number {
+    return this.#fileBytes.get(streamId) ?? 0;
+  }
 
   /** Ascending. */
   of(streamId: number): readonly SealedSegment[] {
@@ -131,7 +153,10 @@ export class SegmentTable {
   }
 }
 
-export type PublishedSegments = Pick<SegmentTable, 'of' | 'byId' | 'all' | 'count' | 'begun' | 'takeNews'>;
+export type PublishedSegments = Pick<
+  SegmentTable,
+  'of' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeNews'
+>;
 
 /** The index of the first segment that ends above `seq`; their number if there is none. */
 export function indexAbove(segments: readonly SealedSegment[], seq: number): number {

@@ -7,6 +7,7 @@ import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/
 import { formatStateHash } from '../../../core/state-store/index.js';
 import type { StateStoreVerification } from '../../../core/state-store/common/types.js';
 import type { ReplicaStatus } from '../../../core/partition/index.js';
+import type { Sealing } from '../../../core/sealing/sealing.js';
 import type { WalStats } from '../../../core/wal/types.js';
 import type { Configuration } from '../../config/index.js';
 import type { NodeIdentity } from '../../cluster/common/data-directory.js';
@@ -15,6 +16,7 @@ import { metadataPartition } from '../../cluster/common/replicas.js';
 import { encodeClusterDescription } from '../wire/cluster-description.js';
 import type { NodeView } from '../../../core/metadata/index.js';
 import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
+import { sealingMessage } from './sealing-message.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
 import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/common/partitions.js';
@@ -52,6 +54,7 @@ export interface ClusterParts {
   readonly partitions: Partitions;
   readonly router: Router;
   readonly nodeFacts: () => NodeFacts;
+  readonly sealing: Pick<Sealing, 'statusOf'>;
   readonly featureLevel: () => number;
   readonly limits: StreamsLimits;
   readonly others: ClusterNodes;
@@ -238,11 +241,19 @@ export class ClusterMethods {
     const { clockUnixMs } = nodeFacts();
     const messages = [...router.replicas()].map(async (replica) => ({
       id: replica.partitionId,
-      replicas: [{ ...(await replicaMessage(replica)), streamsAhead: streamsAheadOf(replica, clockUnixMs) }],
+      replicas: [{ ...(await this.#withSealing(replica)), streamsAhead: streamsAheadOf(replica, clockUnixMs) }],
       slotCount: slots.get(replica.partitionId) ?? 0,
       streamCount: streamCountOf(replica),
     }));
     return [{ ...this.#partitionWithout(metadataPartition), replicas }, ...(await Promise.all(messages))];
+  }
+
+  async #withSealing(replica: StreamsReplica): Promise<ReplicaAnswer> {
+    const message = await replicaMessage(replica);
+    const status = this.#parts.sealing.statusOf(replica.partitionId);
+    if (status === undefined) return message;
+    const storeBytes = (message.storeBytes ?? 0) + status.fileBytes;
+    return { ...message, storeBytes, sealing: sealingMessage(status, replica) };
   }
 
   async verifyPartition(

@@ -1,9 +1,9 @@
 /** Snapshots that fail or are taken, and logs that are not trimmed. */
 import { formatBytes, plural } from '../../../lib/base/format.js';
-import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { progressText } from './progress-text.js';
-import { idsOf, leaderOf, partitionsText, unarchivedAgeOf } from './reports.js';
+import { idsOf, leaderOf, ofLeaders, partitionsText, unarchivedAgeOf } from './reports.js';
 import { explainHolds, naming, withoutRepository } from './trim-advice.js';
 
 /** A log that is trimmed stays about below this size. */
@@ -121,25 +121,4 @@ export function trimFindings(nodes: readonly Node[], partitions: readonly Partit
         return finding({ code: 'TRIM_HELD', severity: 'note', what, action, details: { ...details, hold: kind } });
       }),
   );
-}
-
-/** One finding for all partitions whose leaders say the same; its nodes are those leaders. */
-function ofLeaders(partitions: readonly Partition[], findingsOf: (leader: Replica) => readonly Finding[]): Finding[] {
-  const groups = new Map<string, { first: Finding; some: Partition[]; leaders: Set<number> }>();
-  for (const partition of partitions) {
-    const leader = leaderOf(partition);
-    if (leader === undefined) continue;
-    for (const found of findingsOf(leader)) {
-      const group = groups.get(found.what) ?? { first: found, some: [], leaders: new Set<number>() };
-      group.some.push(partition);
-      group.leaders.add(leader.nodeId);
-      groups.set(found.what, group);
-    }
-  }
-  return [...groups.values()].map(({ first, some, leaders }) => ({
-    ...first,
-    what: `${partitionsText(some, partitions)}: ${first.what}`,
-    nodes: [...leaders].toSorted((left, right) => left - right),
-    partitions: idsOf(some),
-  }));
 }

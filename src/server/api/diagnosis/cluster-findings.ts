@@ -8,6 +8,7 @@ import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
 import { problemOf, runsUnseen } from './reports.js';
 import { repositoryFindings } from './repository-findings.js';
+import { sealingFindings } from './sealing-findings.js';
 
 /**
  * The worst first.
@@ -27,6 +28,7 @@ export function clusterFindings(
     ...replicaFindings(nodes, partitions),
     ...repositoryFindings(nodes),
     ...snapshotFindings(partitions),
+    ...sealingFindings(nodes, partitions),
     ...logFindings(nodes, partitions),
     ...growthFindings(nodes, partitions),
     ...trimFindings(nodes, partitions),

@@ -2,6 +2,7 @@
 import { plural } from '../../../lib/base/format.js';
 import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { isCertificateFailure } from '../common/certificate-failure.js';
+import type { Finding } from './finding.js';
 
 export const isSilent = (replica: Replica): boolean => replica.role === 'unreachable';
 
@@ -52,4 +53,28 @@ export function partitionsText(some: readonly Partition[], all: readonly Partiti
   return ids.length > 12
     ? plural(ids.length, 'partition')
     : `partition${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`;
+}
+
+/** One finding for all partitions whose leaders say the same; its nodes are those leaders. */
+export function ofLeaders(
+  partitions: readonly Partition[],
+  findingsOf: (leader: Replica) => readonly Finding[],
+): Finding[] {
+  const groups = new Map<string, { first: Finding; some: Partition[]; leaders: Set<number> }>();
+  for (const partition of partitions) {
+    const leader = leaderOf(partition);
+    if (leader === undefined) continue;
+    for (const found of findingsOf(leader)) {
+      const group = groups.get(found.what) ?? { first: found, some: [], leaders: new Set<number>() };
+      group.some.push(partition);
+      group.leaders.add(leader.nodeId);
+      groups.set(found.what, group);
+    }
+  }
+  return [...groups.values()].map(({ first, some, leaders }) => ({
+    ...first,
+    what: `${partitionsText(some, partitions)}: ${first.what}`,
+    nodes: [...leaders].toSorted((left, right) => left - right),
+    partitions: idsOf(some),
+  }));
 }

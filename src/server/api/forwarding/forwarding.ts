@@ -52,6 +52,7 @@ const tailBeginsWithinMs = 10_000;
 /** What keeps a replica from answering says nothing of the others. */
 const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'REPLICA_LAGGING') ||
+  isLogboomError(error, 'SEGMENT_UNAVAILABLE') ||
   isLogboomError(error, 'STATE_STORE_FAILED') ||
   isLogboomError(error, 'PARTITION_STOPPED');
 

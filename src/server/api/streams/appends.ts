@@ -4,6 +4,8 @@ import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import type { Sealing } from '../../../core/sealing/sealing.js';
 import {
   acceptOwnBatch,
   appendCommand,
@@ -45,6 +47,7 @@ export interface AppenderParts {
   readonly environment: Environment;
   readonly router: Router;
   readonly admission: AppendAdmission;
+  readonly sealing?: Pick<Sealing, 'admitAppend'>;
   readonly limits: StreamsLimits;
   /** The records in a batch of a Kafka client. Without it, such a batch has the limit of all others. */
   readonly kafkaBatchRecordsMax?: number;
@@ -63,6 +66,7 @@ export class Appender {
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
+  readonly #sealing: AppenderParts['sealing'];
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -77,6 +81,7 @@ export class Appender {
     this.#environment = parts.environment;
     this.#router = parts.router;
     this.#admission = parts.admission;
+    this.#sealing = parts.sealing;
     this.#limits = parts.limits;
     this.#kafkaLimits = {
       ...parts.limits,
@@ -210,6 +215,7 @@ export class Appender {
     // Verified side by side, proposed one after another: the order of a session is the order of its messages.
     if (turn) await turn.previous;
     if (signal.aborted) throw signal.reason;
+    if (!isSystemStream(name)) this.#sealing?.admitAppend(replica.partitionId);
     const make = (): ProducerCommand => commandOf(requireStream(replica.machine, name));
     const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
     let command = made instanceof Promise ? await made : made;

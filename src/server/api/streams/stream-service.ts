@@ -269,6 +269,19 @@ function epochsOf(stream: StreamView): messages.StreamEpoch[] {
   });
 }
 
+function sealedSizes(
+  stream: StreamView,
+  { machine }: StreamsReplica,
+): Pick<messages.Stream, 'sealedRecords' | 'diskBytes'> {
+  const last = machine.segments.of(stream.id).at(-1);
+  if (last === undefined) return { sealedRecords: 0, diskBytes: stream.storedBytes };
+  // The view may be older than the segments.
+  return {
+    sealedRecords: Math.min(last.toSeq, stream.nextSeq) - stream.firstSeq,
+    diskBytes: machine.segments.fileBytesOf(stream.id) + Math.max(0, stream.bytesThrough - last.bytesThrough),
+  };
+}
+
 function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {
   return {
     name: stream.name,
@@ -278,6 +291,7 @@ function streamMessage(stream: StreamView, replica: StreamsReplica): messages.St
     firstSeq: stream.firstSeq,
     nextSeq: stream.nextSeq,
     storedBytes: stream.storedBytes,
+    ...sealedSizes(stream, replica),
     createdUnixMs: stream.createdMs,
     lastAppendUnixMs: stream.lastAppendMs,
     fencingToken: stream.fencingToken,

@@ -41,7 +41,9 @@ export function sealingOptionsOf({ sealing, query, disk }: Configuration): Seali
     isEnabled,
     blockBytes: query.blockBytes,
     builds: query.threads,
-    reserveBytes: disk.lowWaterMarkBytes / 2,
+    reserveBytes: Math.ceil(disk.lowWaterMarkBytes / 4),
+    // The margin is for what is sealed in the half minute that an unhurried release takes.
+    shortBelowBytes: 2 * resumeMarkBytes(disk.lowWaterMarkBytes),
   };
 }
 

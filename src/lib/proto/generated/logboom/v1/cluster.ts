@@ -402,6 +402,37 @@ export interface Replica {
     | undefined;
   /** The node's snapshots.maxAgeMs; 0 without automatic snapshots. */
   readonly snapshotMaxAgeMs: number;
+  /** Not set for the metadata, or while the replica cannot be read. */
+  readonly sealing: Sealing | undefined;
+}
+
+/** A replica's sealed history. The backlog and the problem are set by the leader only. */
+export interface Sealing {
+  readonly segments: number;
+  /** Size of their files. It is a part of the replica's store_bytes. */
+  readonly fileBytes: number;
+  /** Stored bytes that are due to be sealed, and about how many segments they make. */
+  readonly backlogBytes: number;
+  readonly backlogSegments: number;
+  /** Bytes by which appends have outrun sealing since the backlog was at its lowest. */
+  readonly growthBytes: number;
+  /** The growth is above sealing.backlogGrowthBytes, so appends are refused with QUEUE_FULL until it is not. */
+  readonly slowsAppends: boolean;
+  /** Why some stream cannot be sealed; empty if all can. */
+  readonly problem: string;
+  /** Segments of which the replica has no sound file, and which it has failed to get; and the first ten of them. */
+  readonly missingCount: number;
+  readonly missing: readonly MissingSegment[];
+}
+
+export interface MissingSegment {
+  readonly id: number;
+  readonly stream: string;
+  readonly fromSeq: number;
+  /** One above its last record. */
+  readonly toSeq: number;
+  /** Why the last attempt to get it failed. */
+  readonly problem: string;
 }
 
 export interface SnapshotProgress {
@@ -3895,6 +3926,7 @@ function createBaseReplica(): Replica {
     streamsAhead: 0,
     unarchivedAgeMs: undefined,
     snapshotMaxAgeMs: 0,
+    sealing: undefined,
   };
 }
 
@@ -3980,6 +4012,9 @@ export const Replica: MessageFns<Replica> = {
     }
     if (message.snapshotMaxAgeMs !== 0) {
       writer.uint32(216).uint64(message.snapshotMaxAgeMs);
+    }
+    if (message.sealing !== undefined) {
+      Sealing.encode(message.sealing, writer.uint32(226).fork()).join();
     }
     return writer;
   },
@@ -4213,6 +4248,14 @@ export const Replica: MessageFns<Replica> = {
             message.snapshotMaxAgeMs = longToNumber(reader.uint64());
             continue;
           }
+          case 28: {
+            if (tag !== 226) {
+              break;
+            }
+
+            message.sealing = Sealing.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4261,6 +4304,273 @@ export const Replica: MessageFns<Replica> = {
     message.streamsAhead = object.streamsAhead ?? 0;
     message.unarchivedAgeMs = object.unarchivedAgeMs ?? undefined;
     message.snapshotMaxAgeMs = object.snapshotMaxAgeMs ?? 0;
+    message.sealing = (object.sealing !== undefined && object.sealing !== null)
+      ? Sealing.fromPartial(object.sealing)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSealing(): Sealing {
+  return {
+    segments: 0,
+    fileBytes: 0,
+    backlogBytes: 0,
+    backlogSegments: 0,
+    growthBytes: 0,
+    slowsAppends: false,
+    problem: "",
+    missingCount: 0,
+    missing: [],
+  };
+}
+
+export const Sealing: MessageFns<Sealing> = {
+  encode(message: Sealing, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.segments !== 0) {
+      writer.uint32(8).uint64(message.segments);
+    }
+    if (message.fileBytes !== 0) {
+      writer.uint32(16).uint64(message.fileBytes);
+    }
+    if (message.backlogBytes !== 0) {
+      writer.uint32(24).uint64(message.backlogBytes);
+    }
+    if (message.backlogSegments !== 0) {
+      writer.uint32(32).uint64(message.backlogSegments);
+    }
+    if (message.growthBytes !== 0) {
+      writer.uint32(40).uint64(message.growthBytes);
+    }
+    if (message.slowsAppends !== false) {
+      writer.uint32(48).bool(message.slowsAppends);
+    }
+    if (message.problem !== "") {
+      writer.uint32(58).string(message.problem);
+    }
+    if (message.missingCount !== 0) {
+      writer.uint32(64).uint64(message.missingCount);
+    }
+    for (const v of message.missing) {
+      MissingSegment.encode(v!, writer.uint32(74).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Sealing {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSealing() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.segments = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fileBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.backlogBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.backlogSegments = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.growthBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.slowsAppends = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.missingCount = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.missing.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Sealing>): Sealing {
+    return Sealing.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Sealing>): Sealing {
+    const message = createBaseSealing() as any;
+    message.segments = object.segments ?? 0;
+    message.fileBytes = object.fileBytes ?? 0;
+    message.backlogBytes = object.backlogBytes ?? 0;
+    message.backlogSegments = object.backlogSegments ?? 0;
+    message.growthBytes = object.growthBytes ?? 0;
+    message.slowsAppends = object.slowsAppends ?? false;
+    message.problem = object.problem ?? "";
+    message.missingCount = object.missingCount ?? 0;
+    message.missing = object.missing?.map((e) => MissingSegment.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseMissingSegment(): MissingSegment {
+  return { id: 0, stream: "", fromSeq: 0, toSeq: 0, problem: "" };
+}
+
+export const MissingSegment: MessageFns<MissingSegment> = {
+  encode(message: MissingSegment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.stream !== "") {
+      writer.uint32(18).string(message.stream);
+    }
+    if (message.fromSeq !== 0) {
+      writer.uint32(24).uint64(message.fromSeq);
+    }
+    if (message.toSeq !== 0) {
+      writer.uint32(32).uint64(message.toSeq);
+    }
+    if (message.problem !== "") {
+      writer.uint32(42).string(message.problem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MissingSegment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMissingSegment() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.toSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<MissingSegment>): MissingSegment {
+    return MissingSegment.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MissingSegment>): MissingSegment {
+    const message = createBaseMissingSegment() as any;
+    message.id = object.id ?? 0;
+    message.stream = object.stream ?? "";
+    message.fromSeq = object.fromSeq ?? 0;
+    message.toSeq = object.toSeq ?? 0;
+    message.problem = object.problem ?? "";
     return message;
   },
 };

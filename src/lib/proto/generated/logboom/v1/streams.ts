@@ -174,6 +174,13 @@ export interface Stream {
   readonly shardCount: number;
   /** It is the first shard of a topic whose deletion has begun. Only ListStreams shows such a stream. */
   readonly deleting: boolean;
+  /** The retained records that are in sealed segments. */
+  readonly sealedRecords: number;
+  /**
+   * What the records take on each replica: the files of the sealed segments, and the stored bytes of the rest. Retention counts
+   * stored_bytes, which sealing does not change. 0 from servers that do not seal.
+   */
+  readonly diskBytes: number;
 }
 
 export interface CreateStreamRequest {
@@ -1205,6 +1212,8 @@ function createBaseStream(): Stream {
     producerCount: 0,
     shardCount: 0,
     deleting: false,
+    sealedRecords: 0,
+    diskBytes: 0,
   };
 }
 
@@ -1248,6 +1257,12 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.deleting !== false) {
       writer.uint32(104).bool(message.deleting);
+    }
+    if (message.sealedRecords !== 0) {
+      writer.uint32(112).uint64(message.sealedRecords);
+    }
+    if (message.diskBytes !== 0) {
+      writer.uint32(120).uint64(message.diskBytes);
     }
     return writer;
   },
@@ -1369,6 +1384,22 @@ export const Stream: MessageFns<Stream> = {
             message.deleting = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.sealedRecords = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.diskBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1401,6 +1432,8 @@ export const Stream: MessageFns<Stream> = {
     message.producerCount = object.producerCount ?? 0;
     message.shardCount = object.shardCount ?? 0;
     message.deleting = object.deleting ?? false;
+    message.sealedRecords = object.sealedRecords ?? 0;
+    message.diskBytes = object.diskBytes ?? 0;
     return message;
   },
 };

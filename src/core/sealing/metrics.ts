@@ -1,0 +1,53 @@
+/** What one replica reports of sealing. */
+import type { Metrics } from '../../lib/base/ports/metrics.js';
+
+const counters = (metrics: Metrics) => ({
+  segments: metrics.counter('logboom_sealing_segments_total', 'Segments that this node has sealed as a leader.'),
+  bytes: metrics.counter('logboom_sealing_bytes_total', 'Stored bytes of the batches in those segments.'),
+  failures: metrics.counter('logboom_sealing_failures_total', 'Attempts to seal a segment that failed.'),
+  copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
+  repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),
+  scrubbedBytes: metrics.counter('logboom_sealing_scrubbed_bytes_total', 'Bytes of files checked by the scrub.'),
+});
+
+const gauges = (metrics: Metrics) => ({
+  segments: metrics.gauge('logboom_sealing_files', "The partition's sealed segments."),
+  fileBytes: metrics.gauge('logboom_sealing_file_bytes', 'Size of their files.'),
+  backlogBytes: metrics.gauge(
+    'logboom_sealing_backlog_bytes',
+    'Stored bytes that are due to be sealed; 0 on a follower.',
+  ),
+  growthBytes: metrics.gauge(
+    'logboom_sealing_backlog_growth_bytes',
+    'Bytes by which appends have outrun sealing since the backlog was at its lowest.',
+  ),
+  slowsAppends: metrics.gauge('logboom_sealing_slows_appends', '1 while appends wait for sealing.'),
+  isFailing: metrics.gauge('logboom_sealing_failing', '1 while the leader cannot seal some stream.'),
+  missingFiles: metrics.gauge(
+    'logboom_sealing_missing_files',
+    'Sealed segments of which this node has no sound file: damaged, lost or not fetched yet.',
+  ),
+});
+
+export class SealingMetrics {
+  readonly #labels: { readonly partition: string };
+  readonly #counters: ReturnType<typeof counters>;
+  readonly #gauges: ReturnType<typeof gauges>;
+
+  constructor(metrics: Metrics, partitionId: number) {
+    this.#labels = { partition: String(partitionId) };
+    this.#counters = counters(metrics);
+    this.#gauges = gauges(metrics);
+    // A counter that first appears with 1 shows no increase.
+    for (const counter of Object.values(this.#counters)) counter.add(0, this.#labels);
+  }
+
+  count(name: keyof ReturnType<typeof counters>, value = 1): void {
+    this.#counters[name].add(value, this.#labels);
+  }
+
+  report(values: Readonly<Record<keyof ReturnType<typeof gauges>, number | boolean>>): void {
+    for (const [name, gauge] of Object.entries(this.#gauges))
+      gauge.set(Number(values[name as keyof typeof values]), this.#labels);
+  }
+}

@@ -1,0 +1,91 @@
+/** Sealing that is behind or fails, and segments that a replica cannot get. */
+import { formatBytes, plural } from '../../../lib/base/format.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import type { Node, Partition, Replica, Sealing } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { idsOf, leaderOf, nameOf, ofLeaders, partitionsText } from './reports.js';
+
+/** The alert rule LogboomSealingBehind has the same limit. */
+const behindBytes = 2 ** 30;
+/** So many due segments are the ordinary lag behind the appends. */
+const ordinarySegmentsMax = 4;
+
+export function sealingFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return [
+    ...partitions.flatMap(({ id, replicas }) => replicas.flatMap((replica) => missingFindings(nodes, id, replica))),
+    ...ofLeaders(partitions, ({ sealing }) => failureFindings(sealing?.problem ?? '')),
+    ...backlogFindings(partitions),
+  ];
+}
+
+function missingFindings(nodes: readonly Node[], partition: number, { nodeId, sealing }: Replica): Finding[] {
+  const [first] = sealing?.missing ?? [];
+  if (sealing === undefined || first === undefined) return [];
+  const { id, stream, fromSeq, toSeq, problem } = first;
+  const topic = topicOfStream(stream);
+  const records = `seqs ${fromSeq} to ${toSeq - 1} of topic ${topic}${topic === stream ? '' : `, shard ${stream}`}`;
+  const more = sealing.missingCount > 1 ? `, and of ${plural(sealing.missingCount - 1, 'other segment')}` : '';
+  return [
+    finding({
+      code: 'SEGMENT_MISSING',
+      severity: 'degraded',
+      what: `node ${nodeId} (${nameOf(nodes, nodeId)}) has no sound file of ${records}${more}: ${problem}`,
+      action:
+        'The node keeps trying. Bring back a node or the repository that has a copy, or free disk space if that is the cause. ' +
+        'If there is no copy, see "A damaged segment" in docs/operate/recovery.md.',
+      nodes: [nodeId],
+      partitions: [partition],
+      details: {
+        segment: `${id}`,
+        stream,
+        from_seq: `${fromSeq}`,
+        to_seq: `${toSeq}`,
+        count: `${sealing.missingCount}`,
+        cause: problem,
+      },
+    }),
+  ];
+}
+
+function failureFindings(cause: string): Finding[] {
+  if (cause === '') return [];
+  const action =
+    'Fix the cause; sealing is retried automatically. No record is lost, but until then they take more space, and snapshots slow down.';
+  return [
+    finding({
+      code: 'SEALING_FAILED',
+      severity: 'degraded',
+      what: `sealing fails: ${cause}`,
+      action,
+      details: { cause },
+    }),
+  ];
+}
+
+function backlogFindings(partitions: readonly Partition[]): Finding[] {
+  const sealingOf = (partition: Partition): Sealing[] => [leaderOf(partition)?.sealing ?? []].flat();
+  const where = (holds: (sealing: Sealing) => boolean): Partition[] =>
+    partitions.filter((partition) => sealingOf(partition).some((sealing) => sealing.problem === '' && holds(sealing)));
+  const isBehind = ({ slowsAppends, growthBytes }: Sealing): boolean => slowsAppends || growthBytes >= behindBytes;
+  const about = (some: readonly Partition[], what: string): Pick<Finding, 'what' | 'partitions' | 'details'> => {
+    const bytes = some.flatMap(sealingOf).reduce((sum, { backlogBytes }) => sum + backlogBytes, 0);
+    return {
+      what: `${partitionsText(some, partitions)}: ${what}; ${formatBytes(bytes)} to go`,
+      partitions: idsOf(some),
+      details: { backlog_bytes: `${bytes}` },
+    };
+  };
+  const found: Finding[] = [];
+  const behind = where(isBehind);
+  if (behind.length > 0) {
+    const slows = behind.flatMap(sealingOf).some(({ slowsAppends }) => slowsAppends);
+    const what = `sealing is slower than the appends${slows ? ', which are slowed down to its rate' : ''}`;
+    const action =
+      'Give the leaders more processors and raise query.threads, or spread the topics over more shards and nodes.';
+    found.push(finding({ ...about(behind, what), code: 'SEALING_BEHIND', severity: 'degraded', action }));
+  }
+  const underWay = where((sealing) => !isBehind(sealing) && sealing.backlogSegments > ordinarySegmentsMax);
+  if (underWay.length > 0)
+    found.push(finding({ ...about(underWay, 'sealing older records'), code: 'SEALING_UNDER_WAY', severity: 'note' }));
+  return found;
+}
