@@ -99,7 +99,11 @@ export async function withNodes(
 
 /** Resolves when sealing, release, indexing and compaction are done on all of them. */
 export async function untilQuiet(nodes: readonly Node[]): Promise<void> {
-  await Promise.all(nodes.map(({ server }) => cpuSecondsWhenQuiet(server.pid, quietSeconds)));
+  const wait = async ({ side, server }: Node): Promise<void> => {
+    const cpuSeconds = await cpuSecondsWhenQuiet(server.pid, quietSeconds);
+    say(`${side.name}: quiet, after ${cpuSeconds.toFixed(0)} CPU s in all`);
+  };
+  await Promise.all(nodes.map(wait));
 }
 
 /** The sum over all series of a metric, in the text of a node's metrics. */

@@ -115,7 +115,7 @@ async function prepare(all: readonly Producers[], appends: number): Promise<void
       await producers.appendUpTo(appends);
       await untilQuiet([node]);
       const unsealed = producers.appends - (await releasedBatches(node));
-      say(`${node.side.name}: quiet with ${unsealed} batches in the state store; taking the first snapshot`);
+      say(`${node.side.name}: ${unsealed} batches are in the state store; taking the first snapshot`);
       await node.client.cluster.createSnapshot(partition);
     }),
   );
