@@ -72,14 +72,20 @@ export const zstdBytesMax = (contentBytes: number): number => contentBytes + Mat
  */
 export function storedZstdFrame(content: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(storedFrameBytes(content.length));
-  frame.writeUInt32LE(magic, 0);
-  frame.writeUInt8(storedDescriptor, 4);
-  frame.writeUInt32LE(content.length, 5);
-  for (const { header, headerAt, from, to } of storedBlocks(content.length)) {
-    frame.writeUIntLE(header, headerAt, 3);
-    frame.set(content.subarray(from, to), headerAt + 3);
-  }
+  writeStoredFrame(frame, 0, content);
   return frame;
+}
+
+/** Writes the frame of `storedZstdFrame`, which has at most `zstdBytesMax`, and answers where it ends. */
+export function writeStoredFrame(target: Buffer, at: number, content: Uint8Array): number {
+  target.writeUInt32LE(magic, at);
+  target.writeUInt8(storedDescriptor, at + 4);
+  target.writeUInt32LE(content.length, at + 5);
+  for (const { header, headerAt, from, to } of storedBlocks(content.length)) {
+    target.writeUIntLE(header, at + headerAt, 3);
+    target.set(to - from === content.length ? content : content.subarray(from, to), at + headerAt + 3);
+  }
+  return at + storedFrameBytes(content.length);
 }
 
 /**

@@ -3,6 +3,7 @@ import { asBuffer } from '../base/byte-buffer.js';
 import { Codec, CompressionError } from '../base/ports/compressor.js';
 import { corruptBatch } from '../records/reader.js';
 import { level, loadWasm } from './bindings.js';
+import { zstdBytesMax } from './frame.js';
 
 const { compress, raw: wasm } = await loadWasm();
 
@@ -11,6 +12,19 @@ const noBound = 2 ** 32 - 2;
 
 export function compressZstd(bytes: Uint8Array): Uint8Array {
   return compress(bytes, level);
+}
+
+/** Writes one frame, for which `target` has `zstdBytesMax` from `at` on, and answers where it ends. */
+export function compressZstdInto(target: Uint8Array, at: number, bytes: Uint8Array, ownLevel: number): number {
+  const capacity = zstdBytesMax(bytes.length);
+  return withMemory(bytes.length + capacity, (source) => {
+    const frame = (source + bytes.length) as Pointer;
+    wasm.HEAPU8.set(bytes, source);
+    const size = wasm._compress(frame, capacity, source, bytes.length, ownLevel);
+    if (wasm._ZSTD_isError(size)) throw new Error(wasm.UTF8ToString(wasm._ZSTD_getErrorName(size)));
+    target.set(wasm.HEAPU8.subarray(frame, frame + size), at);
+    return at + size;
+  });
 }
 
 /**

@@ -13,6 +13,7 @@ const deadlineMsMax = 365 * 86_400_000;
 export class LocalCall implements IncomingCall {
   readonly authorization: string | undefined;
   readonly isForwarded = false;
+  readonly isLocal = true;
   readonly deadlineUnixMs: number;
   readonly ownBatch: RequestContext['ownBatch'];
   readonly #clock: Clock;

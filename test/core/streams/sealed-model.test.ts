@@ -142,7 +142,7 @@ class Twins {
     if (context.seq < this.plain.view(name).firstSeq) return;
     await this.#alike(async (partition) => {
       const batch = await batchHolding(partition.history, partition.view(name), context.seq);
-      return batch && { ...batch, producer: undefined, uncompressedBytes: undefined };
+      return batch && { ...batch, producer: undefined, uncompressedBytes: undefined, isPlain: undefined };
     });
   }
 }

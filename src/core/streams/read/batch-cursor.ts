@@ -96,15 +96,18 @@ export abstract class BatchCursor {
   }
 }
 
-/** A sealed batch may come back uncompressed. So it counts at least with its content divided by this, which bounds a load. */
+/** A sealed batch is decoded even if it comes back compressed. So it counts at least with its content divided by this. */
 const sealedShrinkMax = 8;
 
-const refOf = (entry: BatchEntry & Partial<SealedEntry>): BatchRef => ({
-  lsn: asLsn(entry.lsn),
-  firstSeq: entry.firstSeq,
-  recordCount: entry.recordCount,
-  bytes: Math.max(entry.storedBytes, (entry.uncompressedBytes ?? 0) / sealedShrinkMax),
-});
+function refsOf(entries: readonly (BatchEntry & Partial<SealedEntry>)[], { sealed }: HistoryReader): BatchRef[] {
+  const shrink = sealed?.isCompact === true ? sealedShrinkMax : 1;
+  return entries.map(({ lsn, firstSeq, recordCount, storedBytes, uncompressedBytes = 0, isPlain }) => ({
+    lsn: asLsn(lsn),
+    firstSeq,
+    recordCount,
+    bytes: isPlain === true ? storedBytes : Math.max(storedBytes, uncompressedBytes / shrink),
+  }));
+}
 
 /** Batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
 export class ForwardCursor extends BatchCursor {
@@ -138,7 +141,7 @@ export class ForwardCursor extends BatchCursor {
       this.#position = entry.endSeq;
     }
     if (entries.length < limit && this.#position < nextSeq) throw new RecordsGone(this.#position);
-    return entries.map(refOf);
+    return refsOf(entries, this.#reader);
   }
 }
 
@@ -168,7 +171,7 @@ export class BackwardCursor extends BatchCursor {
       this.#position = entry.firstSeq;
     }
     if (entries.length < limit && this.#position > this.#downTo) throw new RecordsGone(this.#position - 1);
-    return entries.map(refOf);
+    return refsOf(entries, this.#reader);
   }
 }
 

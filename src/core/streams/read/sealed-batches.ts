@@ -7,6 +7,8 @@ import { firstIndexWhere } from '../state/segment-table.js';
 
 export interface SealedEntry extends BatchEntry {
   readonly uncompressedBytes: number;
+  /** Its file has the payload as it was sent. */
+  readonly isPlain: boolean;
 }
 
 export const batchCountOf = (table: BatchTable): number => table.lsns.length;
@@ -49,6 +51,7 @@ export function entryAt(segment: SealedSegment, table: BatchTable, index: number
     firstSeq,
     endSeq: firstSeq + recordCount,
     uncompressedBytes,
+    isPlain: segment.search === undefined,
   };
 }
 

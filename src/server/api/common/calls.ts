@@ -9,7 +9,7 @@ import type { ErrorReporter } from './error-reporter.js';
 /** A call as its adapter sees it. */
 export interface IncomingCall extends Pick<
   CallContext,
-  'authorization' | 'isForwarded' | 'deadlineUnixMs' | 'ownBatch'
+  'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch'
 > {
   /** Calls back once, when the answer has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
   onEnded(callback: (reason: LogboomError) => void): void;
@@ -75,7 +75,7 @@ export class Calls {
     let caller: CallContext['caller'] | undefined;
     try {
       if (this.#closed) throw shuttingDown();
-      const { authorization, isForwarded, deadlineUnixMs, ownBatch } = call;
+      const { authorization, isForwarded, isLocal, deadlineUnixMs, ownBatch } = call;
       caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
       const { signal } = controller;
       const limitSending = (): (() => void) => this.#limitSending(call);
@@ -86,6 +86,7 @@ export class Calls {
         caller,
         authorization,
         isForwarded,
+        isLocal,
         deadlineUnixMs,
         ownBatch,
       });

@@ -26,6 +26,8 @@ export interface CallContext {
   readonly authorization: string | undefined;
   /** Another node sent the call: it is not forwarded again. */
   readonly isForwarded: boolean;
+  /** Code in this node made the call, so the answer crosses no network. */
+  readonly isLocal?: boolean | undefined;
   readonly ownBatch?: OwnBatch | undefined;
   /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
   readonly caller: Caller;

@@ -1,5 +1,6 @@
 /** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -109,6 +110,19 @@ export function pageBytes(maxBytes: number | undefined, recordBytesMax: number):
   return Math.min(Math.max(maxBytes ?? readLimits.bytesDefault, recordBytesMax), readLimits.bytesMax);
 }
 
+/**
+ * Whether sealed batches are worth compressing for this reader. One in this node decompresses them at once. But a batch that is
+ * larger than its page would be cut on the main thread, and a small page would hold far fewer records than before sealing.
+ */
+export function wantsCompact(
+  request: { acceptCodecs: readonly number[]; wholeBatches?: boolean | undefined; maxBytes: number | undefined },
+  { isLocal }: Pick<CallContext, 'isLocal'>,
+): boolean {
+  if (request.acceptCodecs.every((codec) => codec === Codec.none)) return false;
+  const hasRoom = request.wholeBatches === true || (request.maxBytes ?? Infinity) >= readLimits.bytesDefault;
+  return !(isLocal === true && hasRoom);
+}
+
 interface Bounded {
   readonly stream: string;
   readonly minLsn: MinLsn;
@@ -149,7 +163,11 @@ export class Reads {
       this.#answer(replica, { ...request, maxBytes }, context, async (appliedLsn) => {
         const page = await this.#pages
           .readerOf(replica)
-          .readPage(historyReader(replica, { signal: context.signal, isCompact: true }), request.stream, wanted);
+          .readPage(
+            historyReader(replica, { signal: context.signal, isCompact: wantsCompact(request, context) }),
+            request.stream,
+            wanted,
+          );
         const size = sizeOf(page.slices);
         if (size.bytes > bytesMax) throw new ShareTooSmall(size.bytes);
         this.#pages.count(replica, size);
@@ -170,7 +188,11 @@ export class Reads {
     return this.#answer(replica, request, context, async (appliedLsn) => {
       const page = await this.#pages
         .readerOf(replica)
-        .getContext(historyReader(replica, { signal: context.signal, isCompact: true }), request.stream, request);
+        .getContext(
+          historyReader(replica, { signal: context.signal, isCompact: wantsCompact(request, context) }),
+          request.stream,
+          request,
+        );
       this.#pages.count(replica, sizeOf(page.slices));
       return encodeGetContextResponse(page, appliedLsn);
     });

@@ -16,7 +16,7 @@ import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
 import type { Page } from '../../../core/streams/index.js';
-import { sizeOf, type Pages, type PageSize } from './reads.js';
+import { sizeOf, wantsCompact, type Pages, type PageSize } from './reads.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -88,7 +88,7 @@ export class Tails {
     };
     // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
     const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
-    const history = (): HistoryReader => historyReader(replica, { signal, isCompact: true });
+    const history = (): HistoryReader => historyReader(replica, { signal, isCompact: wantsCompact(options, context) });
     const load = (readPage: () => Promise<Page>): Promise<TailMessage> =>
       pages.load(signal, async () => {
         const appliedLsn = replica.lsns.applied;

@@ -1,22 +1,18 @@
 /** Reads sealed files in a worker thread. */
-import { Codec } from '../../../lib/base/ports/compressor.js';
 import { SegmentUnreadable, type BatchTable, type PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { storedZstdFrame } from '../../../lib/zstd/frame.js';
-import { compressZstd } from '../../../lib/zstd/sync.js';
 import { PartFile } from '../segment/part-file.js';
 import { withFileBytes } from '../segment/segment-file.js';
-import { PlainDecoder } from './plain-file.js';
-import { openSealed, recordSetsOf, spansOf, tableOf } from './sealed-file.js';
+import { FileCache } from './file-cache.js';
+import { indexesOf, payloadsOf, type PackedPayloads, type Stretch } from './payloads.js';
+import { spansOf, tableOf } from './sealed-file.js';
+
+const mib = 2 ** 20;
+/** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
+const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000 });
 
 /** An error would lose its class on the way to the main thread. */
 export type Read<Value> = { readonly value: Value } | { readonly damage: string };
-
-/** Payloads one after another, so that they are moved between threads at once. */
-interface PackedPayloads {
-  readonly bytes: Uint8Array;
-  readonly lengths: Uint32Array;
-}
 
 function reading<Value>(path: string, read: (file: PartFile, path: string) => Value): Read<Value> {
   try {
@@ -37,29 +33,17 @@ export const spansTask: Task<string, Read<Float64Array>> = {
   run: (path) => reading(path, spansOf),
 };
 
-export const payloadsTask: Task<PayloadsWanted & { readonly path: string }, Read<PackedPayloads>> = {
+export const payloadsTask: Task<
+  { readonly path: string; readonly wanted: PayloadsWanted | Stretch },
+  Read<PackedPayloads>
+> = {
   name: 'read-payloads',
-  run: ({ path, indexes, isCompact }) =>
-    reading(path, (file) => {
-      const { table, decoder } = openSealed(file, path);
-      if (decoder instanceof PlainDecoder) return packed(decoder.payloads(file, indexes));
-      const frameOf = isCompact ? compressZstd : storedZstdFrame;
-      return packed(
-        recordSetsOf(file, { table, decoder }, indexes).map((content, at) =>
-          table.codecs[indexes[at] as number] === Codec.none ? content : frameOf(content),
-        ),
-      );
-    }),
+  run: ({ path, wanted }) =>
+    reading(path, (file) =>
+      cache.use(file, path, (opened, textsFor) => {
+        const indexes = 'indexes' in wanted ? wanted.indexes : indexesOf(opened, wanted);
+        return payloadsOf(file, opened, { indexes, isCompact: wanted.isCompact }, textsFor);
+      }),
+    ),
   moved: (read) => ('value' in read ? [read.value.bytes.buffer as ArrayBuffer] : []),
 };
-
-function packed(payloads: readonly Uint8Array[]): PackedPayloads {
-  const bytes = Buffer.allocUnsafeSlow(payloads.reduce((sum, { length }) => sum + length, 0));
-  const lengths = new Uint32Array(payloads.length);
-  let end = 0;
-  payloads.forEach((payload, at) => {
-    bytes.set(payload, end);
-    end += lengths[at] = payload.length;
-  });
-  return { bytes, lengths };
-}

@@ -1,7 +1,7 @@
 /** What the codecs read of a sealed file of either kind. All functions throw SegmentUnreadable. */
 import type { BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { readSpans, readTable } from '../segment/batch-table.js';
-import { BatchDecoder } from '../segment/decode.js';
+import { BatchDecoder, type DecodeOptions } from '../segment/decode.js';
 import { readContents, requireName, type Contents } from '../segment/directory.js';
 import type { PartFile } from '../segment/part-file.js';
 import { PlainDecoder } from './plain-file.js';
@@ -43,12 +43,13 @@ export function recordSetsOf(
   file: PartFile,
   { table, decoder }: { readonly table: BatchTable; readonly decoder: BatchDecoder },
   indexes: readonly number[],
+  options?: DecodeOptions,
 ): Buffer[] {
   const distinct = [...new Set(indexes)];
-  const bytes = decoder.decode(file, distinct);
+  const bytes = decoder.decode(file, distinct, options);
   let end = 0;
-  const byIndex = new Map(
-    distinct.map((index) => [index, bytes.subarray(end, (end += table.uncompressedBytes[index] as number))]),
-  );
+  const contents = distinct.map((index) => bytes.subarray(end, (end += table.uncompressedBytes[index] as number)));
+  if (distinct.length === indexes.length) return contents;
+  const byIndex = new Map(distinct.map((index, at) => [index, contents[at]]));
   return indexes.map((index) => byIndex.get(index) as Buffer);
 }

@@ -1,5 +1,4 @@
 /** The codec of sealed segments for a node. Worker threads do all its work. */
-import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import {
   SegmentUnreadable,
@@ -10,6 +9,7 @@ import {
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import { packStored } from '../segment/batch-facts.js';
 import type { buildSealedTask } from './build-task.js';
+import { ReadAhead } from './read-ahead.js';
 import type * as reads from './read-tasks.js';
 
 const buildTask: TaskName<typeof buildSealedTask> = { name: 'build-sealed' };
@@ -25,16 +25,15 @@ interface CodecWorkers {
 }
 
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
+  const ahead = new ReadAhead(
+    async (path, wanted, signal) => valueOf(await readers.run(payloadsTask, { path, wanted }, [], signal)),
+    { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000 },
+  );
   return {
     draft: (layout) => draftOf(layout, builders),
     table: async (path, signal) => valueOf(await readers.run(tableTask, path, [], signal)),
     producerSpans: async (path, signal) => valueOf(await readers.run(spansTask, path, [], signal)),
-    async payloads(path, wanted, signal) {
-      const { bytes, lengths } = valueOf(await readers.run(payloadsTask, { ...wanted, path }, [], signal));
-      const all = asBuffer(bytes);
-      let end = 0;
-      return Array.from(lengths, (length) => all.subarray(end, (end += length)));
-    },
+    payloads: (path, wanted, signal) => ahead.payloads(path, wanted, signal),
   };
 }
 

@@ -1,11 +1,11 @@
 /** Gives back the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
-import { ByteBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
 import type { BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { headerOf, readTable } from './batch-table.js';
-import type { Contents, StoredGroup } from './directory.js';
+import type { Contents, StoredBlock, StoredGroup } from './directory.js';
 import { findFrames, readFrame } from './frames.js';
 import type { PartFile } from './part-file.js';
 import { unreadable, type PartReader } from './part.js';
@@ -23,8 +23,19 @@ export function decodeBatches(file: PartFile & { readonly directory: Contents })
   });
 }
 
+/** Gives the text of a block. It need only last until the next call. */
+export type TextSource = (file: PartFile, block: StoredBlock) => Buffer;
+
 const textRoom = reusedRoom();
+export const readText: TextSource = (file, { text }) => file.readInto(text, textRoom);
+
 const rowMask = 2 ** rowBits - 1;
+
+export interface DecodeOptions {
+  readonly textOf?: TextSource;
+  /** It is overwritten. New memory costs about as much as copying the values does. */
+  readonly out?: ByteBuffer;
+}
 
 /** It keeps the columns that it has read, and no text. The file need only be open during a call. */
 export class BatchDecoder {
@@ -57,9 +68,14 @@ export class BatchDecoder {
    *
    * @param indexes no two alike
    */
-  decode(file: PartFile, indexes: readonly number[]): Buffer {
+  decode(
+    file: PartFile,
+    indexes: readonly number[],
+    { textOf = readText, out = new ByteBuffer(0) }: DecodeOptions = {},
+  ): Buffer {
     const { firstSeqs, uncompressedBytes, contentCrcs } = this.#table;
-    const out = new ByteBuffer(indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), 16));
+    out.reset(0);
+    out.reserve(indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), fieldHeadBytesMax));
     const rows = new RowsBySeq(this.#places, (number) => this.#group(file, number));
     for (const index of indexes) {
       const end = out.length + (uncompressedBytes[index] as number);
@@ -68,7 +84,8 @@ export class BatchDecoder {
     }
     const { length } = out;
     rows.touched.forEach((touched, number) => {
-      if (touched) fillValues(file, this.#contents.groups[number] as StoredGroup, touched, out);
+      const group = this.#contents.groups[number] as StoredGroup;
+      if (touched) fillValues(out, group, touched, (block) => textOf(file, block));
     });
     let end = 0;
     for (const index of indexes)
@@ -154,15 +171,19 @@ class RowsBySeq implements RecordParts {
   }
 }
 
-function fillValues(file: PartFile, { blocks }: StoredGroup, { rows, targets }: TouchedGroup, out: ByteBuffer): void {
-  const { bounds } = rows;
+function fillValues(
+  out: ByteBuffer,
+  { blocks }: StoredGroup,
+  { rows: { bounds }, targets }: TouchedGroup,
+  textOf: (block: StoredBlock) => Buffer,
+): void {
   let row = 0;
   for (const block of blocks) {
     const textStart = bounds[row] as number;
     let text: Buffer | undefined;
     for (const end = row + block.rowCount; row < end; row += 1) {
       if (targets[row] === 0) continue;
-      text ??= file.readInto(block.text, textRoom);
+      text ??= textOf(block);
       out.length = targets[row] as number;
       out.copy(text, (bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart);
     }

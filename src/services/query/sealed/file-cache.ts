@@ -1,0 +1,101 @@
+/** What the reading thread keeps of the sealed files that it read last: their columns, and blocks that will be needed again. */
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
+import type { SeqRange } from '../common/records.js';
+import { readText, type TextSource } from '../segment/decode.js';
+import type { StoredBlock } from '../segment/directory.js';
+import type { PartFile } from '../segment/part-file.js';
+import { openSealed, type OpenedFile } from './sealed-file.js';
+
+export interface CacheBounds {
+  /** The file that is being read may exceed it. */
+  readonly columnBytes: number;
+  readonly textBytes: number;
+  /** The blocks of a file that was not read for so long give way to others. */
+  readonly idleMs: number;
+}
+
+/** Gives the blocks for a read of these seqs. */
+export type TextsFor = (seqs: SeqRange) => TextSource;
+
+interface Entry {
+  readonly opened: OpenedFile;
+  /** With the lowest and the highest seqs that were read since it was decoded. */
+  readonly texts: Map<StoredBlock, SeqRange & { readonly text: Buffer }>;
+  columnBytes: number;
+  usedMs: number;
+}
+
+const tableBytes = { file: 4096, batch: 53, producer: 200 };
+
+/**
+ * A reader in seq order needs all blocks of a segment, again and again. If each new block pushed out the oldest, too many readers
+ * would never find one. So a block is kept only where there is room, and goes when reads have reached both its ends.
+ */
+export class FileCache {
+  columnBytes = 0;
+  textBytes = 0;
+  readonly #bounds: CacheBounds;
+  /** By path, which has the file's hash in it. The one that was used last comes last. */
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(bounds: CacheBounds) {
+    this.#bounds = bounds;
+  }
+
+  /** @throws SegmentUnreadable */
+  use<Result>(file: PartFile, path: string, read: (opened: OpenedFile, textsFor: TextsFor) => Result): Result {
+    const known = this.#entries.get(path);
+    const entry = known ?? { opened: openSealed(file, path), texts: new Map(), columnBytes: 0, usedMs: 0 };
+    this.#entries.delete(path);
+    this.#entries.set(path, entry);
+    entry.usedMs = performance.now();
+    try {
+      return read(entry.opened, (seqs) => (_, block) => this.#textOf(entry, file, block, seqs));
+    } finally {
+      const { table, decoder } = entry.opened;
+      const ofTable = tableBytes.batch * table.lsns.length + tableBytes.producer * table.producers.length;
+      this.columnBytes -= entry.columnBytes;
+      this.columnBytes += entry.columnBytes = tableBytes.file + ofTable + decoder.bytes;
+      this.#evictBeside(entry);
+    }
+  }
+
+  #textOf(entry: Entry, file: PartFile, block: StoredBlock, seqs: SeqRange): Buffer {
+    const kept = entry.texts.get(block);
+    const fromSeq = Math.min(seqs.fromSeq, kept?.fromSeq ?? Infinity);
+    const toSeq = Math.max(seqs.toSeq, kept?.toSeq ?? 0);
+    if (entry.texts.delete(block)) this.textBytes -= block.text.size;
+    const isUsedUp = fromSeq <= block.fromSeq && toSeq >= block.toSeq;
+    if (isUsedUp || !this.#makeRoom(block.text.size, entry)) return kept?.text ?? readText(file, block);
+    const text = kept?.text ?? file.readInto(block.text, (bytes) => Buffer.allocUnsafeSlow(bytes));
+    entry.texts.set(block, { text, fromSeq, toSeq });
+    this.textBytes += text.length;
+    return text;
+  }
+
+  #makeRoom(bytes: number, own: Entry): boolean {
+    const fits = (): boolean => this.textBytes + bytes <= this.#bounds.textBytes;
+    for (const entry of this.#entries.values()) {
+      if (fits() || entry === own || own.usedMs - entry.usedMs < this.#bounds.idleMs) break;
+      this.#dropTexts(entry);
+    }
+    return fits();
+  }
+
+  #evictBeside(own: Entry): void {
+    for (const [path, entry] of this.#entries) {
+      if (this.columnBytes <= this.#bounds.columnBytes || entry === own) return;
+      this.#dropTexts(entry);
+      this.columnBytes -= entry.columnBytes;
+      this.#entries.delete(path);
+    }
+  }
+
+  #dropTexts({ texts }: Entry): void {
+    for (const { text } of texts.values()) {
+      this.textBytes -= text.length;
+      freeBytes(text);
+    }
+    texts.clear();
+  }
+}

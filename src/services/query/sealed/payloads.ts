@@ -1,0 +1,91 @@
+/** Makes the payloads of sealed batches, in the reading thread. */
+import { ByteBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { BatchTable, PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
+import { writeStoredFrame, zstdBytesMax } from '../../../lib/zstd/frame.js';
+import { compressZstdInto } from '../../../lib/zstd/sync.js';
+import type { PartFile } from '../segment/part-file.js';
+import type { TextsFor } from './file-cache.js';
+import { PlainDecoder } from './plain-file.js';
+import { recordSetsOf, type OpenedFile } from './sealed-file.js';
+
+/** Payloads one after another in a buffer of their own, so that they are moved between threads at once. */
+export interface PackedPayloads {
+  readonly bytes: Uint8Array;
+  /** One more than there are payloads. */
+  readonly bounds: Uint32Array;
+}
+
+/** The batches from one on, up or down, whose payloads have about so many bytes. */
+export interface Stretch {
+  readonly first: number;
+  readonly step: 1 | -1;
+  readonly bytes: number;
+  readonly isCompact: boolean;
+}
+
+/** Other reads wait while a stretch is decoded. */
+const stretchContentBytesMax = 8 * 2 ** 20;
+
+/** In the order of the stretch. None if it begins outside of the file. */
+export function indexesOf({ table, decoder }: OpenedFile, { first, step, bytes, isCompact }: Stretch): number[] {
+  const isAsSent = isCompact || decoder instanceof PlainDecoder;
+  const indexes: number[] = [];
+  let [payloadBytes, contentBytes] = [0, 0];
+  for (let index = first; index >= 0 && index < table.lsns.length; index += step) {
+    if (payloadBytes >= bytes || contentBytes >= stretchContentBytesMax) break;
+    indexes.push(index);
+    contentBytes += table.uncompressedBytes[index] as number;
+    payloadBytes = isAsSent ? payloadBytes + storedBytesOf(table, index) : contentBytes;
+  }
+  return indexes;
+}
+
+const storedBytesOf = ({ bytesBefore }: BatchTable, index: number): number =>
+  (bytesBefore[index + 1] as number) - (bytesBefore[index] as number);
+
+const out = new ByteBuffer(0);
+const framesRoom = reusedRoom();
+
+/** @throws SegmentUnreadable */
+export function payloadsOf(
+  file: PartFile,
+  { table, decoder }: OpenedFile,
+  { indexes, isCompact }: PayloadsWanted,
+  textsFor: TextsFor,
+): PackedPayloads {
+  const textOf = textsFor({
+    fromSeq: indexes.reduce((seq, index) => Math.min(seq, table.firstSeqs[index] as number), Infinity),
+    toSeq: indexes.reduce((seq, index) => Math.max(seq, table.firstSeqs[index + 1] as number), 0),
+  });
+  const isPlain = decoder instanceof PlainDecoder;
+  const pieces = isPlain
+    ? decoder.payloads(file, indexes)
+    : recordSetsOf(file, { table, decoder }, indexes, { textOf, out });
+  const bytesMax = pieces.reduce((sum, { length }) => sum + zstdBytesMax(length), 0);
+  const shrinks = isCompact && !isPlain;
+  const frames = shrinks ? framesRoom(bytesMax) : Buffer.allocUnsafeSlow(bytesMax);
+  const bounds = new Uint32Array(pieces.length + 1);
+  let end = 0;
+  pieces.forEach((piece, at) => {
+    const index = indexes[at] as number;
+    if (isPlain || table.codecs[index] === Codec.none) end += piece.copy(frames, end);
+    else if (isCompact) end = writeCompact(frames, end, piece, storedBytesOf(table, index));
+    else end = writeStoredFrame(frames, end, piece);
+    bounds[at + 1] = end;
+  });
+  return { bytes: shrinks ? new Uint8Array(frames.subarray(0, end)) : frames.subarray(0, end), bounds };
+}
+
+/** Level -1 takes little more than half the time of level 1, for payloads that are a fifth larger. */
+const levels = { quick: -1, thorough: 12 };
+/** Every client takes a message with a payload of this size. */
+const harmlessBytes = 2 ** 20;
+
+/** A large batch whose sender has worked harder on it must not outgrow what its readers accept. */
+function writeCompact(target: Buffer, at: number, content: Buffer, storedBytes: number): number {
+  const end = compressZstdInto(target, at, content, levels.quick);
+  return end - at <= Math.max(harmlessBytes, 1.125 * storedBytes)
+    ? end
+    : compressZstdInto(target, at, content, levels.thorough);
+}

@@ -1,0 +1,168 @@
+/**
+ * Notices readers that go through a sealed file in order, and has their next payloads made while they are busy with the last. Their
+ * pages then need no trip to the reading thread, which decodes a few large stretches in place of many small ones.
+ */
+import { orAborted } from '../../../lib/async/abort.js';
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import type { PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
+import type { PackedPayloads, Stretch } from './payloads.js';
+
+export type LoadPayloads = (
+  path: string,
+  wanted: PayloadsWanted | Stretch,
+  signal?: AbortSignal,
+) => Promise<PackedPayloads>;
+
+export interface AheadBounds {
+  /** Of the payloads that are kept. */
+  readonly bytes: number;
+  readonly readers: number;
+  /** A reader that has not come back for so long is forgotten. */
+  readonly idleMs: number;
+}
+
+/** A position is the index of a batch, negated for a reader that goes backward. So positions always rise. */
+interface Ready {
+  readonly from: number;
+  readonly to: number;
+  readonly bytes: Buffer;
+  readonly bounds: Uint32Array;
+}
+
+interface Reader {
+  readonly path: string;
+  readonly isCompact: boolean;
+  /** The lowest and the highest index of its last call. */
+  low: number;
+  high: number;
+  /** Undefined until its second call. */
+  step: 1 | -1 | undefined;
+  calls: number;
+  readBytes: number;
+  ready: Ready[];
+  /** It never rejects. */
+  loading: Promise<void> | undefined;
+  /** The end of the file was reached, or damage, which the reader is to meet itself. */
+  isExhausted: boolean;
+  usedMs: number;
+}
+
+/** The lines around a record take three calls, and nothing follows them. */
+const callsMin = 3;
+/** A stretch has at most so many times what its reader has read, so that little is wasted on one that stops. */
+const growth = 4;
+const stretchBytesMax = 4 * 2 ** 20;
+/** One that is being read, the next, and what is left of the one before. */
+const stretchesPerReader = 3;
+
+export class ReadAhead {
+  bytes = 0;
+  readonly #load: LoadPayloads;
+  readonly #bounds: AheadBounds;
+  /** The one that called last comes last. */
+  readonly #readers = new Set<Reader>();
+  #sweep: NodeJS.Timeout | undefined;
+
+  constructor(load: LoadPayloads, bounds: AheadBounds) {
+    this.#load = load;
+    this.#bounds = bounds;
+  }
+
+  async payloads(path: string, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]> {
+    const { indexes, isCompact } = wanted;
+    signal?.throwIfAborted();
+    const reader = this.#readerOf(path, wanted);
+    const find = (): (Buffer | undefined)[] => indexes.map((index) => reader && payloadAt(reader, index));
+    let found = find();
+    if (reader?.loading !== undefined && found.includes(undefined)) {
+      await orAborted(reader.loading, signal);
+      found = find();
+    }
+    const missing = indexes.filter((_, at) => found[at] === undefined);
+    if (missing.length > 0) {
+      const { bytes, bounds } = await this.#load(path, { indexes: missing, isCompact }, signal);
+      const all = asBuffer(bytes);
+      let next = 0;
+      found = found.map((payload) => payload ?? all.subarray(bounds[next], bounds[++next]));
+    }
+    const payloads = found as Buffer[];
+    if (reader !== undefined) {
+      for (const { length } of payloads) reader.readBytes += length;
+      this.#goAhead(reader);
+    }
+    return payloads;
+  }
+
+  /** Undefined for batches that do not follow each other. */
+  #readerOf(path: string, { indexes, isCompact }: PayloadsWanted): Reader | undefined {
+    const low = indexes.reduce((a, b) => Math.min(a, b), Infinity);
+    const high = indexes.reduce((a, b) => Math.max(a, b), -Infinity);
+    if (high - low + 1 !== indexes.length) return undefined;
+    // A page that was full has left some of its batches, and asks for them again.
+    const goesOn = (last: Reader, step: 1 | -1): boolean =>
+      (last.step ?? step) === step &&
+      (step === 1 ? low >= last.low && low <= last.high + 1 : high <= last.high && high >= last.low - 1);
+    const reader = [...this.#readers].findLast(
+      (last) => last.path === path && last.isCompact === isCompact && (goesOn(last, 1) || goesOn(last, -1)),
+    ) ?? { path, isCompact, low, high, step: undefined, ...beginning() };
+    if (low !== reader.low || high !== reader.high) reader.step ??= goesOn(reader, 1) ? 1 : -1;
+    Object.assign(reader, { low, high, calls: reader.calls + 1, usedMs: performance.now() });
+    this.#readers.delete(reader);
+    this.#readers.add(reader);
+    this.#evict();
+    return reader;
+  }
+
+  #goAhead(reader: Reader): void {
+    const { path, isCompact, step, ready } = reader;
+    if (step === undefined || reader.calls < callsMin || !this.#readers.has(reader)) return;
+    const [from, to] = step === 1 ? [reader.low, reader.high + 1] : [-reader.high, 1 - reader.low];
+    while (ready[0] !== undefined && ready[0].to <= from) this.bytes -= ready.shift()?.bytes.length ?? 0;
+    if (reader.loading !== undefined || reader.isExhausted || (ready.at(-1)?.from ?? -Infinity) > to) return;
+    const first = Math.max(to, ready.at(-1)?.to ?? to);
+    const sharing = [...this.#readers].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
+    const share = this.#bounds.bytes / stretchesPerReader / sharing;
+    const stretch = { first: step * first, step, bytes: Math.min(stretchBytesMax, share, growth * reader.readBytes) };
+    const keep = ({ bytes, bounds }: PackedPayloads): void => {
+      reader.isExhausted = bounds.length === 1;
+      if (reader.isExhausted || !this.#readers.has(reader)) return;
+      ready.push({ from: first, to: first + bounds.length - 1, bytes: asBuffer(bytes), bounds });
+      this.bytes += bytes.length;
+      this.#evict();
+    };
+    reader.loading = this.#load(path, { ...stretch, isCompact })
+      .then(keep, () => void (reader.isExhausted = true))
+      .finally(() => (reader.loading = undefined));
+  }
+
+  #evict(): void {
+    const { bytes, readers, idleMs } = this.#bounds;
+    const nowMs = performance.now();
+    for (const reader of this.#readers) {
+      if (this.bytes <= bytes && this.#readers.size <= readers && nowMs - reader.usedMs < idleMs) break;
+      this.#readers.delete(reader);
+      for (const stretch of reader.ready.splice(0)) this.bytes -= stretch.bytes.length;
+    }
+    if (this.#readers.size === 0) return;
+    this.#sweep ??= setTimeout(() => {
+      this.#sweep = undefined;
+      this.#evict();
+    }, idleMs).unref();
+  }
+}
+
+const beginning = (): Omit<Reader, 'path' | 'isCompact' | 'low' | 'high' | 'step'> => ({
+  calls: 0,
+  readBytes: 0,
+  ready: [],
+  loading: undefined,
+  isExhausted: false,
+  usedMs: 0,
+});
+
+function payloadAt({ step = 1, ready }: Reader, index: number): Buffer | undefined {
+  const position = step * index;
+  for (const { from, to, bytes, bounds } of ready)
+    if (position >= from && position < to) return bytes.subarray(bounds[position - from], bounds[position - from + 1]);
+  return undefined;
+}
