@@ -9,11 +9,11 @@ const sampleEveryMs = 250;
 const quietShare = 0.03;
 
 /** Resolves, once the server has been quiet for so long, with the CPU seconds that it had taken by then. */
-export async function cpuSecondsWhenQuiet(pid: number, quietSeconds: number): Promise<number> {
+export async function cpuSecondsWhenQuiet(pid: number, quietSeconds: number, share = quietShare): Promise<number> {
   const samples = [usageOfTree(pid).cpuSeconds];
   for (;;) {
     const [now, before] = [samples.at(-1) as number, samples.at(-1 - quietSeconds)];
-    if (before !== undefined && now - before <= quietShare * quietSeconds) return now;
+    if (before !== undefined && now - before <= share * quietSeconds) return now;
     await delay(1000);
     samples.push(usageOfTree(pid).cpuSeconds);
   }

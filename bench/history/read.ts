@@ -27,12 +27,13 @@ interface Range {
 }
 
 const rateBounds: Bounds = [0.8, 2];
+const timedRecordsMax = 500_000;
 const newline = Buffer.from('\n');
 
 export async function measureReads(nodes: readonly Node[], sent: Sent, plan: ReadPlan): Promise<void> {
   const ranges: Range[] = [];
   // This checkout comes first, and the release then reads as many records.
-  for (const node of nodes) ranges.push(await checkAll(node, sent, ranges[0]?.records ?? sent.lines));
+  for (const node of nodes) ranges.push(await checkAll(node, sent, ranges[0]?.records ?? timedRecordsMax));
   await time(ranges, `read, ${plan.shape}`, plan.rounds, read);
   const { kcat } = plan;
   if (kcat !== undefined)

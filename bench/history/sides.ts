@@ -30,6 +30,10 @@ export const partition = 1;
 
 /** The timers of the release of sealed batches are shorter than this, so a node that is idle for so long has nothing left. */
 const quietSeconds = 3;
+/** A node that is being profiled is never quite idle. */
+const profiledShare = 0.2;
+
+const isProfiled = ({ nodeFlags }: Side): boolean => nodeFlags.includes('--cpu-prof');
 
 const commonFlags = [
   '--partitions=1',
@@ -77,7 +81,7 @@ export async function startNode(side: Side, repository: string, flags: readonly 
 export async function stopNode({ side, client, server }: Node): Promise<void> {
   await client.close().catch(() => {});
   // A profile is written only when its process ends by itself.
-  await server.kill(side.nodeFlags.length > 0 ? 'SIGTERM' : 'SIGKILL');
+  await server.kill(isProfiled(side) ? 'SIGTERM' : 'SIGKILL');
 }
 
 /** Runs `work` with a new node of each side, and deletes them afterwards. */
@@ -100,7 +104,11 @@ export async function withNodes(
 /** Resolves when sealing, release, indexing and compaction are done on all of them. */
 export async function untilQuiet(nodes: readonly Node[]): Promise<void> {
   const wait = async ({ side, server }: Node): Promise<void> => {
-    const cpuSeconds = await cpuSecondsWhenQuiet(server.pid, quietSeconds);
+    const cpuSeconds = await cpuSecondsWhenQuiet(
+      server.pid,
+      quietSeconds,
+      isProfiled(side) ? profiledShare : undefined,
+    );
     say(`${side.name}: quiet, after ${cpuSeconds.toFixed(0)} CPU s in all`);
   };
   await Promise.all(nodes.map(wait));

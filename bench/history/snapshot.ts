@@ -12,7 +12,7 @@ const stream = 'app';
 const producerCount = 64;
 const linesPerAppend = 2;
 /** Each producer has so many appends under way, which makes loading cheap and changes nothing that is stored. */
-const appendsInFlight = 16;
+const appendsInFlight = 64;
 /** The floor holds from this size on. */
 const boundedAppendsMin = 1_600_000;
 const floor = 0.1;
@@ -34,7 +34,7 @@ class Producers {
 
   static async open(node: Node, lines: readonly Buffer[]): Promise<Producers> {
     await node.client.streams.create(stream);
-    const limits = { batchRecordsMax: linesPerAppend, inFlightBatchesMax: appendsInFlight };
+    const limits = { batchRecordsMax: linesPerAppend, inFlightBatchesMax: appendsInFlight, gatherBytes: 1 };
     const opening = Array.from({ length: producerCount }, (_, index) =>
       node.client.appender(stream, { producer: { id: `host-${index}` }, ...limits }),
     );
