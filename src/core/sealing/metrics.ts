@@ -40,6 +40,7 @@ export class SealingMetrics {
     this.#gauges = gauges(metrics);
     // A counter that first appears with 1 shows no increase.
     for (const counter of Object.values(this.#counters)) counter.add(0, this.#labels);
+    for (const gauge of Object.values(this.#gauges)) gauge.set(0, this.#labels);
   }
 
   count(name: keyof ReturnType<typeof counters>, value = 1): void {
