@@ -70,14 +70,14 @@ export function addVerifyCommand(snapshot: Command, io: CommandIo): void {
     .addHelpText(
       'after',
       `
-Reads the manifests, the confirmations and every referenced chunk directly from
-the repository. No node is contacted, and the cluster can keep running.
-Credentials come from the environment, as they do for a node.
+Reads the manifests, the confirmations and every referenced chunk and segment
+directly from the repository. No node is contacted, and the cluster can keep
+running. Credentials come from the environment, as they do for a node.
 
 Exits with code 1 if an object is corrupt or missing, or if a restore would
 reject the repository, for example because a partition has no usable snapshot.
 After --remove-damaged, a running cluster notices the missing object within
-minutes and takes a snapshot that does not need it.
+minutes and takes a new snapshot, with a sound copy from a replica.
 
 Examples:
   logboom snapshot verify --config /etc/logboom.yaml
@@ -211,9 +211,10 @@ function verificationText(
   { cluster, partition, isWell, isUsable, removed }: Verdict,
   found: ArchiveVerification,
 ): string {
-  const { snapshots, chunks, storedBytes, damaged } = found;
+  const { snapshots, chunks, segments, storedBytes, damaged } = found;
   const verdict = isWell ? palette.green('ok') : palette.red(isUsable ? 'DAMAGED' : 'NOTHING TO RESTORE FROM');
-  const read = `${plural(chunks, 'chunk')}, ${formatBytes(storedBytes)} read`;
+  const sealed = segments === 0 ? '' : `, ${plural(segments, 'segment')}`;
+  const read = `${plural(chunks, 'chunk')}${sealed}, ${formatBytes(storedBytes)} read`;
   const lines = [
     `cluster ${cluster}, partition ${partition}: ${verdict}, ${plural(snapshots.length, 'snapshot')}, ${read}`,
   ];

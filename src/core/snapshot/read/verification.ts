@@ -1,6 +1,6 @@
 /**
- * Reads all of a partition's manifests, confirmations and referenced chunks, and reports the corrupt ones. A shared
- * chunk is read once. Whether the entries form a consistent state is checked only by a restore, which has the state
+ * Reads all of a partition's manifests, confirmations and referenced chunks and segments, and reports the corrupt ones. A shared
+ * object is read once. Whether the entries form a consistent state is checked only by a restore, which has the state
  * machine.
  *
  * A cluster may write and collect garbage meanwhile. Objects that it collects during the scan are not errors.
@@ -16,16 +16,15 @@ import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk } from './chunk-source.js';
 import { onObject } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
-import { listAll } from '../common/listing.js';
-import { indexChunksOf } from '../format/manifest.js';
-import type { Manifest, ManifestChunk, ManifestEntry, SnapshotProgress } from '../common/types.js';
+import { indexChunksOf, snapshotBytes } from '../format/manifest.js';
+import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
   /** False if no quorum has confirmed the snapshot. It is then never used. */
   readonly isConfirmed: boolean;
   /** Undefined when the manifest cannot be read. */
   readonly createdUnixMs: number | undefined;
-  /** Uncompressed size of its chunks. */
+  /** Uncompressed size of its chunks, and the size of its segments. */
   readonly bytes: number;
   /** Empty if the snapshot is intact. */
   readonly problems: readonly string[];
@@ -41,10 +40,14 @@ export interface ArchiveVerification {
   readonly snapshots: readonly VerifiedSnapshot[];
   /** Number of chunks that were read. */
   readonly chunks: number;
-  /** Stored size of those chunks. */
+  /** Number of segments that were read. */
+  readonly segments: number;
+  /** Stored size of those chunks and segments. */
   readonly storedBytes: number;
   /** Number of chunks that no manifest references. They belong to unfinished or deleted snapshots. */
   readonly unreferencedChunks: number;
+  /** Likewise. */
+  readonly unreferencedSegments: number;
   /** Objects that exist but have the wrong content. */
   readonly damaged: readonly DamagedObject[];
 }
@@ -76,6 +79,8 @@ class Verification {
   readonly #damaged = new Map<string, string>();
   /** Maps each chunk that was read to its problem; empty if it has none. */
   readonly #read = new Map<string, string>();
+  /** Likewise. */
+  readonly #readSegments = new Map<string, string>();
   #storedBytes = 0;
   #bytesDone = 0;
   #bytesTotal = 0;
@@ -102,38 +107,36 @@ class Verification {
 
   async #run(): Promise<ArchiveVerification> {
     // List chunks before manifests, so that a snapshot completed between the two listings adds no unreferenced chunks.
-    const chunks = await this.#listChunks();
+    const { prefixes } = this.#archive;
+    const chunks = await this.#archive.sizesBelow(prefixes.chunks, this.#reading);
+    const segments = await this.#archive.sizesBelow(prefixes.segments, this.#reading);
     const found = await this.#findManifests();
     this.#estimate(found.flatMap(({ manifest }) => (manifest === undefined ? [] : [manifest])));
     const snapshots: VerifiedSnapshot[] = [];
     for (const one of found) {
-      if (one.manifest !== undefined) await this.#verify(one.manifest, one.problems);
+      if (one.manifest !== undefined) {
+ await this.#verify(one.manifest, one.problems);
+ await this.#verifySegments(one.manifest, one.problems);
+}
       if (one.problems.length > 0 && (await this.#isGone(one.name))) continue;
       const { name, lsn, term, isConfirmed, problems, manifest } = one;
-      const bytes = manifest?.chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) ?? 0;
+      const bytes = manifest === undefined ? 0 : snapshotBytes(manifest);
       snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
     }
     const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
     return {
       snapshots,
       chunks: this.#read.size,
+      segments: this.#readSegments.size,
       storedBytes: this.#storedBytes,
-      unreferencedChunks: [...chunks].filter((name) => !named.has(name)).length,
+      unreferencedChunks: [...chunks.keys()].filter((name) => !named.has(name)).length,
+      unreferencedSegments: [...segments.keys()].filter((name) => !this.#readSegments.has(name)).length,
       damaged: [...this.#damaged].map(([object, problem]) => ({ object, problem })),
     };
   }
 
   get #reading(): ObjectOptions {
     return { signal: this.#abort.signal };
-  }
-
-  async #listChunks(): Promise<Set<string>> {
-    const { prefixes, tools } = this.#archive;
-    const names = new Set<string>();
-    for await (const { name } of listAll(tools.store, prefixes.chunks, this.#reading)) {
-      names.add(name.slice(prefixes.chunks.length));
-    }
-    return names;
   }
 
   async #findManifests(): Promise<FoundManifest[]> {
@@ -169,14 +172,15 @@ class Verification {
   }
 
   #estimate(manifests: readonly Manifest[]): void {
-    const records = new Map<string, number>();
-    for (const { chunks } of manifests) {
+    const shared = new Map<string, number>();
+    for (const { chunks, segments } of manifests) {
+      for (const { name, fileBytes } of segments) shared.set(name, fileBytes);
       for (const { kind, name, bytes } of chunks) {
         if (kind === 'index') this.#bytesTotal += bytes;
-        else records.set(name, bytes);
+        else shared.set(name, bytes);
       }
     }
-    for (const bytes of records.values()) this.#bytesTotal += bytes;
+    for (const bytes of shared.values()) this.#bytesTotal += bytes;
     this.#progress(0);
   }
 
@@ -200,6 +204,32 @@ class Verification {
     const isIndexWhole = indexChunksOf(manifest.chunks).every(({ name }) => this.#read.get(name) === '');
     if (!isIndexWhole || digest.digest('hex') === manifest.digest) return;
     problems.push(`the digest of its index is not ${manifest.digest}, as its manifest says`);
+  }
+
+  async #verifySegments({ segments }: Manifest, problems: string[]): Promise<void> {
+    const checked = readAhead(
+      segments.filter(({ name }) => !this.#readSegments.has(name)),
+      ({ fileBytes }) => fileBytes,
+      this.#archive.tools.sizes,
+      (segment) => this.#problemOf(segment),
+      () => this.#abort.abort(),
+    );
+    for await (const { item, result } of checked) {
+      this.#readSegments.set(item.name, result);
+      this.#storedBytes += item.fileBytes;
+      this.#progress(item.fileBytes);
+    }
+    for (const problem of segments.flatMap(({ name }) => this.#readSegments.get(name) || [])) problems.push(problem);
+  }
+
+  async #problemOf(segment: ManifestSegment): Promise<string> {
+    const { signal } = this.#abort;
+    const problems: string[] = [];
+    await this.#attempt(problems, `${this.#archive.prefixes.segments}${segment.name}`, async () => {
+      await this.#bandwidth.admit(segment.fileBytes, signal);
+      return this.#archive.readSegment(segment, signal);
+    });
+    return problems.join('; ');
   }
 
   /** Returns undefined, and records the problem, if the chunk is corrupt or missing. */
@@ -239,7 +269,7 @@ const isMissing = ({ cause }: LogboomError): boolean => isLogboomError(cause, 'S
 
 /**
  * Deletes objects that were found to be corrupt. The cluster's next check of its snapshots finds them missing, and
- * takes a new snapshot that does not use them.
+ * takes a new snapshot, which does not use those chunks and uploads those segments again.
  */
 export async function removeDamaged(
   { tools }: ArchivedObjects,
