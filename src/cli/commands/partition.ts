@@ -238,14 +238,15 @@ async function verifyOne(context: CommandContext, client: LogboomClient, replica
   } finally {
     progress.stop();
   }
-  const { values, bytes, digest, appliedLsn, damaged } = result;
+  const { values, segments, bytes, digest, appliedLsn, damaged } = result;
   if (context.format === 'json') {
-    await context.output.write(toJsonLine({ partition, node, values, bytes, digest, appliedLsn, damaged }));
+    await context.output.write(toJsonLine({ partition, node, values, segments, bytes, digest, appliedLsn, damaged }));
     return damaged.length;
   }
   const { palette } = context;
   const verdict = damaged.length === 0 ? palette.green('ok') : palette.red(`${damaged.length} DAMAGED`);
-  const what = `${formatCount(values)} values, ${formatBytes(bytes)}, applied LSN ${appliedLsn}, digest ${digest}`;
+  const sealed = segments === 0 ? '' : `, ${plural(segments, 'segment')}`;
+  const what = `${formatCount(values)} values${sealed}, ${formatBytes(bytes)}, applied LSN ${appliedLsn}, digest ${digest}`;
   await context.output.write(`${nameOf(replica)}: ${verdict}, ${what}\n`);
   for (const { database, keyHex, problem } of damaged)
     await context.output.write(`  ${database} ${keyHex}: ${problem}\n`);

@@ -61,6 +61,8 @@ export interface Verification extends VerificationProgress {
   /** The digest of the logical content at `appliedLsn`. */
   readonly digest: string;
   readonly appliedLsn: number;
+  /** The number of sealed segments that were checked. */
+  readonly segments: number;
   readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
 }
 

@@ -12,3 +12,4 @@ export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from '
 export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';
 export type { WriteSnapshotParts } from './write/writer.js';
+export { isLiveEntry } from './common/liveness.js';

@@ -391,11 +391,11 @@ export class PairedStateStore implements StateStore {
   async verify(
     onProgress: (done: { values: number; bytes: number }) => void = () => {},
     signal?: AbortSignal,
-    view?: LogicalView,
+    viewOf?: (state: StateSnapshot) => Promise<LogicalView | undefined>,
   ): Promise<StateStoreVerification> {
     const snapshot = await this.#view();
     try {
-      return await verifySnapshot(snapshot, this.#crc32, onProgress, signal, view);
+      return await verifySnapshot(snapshot, this.#crc32, onProgress, signal, await viewOf?.(snapshot));
     } finally {
       await snapshot.close();
     }

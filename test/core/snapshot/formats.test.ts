@@ -91,6 +91,32 @@ describe('the manifest', () => {
     expect(parseManifest('m', Buffer.from(golden('manifest-v1.json')))).toEqual(manifest);
   });
 
+  const segment = (id: number, digit: string) => ({
+    id,
+    sha256: hash(digit),
+    fileBytes: 1000 * id,
+    name: `${id}-${hash(digit)}-4700-0123456789abcdef`,
+  });
+  const sealed: Manifest = { ...manifest, segments: [segment(9, 'e'), segment(1200, 'f')] };
+
+  test('with segments has version 2, which has not changed its format', async () => {
+    const bytes = encodeManifest(sealed);
+    expect(JSON.parse(Buffer.from(bytes).toString())).toMatchObject({ formatVersion: 2 });
+    await expect(Buffer.from(bytes).toString()).toMatchFileSnapshot('golden/manifest-v2.json');
+    expect(parseManifest('m', bytes)).toEqual(sealed);
+  });
+
+  test('with segments is refused with any damage, and when they are out of place', () => {
+    fc.assert(
+      fc.property(damagedBytes(encodeManifest(sealed)), (bytes) => {
+        if (refusal(() => parseManifest('m', bytes)) === 'none') expect(parseManifest('m', bytes)).toEqual(sealed);
+      }),
+      { numRuns: 1000 },
+    );
+    for (const segments of [sealed.segments.toReversed(), [segment(9, 'e'), segment(9, 'f')], [segment(4712, 'e')]])
+      expect(refusal(() => parseManifest('m', encodeManifest({ ...manifest, segments })))).toBe('SNAPSHOT_CORRUPT');
+  });
+
   test('comes back as it was written', () => {
     const ids = fc.uniqueArray(fc.integer({ min: 1, max: 1000 }).map(asReplicaId), { maxLength: 5 });
     const integer = (min: number): fc.Arbitrary<number> => fc.integer({ min, max: Number.MAX_SAFE_INTEGER });
@@ -189,7 +215,7 @@ describe('the manifest', () => {
       expect(() => parseManifest('m', Buffer.from(text.replace(from, to)))).toThrow(message);
     }
     expect(
-      refusal(() => parseManifest('m', Buffer.from(text.replace('"formatVersion": 1', '"formatVersion": 2')))),
+      refusal(() => parseManifest('m', Buffer.from(text.replace('"formatVersion": 1', '"formatVersion": 3')))),
     ).toBe('SNAPSHOT_VERSION_UNSUPPORTED');
   });
 

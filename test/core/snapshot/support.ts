@@ -170,7 +170,7 @@ export class StoredPartition {
   }
 
   async digest(): Promise<string> {
-    const verification = await withSnapshot(this, (_state, view) => this.store.verify(undefined, undefined, view));
+    const verification = await this.store.verify(undefined, undefined, logicalView);
     expect(verification.damaged).toEqual([]);
     return verification.digest;
   }

@@ -304,11 +304,11 @@ describe.each([
       recordsBytes: () => 40,
       ownerOf: (lsn: number) => new TextEncoder().encode(`pointer/${lsn}`),
     };
-    const before = await store.verify(undefined, undefined, view);
+    const before = await store.verify(undefined, undefined, async () => view);
     await store.deletePhysically({ recordLsns: [asLsn(1), asLsn(2), asLsn(4)], index: [] });
     await store.flush();
     await swept(store, [1, 2, 4]);
-    const after = await store.verify(undefined, undefined, view);
+    const after = await store.verify(undefined, undefined, async () => view);
     expect(after.digest).toBe(before.digest);
     expect(after.damaged).toEqual([]);
     // The end of a sweep is written down. During the next flush that would make the next sweep wait for yet another one.
@@ -316,7 +316,7 @@ describe.each([
     await store.deletePhysically({ recordLsns: [asLsn(98)], index: [] });
     await store.flush();
     await swept(store, [98]);
-    const { damaged } = await store.verify(undefined, undefined, view);
+    const { damaged } = await store.verify(undefined, undefined, async () => view);
     expect(damaged).toEqual([
       { database: 'records', keyHex: '010000000000000062', problem: expect.stringContaining('not there') as string },
     ]);

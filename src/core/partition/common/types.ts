@@ -176,10 +176,7 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * @throws LogboomError REPLICA_LAGGING, STATE_STORE_FAILED, QUEUE_FULL, PARTITION_STOPPED; the signal's reason
    */
   awaitApplied(lsn: Lsn, signal?: AbortSignal): Promise<void>;
-  verify(
-    onProgress?: (done: { values: number; bytes: number }) => void,
-    signal?: AbortSignal,
-  ): Promise<StateStoreVerification & { readonly appliedLsn: Lsn }>;
+  verify(onProgress?: (progress: VerificationProgress) => void, signal?: AbortSignal): Promise<ReplicaVerification>;
   storeBytes(): Promise<number>;
   /**
    * Takes a snapshot of the applied state, and has it confirmed by a quorum and committed. Joins a snapshot that is
@@ -197,4 +194,18 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   trim(options: { readonly dryRun: boolean }): Promise<TrimOutcome>;
   /** Stops the replica, after a broken invariant. */
   fail(error: unknown): void;
+}
+
+export interface VerificationProgress {
+  readonly values: number;
+  readonly bytes: number;
+  /** Known once the store is read, and only segments are left. */
+  readonly totalBytes?: number;
+}
+
+export interface ReplicaVerification extends Omit<StateStoreVerification, 'damaged'> {
+  /** Number of sealed segments. `bytes` includes their files. */
+  readonly segments: number;
+  /** A segment has the database `segments`, and its id as the key. */
+  readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
 }

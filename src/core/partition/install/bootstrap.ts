@@ -40,6 +40,8 @@ export interface BootstrapParts {
     from?: ReplicaId,
   ) => Promise<void>;
   readonly removeStaging: () => Promise<void>;
+  /** Deletes the segments that only an import has needed. Otherwise they stay for the next one. */
+  readonly discardSegments: () => Promise<void>;
   /** LSN of the partially imported snapshot; undefined if there is none. */
   readonly stagedLsn: () => Promise<Lsn | undefined>;
   /** The group's leader, if this replica knows it. */
@@ -190,7 +192,7 @@ export class Bootstrap {
         if (isLogboomError(error, 'DISK_FULL') && this.#parts.permits.isInTheWay(this.#parts.partitionId)) {
           logger.warn('partial snapshot import discarded to free space for other partitions', {});
           // If the removal fails, the next attempt resumes from the remaining files or removes them.
-          await this.#cleanUp().catch(() => {});
+          await Promise.allSettled([this.#parts.discardSegments(), this.#cleanUp()]);
         }
       } finally {
         this.#attempting = undefined;

@@ -169,6 +169,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
           logicalView: (state) => machine.logicalView(state),
         }),
       removeStaging: () => removeStaging(environment.disk, parts.directory),
+      discardSegments: () => segments.files.discardAbove(replica.lastLsn),
       stagedLsn: async () => {
         const { disk, crc32 } = environment;
         return (await readProgress(disk, stagingDirectory(parts.directory), crc32))?.lsn;

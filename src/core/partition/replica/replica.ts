@@ -24,6 +24,8 @@ import { checkFit, observeStart, startWatermarks, StoreGenerations } from './rep
 import { SnapshotHost } from './snapshot-host.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
+import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
+import { verifyReplica } from './replica-verification.js';
 import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaHost } from '../common/replica-host.js';
@@ -401,11 +403,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   async verify(
-    onProgress?: (done: { values: number; bytes: number }) => void,
+    onProgress?: (progress: VerificationProgress) => void,
     signal?: AbortSignal,
-  ): ReturnType<PartitionReplica<Result, Machine>['verify']> {
+  ): Promise<ReplicaVerification> {
     this.#throwIfStopped();
-    return this.#processor.store.verify(onProgress, signal);
+    const parts = { clock: this.#environment.clock, store: this.#processor.store, machine: this.#machine };
+    return verifyReplica({ ...parts, files: this.segments.files }, onProgress, signal);
   }
 
   /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */

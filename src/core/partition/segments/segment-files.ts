@@ -77,6 +77,11 @@ export class SegmentFiles {
     return [...this.#damaged.values()];
   }
 
+  /** What is known to be wrong with the file. */
+  problemOf(segment: SegmentRef): string | undefined {
+    return this.#damaged.get(nameOf(segment))?.problem;
+  }
+
   noteDamage(segment: SegmentRef, problem: string): void {
     if (!this.has(segment)) return;
     this.#damaged.set(nameOf(segment), { segment, problem });
@@ -175,6 +180,13 @@ export class SegmentFiles {
     }
   }
 
+  /** Deletes the files that an unfinished import has brought, to make room. @param lastLsn of the replica's log */
+  async discardAbove(lastLsn: number): Promise<void> {
+    for (const name of [...this.#names]) {
+      if (Number(namePattern.exec(name)?.[1]) > lastLsn) await this.#remove(name);
+    }
+  }
+
   /** Notes the files that somebody else has deleted. */
   async noteMissing(segments: Iterable<SegmentRef>): Promise<void> {
     const known = [...segments].filter((segment) => this.has(segment));
@@ -186,6 +198,10 @@ export class SegmentFiles {
     const unnamedLsn = this.#doubted.get(name) ?? appliedLsn;
     this.#doubted.set(name, unnamedLsn);
     if (unnamedLsn > Math.min(persistedLsn, ...Array.from(this.#pins, ({ lsn }) => lsn))) return;
+    await this.#remove(name);
+  }
+
+  async #remove(name: string): Promise<void> {
     this.#names.delete(name);
     this.#damaged.delete(name);
     await this.#environment.disk.removeTree(`${this.directory}/${name}`);

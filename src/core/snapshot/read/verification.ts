@@ -115,9 +115,9 @@ class Verification {
     const snapshots: VerifiedSnapshot[] = [];
     for (const one of found) {
       if (one.manifest !== undefined) {
- await this.#verify(one.manifest, one.problems);
- await this.#verifySegments(one.manifest, one.problems);
-}
+        await this.#verify(one.manifest, one.problems);
+        await this.#verifySegments(one.manifest, one.problems);
+      }
       if (one.problems.length > 0 && (await this.#isGone(one.name))) continue;
       const { name, lsn, term, isConfirmed, problems, manifest } = one;
       const bytes = manifest === undefined ? 0 : snapshotBytes(manifest);

@@ -81,7 +81,7 @@ export interface StateStore extends StateReader {
   verify(
     onProgress?: (done: { values: number; bytes: number }) => void,
     signal?: AbortSignal,
-    view?: LogicalView,
+    viewOf?: (state: StateSnapshot) => Promise<LogicalView | undefined>,
   ): Promise<StateStoreVerification>;
   sizeBytes(): Promise<number>;
   /** Flushes first, unless `flush` is false. */

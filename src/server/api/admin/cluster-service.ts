@@ -5,9 +5,8 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
-import type { StateStoreVerification } from '../../../core/state-store/common/types.js';
-import type { ReplicaStatus } from '../../../core/partition/index.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
+import type { ReplicaStatus, ReplicaVerification } from '../../../core/partition/index.js';
 import type { WalStats } from '../../../core/wal/types.js';
 import type { Configuration } from '../../config/index.js';
 import type { NodeIdentity } from '../../cluster/common/data-directory.js';
@@ -270,7 +269,7 @@ export class ClusterMethods {
     let failure: unknown;
     const onProgress = (done: { values: number; bytes: number }): void => {
       writing ??= sink
-        .write({ ...done, totalBytes, done: false })
+        .write({ totalBytes, ...done, done: false })
         .catch((error: unknown) => void (failure = error))
         .finally(() => (writing = undefined));
     };
@@ -353,10 +352,11 @@ function countOrZero(count: () => number): number {
 function outcomeMessage({
   values,
   bytes,
+  segments,
   digest,
   damaged,
-}: StateStoreVerification): Init<messages.VerifyPartitionResponse> {
-  return { values, bytes, done: true, digest, damaged: damaged.slice(0, damagedMax) };
+}: ReplicaVerification): Init<messages.VerifyPartitionResponse> {
+  return { values, bytes, segments, done: true, digest, damaged: damaged.slice(0, damagedMax) };
 }
 
 async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {

@@ -1,6 +1,6 @@
 /**
  * A state machine for tests: a list of texts. Each command adds one; its result says which place it got. Dots at the end
- * only make a command large: the index does without them.
+ * only make a command large: the index does without them. `seal ID SHA256 BYTES` also names a segment, until `retire ID`.
  */
 import { asLsn, type Lsn } from '../../../../src/lib/base/ids.js';
 import type {
@@ -18,6 +18,7 @@ const lengthKey = Uint8Array.of(0x20);
 const itemPrefix = 0x21;
 const itemsEnd = Uint8Array.of(0x22);
 const recordsPrefix = 0x31;
+const segmentPrefix = 0x40;
 /** Of the entry that points to the records value of an LSN. */
 function recordsPointer(lsn: Lsn): Uint8Array {
   const key = Buffer.alloc(5, recordsPrefix);
@@ -60,6 +61,10 @@ export class ListMachine implements StateMachine<Added> {
     for (let filler = 0; filler < this.fillerEntries; filler += 1) {
       transaction.putIndex(Buffer.from(`\x30${lsn}/${filler}`), new Uint8Array(16));
     }
+    const [verb, id] = Buffer.from(command.subarray(0, 30)).toString().split(' ');
+    const segmentKey = Buffer.from(`${String.fromCharCode(segmentPrefix)}${id}`);
+    if (verb === 'seal') transaction.putIndex(segmentKey, command);
+    if (verb === 'retire') transaction.deleteIndex(segmentKey);
     transaction.putRecords(command);
     transaction.putIndex(recordsPointer(lsn), new Uint8Array(0));
     return { place: this.#length };
@@ -76,7 +81,11 @@ export class ListMachine implements StateMachine<Added> {
       isLive: () => true,
       recordsLsn: (key) => (key[0] === recordsPrefix ? asLsn(Buffer.from(key).readUInt32BE(1)) : undefined),
       recordsBytes: () => 0,
-      segmentOf: () => undefined,
+      segmentOf(key, value) {
+        if (key[0] !== segmentPrefix) return undefined;
+        const [, id, sha256 = '', fileBytes] = Buffer.from(value).toString().split(' ');
+        return { id: Number(id), sha256, fileBytes: Number(fileBytes) };
+      },
       ownerOf: recordsPointer,
     });
   }

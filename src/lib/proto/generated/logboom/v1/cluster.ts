@@ -481,9 +481,12 @@ export interface VerifyPartitionResponse {
   readonly digest: string;
   readonly appliedLsn: number;
   readonly damaged: readonly DamagedValue[];
+  /** Only when done: the number of sealed segments that were checked. `bytes` includes their files. */
+  readonly segments: number;
 }
 
 export interface DamagedValue {
+  /** `index`, `records`, or `segments` for the file of a sealed segment, whose key is its id. */
   readonly database: string;
   readonly keyHex: string;
   readonly problem: string;
@@ -4859,7 +4862,7 @@ export const VerifyPartitionRequest: MessageFns<VerifyPartitionRequest> = {
 };
 
 function createBaseVerifyPartitionResponse(): VerifyPartitionResponse {
-  return { values: 0, bytes: 0, totalBytes: 0, done: false, digest: "", appliedLsn: 0, damaged: [] };
+  return { values: 0, bytes: 0, totalBytes: 0, done: false, digest: "", appliedLsn: 0, damaged: [], segments: 0 };
 }
 
 export const VerifyPartitionResponse: MessageFns<VerifyPartitionResponse> = {
@@ -4884,6 +4887,9 @@ export const VerifyPartitionResponse: MessageFns<VerifyPartitionResponse> = {
     }
     for (const v of message.damaged) {
       DamagedValue.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.segments !== 0) {
+      writer.uint32(64).uint64(message.segments);
     }
     return writer;
   },
@@ -4957,6 +4963,14 @@ export const VerifyPartitionResponse: MessageFns<VerifyPartitionResponse> = {
             message.damaged.push(DamagedValue.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.segments = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4981,6 +4995,7 @@ export const VerifyPartitionResponse: MessageFns<VerifyPartitionResponse> = {
     message.digest = object.digest ?? "";
     message.appliedLsn = object.appliedLsn ?? 0;
     message.damaged = object.damaged?.map((e) => DamagedValue.fromPartial(e)) || [];
+    message.segments = object.segments ?? 0;
     return message;
   },
 };

@@ -1,0 +1,276 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, test } from 'vitest';
+import type { MemoryObjectStore } from '../../../../cluster-sim/memory-object-store.js';
+import type { ArchivingOptions } from '../../../../src/core/partition/index.js';
+import { isSegmentRequest } from '../../../../src/core/partition/segments/segment-messages.js';
+import type { SegmentRef } from '../../../../src/lib/base/ports/segment-codec.js';
+import {
+  appendMany,
+  archived,
+  changeMembers,
+  diverge,
+  expectEqualReplicas,
+  three,
+  trimmedTo,
+} from '../support/archived-groups.js';
+import { partitionId, sharedObjects, singleNode, TestGroup, type TestNode } from '../support/nodes.js';
+
+const fileBytes = 3000;
+const fileOf = (id: number): Uint8Array => Buffer.alloc(fileBytes, `segment ${id} `);
+const { signal } = new AbortController();
+const running = (group: TestGroup): TestNode[] => group.nodes.filter(({ manager }) => manager !== undefined);
+
+async function seal(group: TestGroup, count: number, holders = running(group)): Promise<SegmentRef[]> {
+  const segments: SegmentRef[] = [];
+  for (let at = 0; at < count; at += 1) {
+    const leader = await group.leader();
+    const { lsn: id } = await leader.replica.propose(Buffer.from('begin'));
+    const segment = { id, sha256: createHash('sha256').update(fileOf(id)).digest('hex'), fileBytes };
+    for (const { replica } of holders) await replica.segments.files.store(segment, { bytes: async () => fileOf(id) });
+    await group.propose(leader, `seal ${id} ${segment.sha256} ${fileBytes}`);
+    segments.push(segment);
+  }
+  return segments;
+}
+
+const namesOf = ({ objects }: MemoryObjectStore): string[] =>
+  [...objects.keys()].filter((name) => name.includes('/segments/'));
+const damage = ({ objects }: MemoryObjectStore, name: string): void =>
+  void objects.set(name, { bytes: new Uint8Array(fileBytes), modifiedUnixMs: 0 });
+const isSound = ({ objects }: MemoryObjectStore, name: string): boolean => (objects.get(name)?.bytes[0] ?? 0) !== 0;
+const rot = ({ disk, replica }: TestNode, segment: SegmentRef): void =>
+  disk.putFile(replica.segments.files.pathOf(segment), new Uint8Array(fileBytes));
+
+/** Calls back before each such request about a segment, or about an object in `folder`. */
+function before(
+  objects: MemoryObjectStore,
+  method: 'get' | 'putIfAbsent',
+  act: (name: string) => unknown,
+  folder = '/segments/',
+): void {
+  const original = (objects[method] as (...parts: unknown[]) => Promise<never>).bind(objects);
+  objects[method] = async (name: string, ...rest: unknown[]) => {
+    if (name.includes(folder)) await act(name);
+    return original(name, ...rest);
+  };
+}
+
+/** Three nodes have sealed five segments and trimmed their logs. A fourth is about to join. */
+function joining(
+  seed: number,
+  body: (
+    group: TestGroup,
+    parts: { objects: MemoryObjectStore; leader: TestNode; segments: SegmentRef[]; join: () => Promise<void> },
+  ) => Promise<void>,
+  over: Partial<ArchivingOptions> = {},
+): Promise<void> {
+  const objects = sharedObjects();
+  const group = new TestGroup(seed, 4, { ...archived(objects, over), voters: [1, 2, 3] });
+  return group.run(async () => {
+    for (const id of [1, 2, 3]) await group.node(id).start();
+    const leader = await group.leader();
+    await group.until(() => running(group).every(({ repository }) => repository?.problem === ''));
+    const segments = await seal(group, 5);
+    await trimmedTo(group, (await leader.replica.snapshot()).archivedLsn);
+    const join = async (): Promise<void> => {
+      await changeMembers(group, [['add-learner', 4]]);
+      await group.node(4).start();
+    };
+    await body(group, { objects, leader, segments, join });
+  }, 3_600_000);
+}
+
+async function expectJoined(group: TestGroup): Promise<void> {
+  await expectEqualReplicas(group);
+  expect(await group.node(4).replica.verify()).toMatchObject({ segments: 5, damaged: [] });
+}
+
+describe('a group with sealed segments', () => {
+  test('archives and trims nothing while their upload hangs', () => {
+    const objects = sharedObjects();
+    return three(1, archived(objects), async (group, leader) => {
+      await seal(group, 2);
+      let isBlocked = true;
+      before(objects, 'putIfAbsent', () => group.until(() => !isBlocked));
+      const snapshot = leader.replica.snapshot();
+      await group.world.sleep(10_000);
+      expect(leader.replica.status).toMatchObject({ archivedLsn: undefined, trimPoint: 0 });
+      isBlocked = false;
+      await trimmedTo(group, (await snapshot).archivedLsn);
+      expect(namesOf(objects)).toHaveLength(2);
+    });
+  });
+
+  test('archives them by itself, with the same objects, when its leader dies before the manifest and nothing more is written', () => {
+    const objects = sharedObjects();
+    return three(2, archived(objects, { automatic: true, ageMs: 10_000 }), async (group, leader) => {
+      await seal(group, 3);
+      const uploads: string[] = [];
+      before(objects, 'putIfAbsent', (name) => uploads.push(name));
+      const die = (): unknown => leader.manager && (leader.crash('power'), new Promise(() => {}));
+      before(objects, 'putIfAbsent', die, '/manifests/');
+      await group.until(() => leader.manager === undefined);
+      const next = await group.leader();
+      await group.until(() => next.replica.status.archivedLsn);
+      expect(uploads).toHaveLength(3);
+      expect(namesOf(objects)).toEqual(uploads);
+    });
+  });
+
+  test('uploads a sound copy when its leader has a damaged file, or none', () => {
+    const objects = sharedObjects();
+    return three(3, archived(objects), async (group, leader) => {
+      rot(leader, (await seal(group, 1))[0]!);
+      await seal(
+        group,
+        1,
+        group.nodes.filter((node) => node !== leader),
+      );
+      await leader.replica.snapshot();
+      expect(namesOf(objects).map((name) => isSound(objects, name))).toEqual([true, true]);
+    });
+  });
+
+  test('keeps a file that is retired while a snapshot still has to upload it', () => {
+    const objects = sharedObjects();
+    return singleNode(4, archived(objects), async (node, group) => {
+      await group.until(() => node.repository?.problem === '');
+      const [segment] = (await seal(group, 1)) as [SegmentRef];
+      const { replica } = node;
+      const sweep = (): Promise<void> =>
+        replica.segments.files.sweep(() => ({
+          appliedLsn: replica.lsns.applied,
+          persistedLsn: replica.lsns.persisted,
+          sealed: () => undefined,
+          isBegun: () => false,
+        }));
+      const list = objects.list.bind(objects);
+      objects.list = async (prefix, options) => {
+        objects.list = list;
+        await group.propose(node, `retire ${segment.id}`);
+        await replica.flush();
+        await sweep();
+        return list(prefix, options);
+      };
+      await replica.snapshot();
+      expect(namesOf(objects)).toHaveLength(1);
+      await sweep();
+      expect(replica.segments.files.has(segment)).toBe(false);
+    });
+  });
+
+  test('finds and repairs damaged and missing objects by itself', () => {
+    const objects = sharedObjects();
+    return three(5, archived(objects, { scrubIntervalMs: 8000 }), async (group, leader) => {
+      await seal(group, 3);
+      await leader.replica.snapshot();
+      const names = namesOf(objects);
+      damage(objects, names[0]!);
+      objects.objects.delete(names[2]!);
+      await group.until(() => names.every((name) => isSound(objects, name)));
+      expect(leader.complaints.filter((text) => text.includes('was repaired'))).toHaveLength(2);
+    });
+  });
+
+  test('keeps the files of a replica that has diverged beside its state', () =>
+    three(6, archived(sharedObjects()), async (group, leader) => {
+      await seal(group, 2);
+      const odd = group.nodes.find((node) => node !== leader)!;
+      const { replicaId } = odd.replica;
+      await diverge(group, odd, 1);
+      await leader.replica.snapshot();
+      await group.until(() => odd.running.divergedReplicas.length > 0);
+      await odd.running.removeReplica(partitionId, replicaId);
+      odd.crash('power');
+      expect(await odd.disk.mount().list('/data/diverged/1.segments')).toHaveLength(2);
+      expect(await odd.disk.mount().exists('/data/partitions/1.segments')).toBe(false);
+    }));
+});
+
+test('a single node names its damaged and missing files when it is verified, and gets them from the repository', () =>
+  singleNode(7, archived(sharedObjects()), async (node, group) => {
+    await group.until(() => node.repository?.problem === '');
+    const [damaged, missing] = (await seal(group, 3)) as [SegmentRef, SegmentRef];
+    await node.replica.snapshot();
+    rot(node, damaged);
+    await node.disk.mount().removeFile(node.replica.segments.files.pathOf(missing));
+    await node.stop();
+    await node.start();
+    const found = await node.replica.verify();
+    expect(found.segments).toBe(3);
+    expect(found.damaged.map(({ problem }) => problem)).toEqual([
+      expect.stringContaining('another hash'),
+      expect.stringContaining('is missing'),
+    ]);
+    for (const segment of [damaged, missing])
+      expect(Buffer.from(await node.replica.segments.fetch(segment, signal))).toEqual(fileOf(segment.id));
+  }));
+
+describe('a new replica', () => {
+  test('gets the files from the repository, several at a time, and installs nothing before it has all', () =>
+    joining(10, async (group, { objects, leader, join }) => {
+      let [waiting, peerRequests] = [0, 0];
+      let isBlocked = true;
+      before(objects, 'get', (name) => name !== namesOf(objects)[0] && ((waiting += 1), group.until(() => !isBlocked)));
+      group.onAsk = () => ((peerRequests += 1), (answer) => answer);
+      await join();
+      await group.until(() => waiting > 1 && group.node(4).replica.status.bootstrap?.progress);
+      const { groupTrimPoint } = leader.replica.status;
+      await appendMany(group, 3);
+      await leader.replica.snapshot();
+      await group.world.sleep(10_000);
+      const { appliedLsn, bootstrap } = group.node(4).replica.status;
+      expect([appliedLsn, bootstrap?.progress?.bytesDone]).toEqual([0, fileBytes]);
+      expect(leader.replica.status.groupTrimPoint).toBe(groupTrimPoint);
+      isBlocked = false;
+      await expectJoined(group);
+      expect(peerRequests).toBe(0);
+    }));
+
+  test('gets from a peer what is damaged or missing in the repository, and repairs it there', () =>
+    joining(11, async (group, { objects, join }) => {
+      const names = namesOf(objects);
+      damage(objects, names[1]!);
+      objects.objects.delete(names[3]!);
+      await join();
+      await expectJoined(group);
+      await group.until(() => names.every((name) => isSound(objects, name)));
+    }));
+
+  test('gets the files from its leader when it has no repository, and the offer lasts as long as that takes', () =>
+    joining(
+      12,
+      async (group, { join }) => {
+        group.node(4).options = { ...archived(undefined, { bytesPerSecondMax: 200 }), voters: [1, 2, 3] };
+        await join();
+        await group.until(() => group.node(4).replica.status.appliedLsn > 0, 200_000);
+        await expectJoined(group);
+        expect(group.node(4).complaints.filter((text) => text.includes('installation failed'))).toEqual([]);
+      },
+      { offerIdleMs: 40_000 },
+    ));
+
+  test('gets from the repository what is damaged on the leader that sends its state', () =>
+    joining(13, async (group, { objects, leader, segments, join }) => {
+      rot(leader, segments[2]!);
+      for (const name of [...objects.objects.keys()]) if (name.includes('/manifests/')) objects.objects.delete(name);
+      group.onAsk = ({ to, request }) => (isSegmentRequest(request) && to !== leader.id ? 'lose' : (answer) => answer);
+      await join();
+      await group.until(() => group.node(4).replica.status.appliedLsn > 0);
+      expect(await group.node(4).replica.verify()).toMatchObject({ segments: 5, damaged: [] });
+    }));
+
+  test.each([30, 45, 60, 80, 110, 150])('has them all after a power loss at operation %d of its disk', (operation) =>
+    joining(20 + operation, async (group, { join }) => {
+      const node = group.node(4);
+      let left = operation;
+      node.disk.intercept = () => void ((left -= 1) === 0 && node.crash('power'));
+      join().catch(() => {});
+      await group.until(() => left <= 0 || (node.manager?.replicas[0]?.status.appliedLsn ?? 0) > 0);
+      node.disk.intercept = () => undefined;
+      if (left > 0) node.crash('power');
+      await node.start();
+      await expectJoined(group);
+    }),
+  );
+});

@@ -1,0 +1,349 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, test } from 'vitest';
+import { segmentTarget, SegmentFiles } from '../../../src/core/partition/index.js';
+import {
+  CollectionMemory,
+  removeDamaged,
+  restoreSnapshot,
+  verifyArchive,
+  type Manifest,
+  type PartitionArchive,
+  type WriteSnapshotParts,
+} from '../../../src/core/snapshot/index.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
+import type { SegmentRef } from '../../../src/lib/base/ports/segment-codec.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { SealedPartition } from '../streams/support/sealed-partition.js';
+import {
+  append,
+  graceMs,
+  partitionId,
+  reasonOf,
+  restoreParts,
+  StoredPartition,
+  TestHost,
+  TestRepository,
+} from './support.js';
+
+const fileBytes = 2000;
+const fileOf = (id: number): Uint8Array => Buffer.alloc(fileBytes, `segment ${id} `);
+const flip = (bytes: Uint8Array): Uint8Array => bytes.map((byte, at) => (at === 7 ? byte ^ 1 : byte));
+
+/** A stream whose history is sealed, and a repository. */
+class History {
+  readonly repository = new TestRepository();
+  readonly store = this.repository.store;
+  readonly log = new SealedPartition();
+  stored!: StoredPartition;
+
+  static async of(segments: number): Promise<History> {
+    const history = new History();
+    history.log.create('a');
+    history.stored = await StoredPartition.create();
+    await history.seal(segments);
+    return history;
+  }
+
+  async seal(segments: number): Promise<void> {
+    for (let at = 0; at < segments; at += 1) {
+      await append(this.log, this.stored, 3);
+      const { type, segment } = await this.log.build('a');
+      const sha256 = createHash('sha256').update(fileOf(segment.id)).digest('hex');
+      expect(this.log.run({ type, segment: { ...segment, sha256, fileBytes } }).type).toBe('segment-sealed');
+    }
+    await append(this.log, this.stored, 1);
+  }
+
+  async deleteStream(): Promise<void> {
+    this.log.run({ type: 'delete-stream', streamId: this.log.view('a').id } as never);
+    await this.stored.apply(this.log.log);
+  }
+
+  write(archive: PartitionArchive, options: Partial<WriteSnapshotParts> = {}) {
+    return this.stored.write(archive, { loadSegment: async ({ id }) => fileOf(id), ...options });
+  }
+
+  /** An attempt that ends before its manifest. */
+  async interrupted(archive: PartitionArchive): Promise<void> {
+    this.store.intercept = ({ kind, name }) => (kind === 'put' && name.includes('/manifests/') ? 'fail' : undefined);
+    expect(await reasonOf(this.write(archive))).toBe('REPOSITORY_UNAVAILABLE');
+    this.store.intercept = undefined;
+  }
+
+  get objects(): string[] {
+    return this.store.names('/segments/');
+  }
+
+  requests(kind: string): number {
+    return this.store.operations.filter((one) => one.kind === kind && one.name.includes('/segments/')).length;
+  }
+}
+
+async function restore(archive: PartitionArchive, manifest: Manifest, host = new TestHost(2)) {
+  const environment = { disk: host.disk, sha256: nodeEnvironmentParts.sha256, logger: noLogger };
+  const files = await SegmentFiles.open(environment, '/data/target.segments');
+  if (!(await host.disk.exists('/data'))) await host.disk.makeDirectory('/data');
+  await host.disk.syncDirectory('/');
+  const segments = segmentTarget(files, (segment, signal) => archive.readSegment(segment, signal));
+  await restoreSnapshot({ ...restoreParts(host, archive, manifest, '/data/target'), segments });
+  for (const segment of manifest.segments) expect(await files.readChecked(segment)).toEqual(fileOf(segment.id));
+  return StoredPartition.on(await host.openState('/data/target'));
+}
+
+describe('a snapshot of sealed history', () => {
+  test('uploads each segment once and reads it back, and then takes no request for it', async () => {
+    const history = await History.of(4);
+    const first = await history.write(await history.repository.archive());
+    expect(first.manifest.segments).toHaveLength(4);
+    expect([history.requests('put'), history.requests('get')]).toEqual([4, 4]);
+    await history.seal(1);
+    const second = await history.write(await history.repository.archive(2));
+    expect(second.manifest.segments.slice(0, 4)).toEqual(first.manifest.segments);
+    expect([history.requests('put'), history.requests('get')]).toEqual([5, 5]);
+  });
+
+  test('takes as many requests after a long history as after a short one', async () => {
+    const requestsAfter = async (segments: number): Promise<number> => {
+      const history = await History.of(segments);
+      const archive = await history.repository.archive(1, { sizes: {} });
+      await history.write(archive);
+      await history.seal(0);
+      const before = history.store.operations.length;
+      await archive.readBack((await history.write(archive)).name);
+      return history.store.operations.length - before;
+    };
+    expect(await requestsAfter(60)).toBe(await requestsAfter(2));
+  });
+
+  test('has no manifest while the repository gives a segment back damaged, and leaves no such object', async () => {
+    const history = await History.of(1);
+    const { store } = history;
+    store.intercept = ({ kind, name }) => {
+      if (kind === 'get' && name.includes('/segments/')) store.tamper(name, () => new Uint8Array(fileBytes));
+      return undefined;
+    };
+    expect(await reasonOf(history.write(await history.repository.archive()))).toBe('SNAPSHOT_CORRUPT');
+    expect([...store.names('/manifests/'), ...history.objects]).toEqual([]);
+  });
+
+  test('takes up what an interrupted attempt has left, however long ago, and replaces what is damaged of it', async () => {
+    const history = await History.of(1);
+    const { repository } = history;
+    await history.write(await repository.archive());
+    await history.seal(3);
+    const before = history.objects;
+    await history.interrupted(await repository.archive(2));
+    const left = history.objects;
+    history.store.tamper(
+      left.find((name) => !before.includes(name))!,
+      flip,
+    );
+    await repository.collectAll(await repository.archive(3), 1);
+    const archive = await repository.archive(4);
+    const loaded: SegmentRef[] = [];
+    const { manifest } = await history.write(archive, {
+      loadSegment: async (one) => (loaded.push(one), fileOf(one.id)),
+    });
+    expect(loaded).toHaveLength(1);
+    expect(history.objects).toEqual(left);
+    await restore(archive, manifest);
+  });
+
+  test('does not take up an object that a collector may have condemned', async () => {
+    const history = await History.of(1);
+    const { repository, store } = history;
+    await history.interrupted(await repository.archive());
+    const [orphan] = history.objects as [string];
+    const late = store.objects.get(orphan)!;
+    store.objects.delete(orphan);
+    const archive = await repository.archive(2);
+    const { name } = await history.write(archive);
+    store.objects.set(orphan, late);
+    // Nothing names the successor's object any more, so the writer has only the two objects' names to go by.
+    store.objects.delete(`${archive.prefixes.manifests}${name}`);
+    await history.seal(0);
+    const { manifest } = await history.write(await repository.archive(3));
+    expect(`${archive.prefixes.segments}${manifest.segments[0]!.name}`).not.toBe(orphan);
+    expect(history.objects).toHaveLength(3);
+  });
+
+  test('that takes longer than a writer may, gets further with each attempt', async () => {
+    const history = await History.of(12);
+    history.store.intercept = ({ name, kind }) => {
+      if (kind !== 'list' && name.includes('/segments/')) history.repository.clock.aheadMs += graceMs / 12;
+      return undefined;
+    };
+    const archive = await history.repository.archive();
+    const outcomes: unknown[] = [];
+    while (outcomes.length < 8 && !outcomes.includes(undefined)) outcomes.push(await reasonOf(history.write(archive)));
+    expect(new Set(outcomes)).toEqual(new Set(['SNAPSHOT_EXPIRED', undefined]));
+    expect([history.requests('put'), history.requests('get')]).toEqual([12, 12]);
+  });
+
+  test('counts segments in its progress', async () => {
+    const history = await History.of(3);
+    const done: number[] = [];
+    await history.write(await history.repository.archive(), { onProgress: ({ bytesDone }) => done.push(bytesDone) });
+    expect(done.filter((bytes, at) => bytes - (done[at - 1] ?? 0) === fileBytes)).toHaveLength(3);
+  });
+
+  test('is not usable while a segment is missing, as in a repository that is being copied', async () => {
+    const history = await History.of(2);
+    const archive = await history.repository.archive();
+    const { name, manifest } = await history.write(archive);
+    history.store.objects.delete(history.objects[0]!);
+    expect(await archive.hasSnapshotOf(manifest.lsn)).toBe(false);
+    expect(await reasonOf(archive.readBack(name))).toBe('SNAPSHOT_CORRUPT');
+    expect(await reasonOf(restore(archive, manifest))).toBe('SNAPSHOT_CORRUPT');
+  });
+
+  test('is verified with its segments, and the next one mends those that were damaged or missing', async () => {
+    const history = await History.of(3);
+    const archive = await history.repository.archive();
+    await history.write(archive);
+    const [damaged, missing] = history.objects as [string, string];
+    history.store.tamper(damaged, flip);
+    history.store.objects.delete(missing);
+    let progress = { bytesDone: 0, bytesTotal: 0 };
+    const found = await verifyArchive(archive, { onProgress: (now) => (progress = now) });
+    expect(found).toMatchObject({ segments: 3, unreferencedSegments: 0, damaged: [{ object: damaged }] });
+    expect(found.snapshots[0]!.problems.join()).toContain(`${missing} of the snapshot repository is missing`);
+    expect(progress).toEqual({ bytesDone: found.snapshots[0]!.bytes, bytesTotal: found.snapshots[0]!.bytes });
+    await removeDamaged(archive, found.damaged);
+    await history.seal(0);
+    await history.write(archive);
+    expect((await verifyArchive(archive)).snapshots.map(({ problems }) => problems)).toEqual([[], []]);
+  });
+});
+
+describe('a restore of sealed history', () => {
+  test('needs nothing but the repository, and the stream begins and weighs as it did', async () => {
+    const history = await History.of(3);
+    await history.stored.clear();
+    await history.write(await history.repository.archive());
+    const archive = await history.repository.archive(2);
+    const [newest] = await archive.candidates(0 as never);
+    const copy = await restore(archive, await archive.readConfirmed(newest!.name));
+    expect([...copy.machine.streams()]).toEqual([history.log.view('a')]);
+    expect(history.log.view('a')).toMatchObject({ firstSeq: 0, nextSeq: 10 });
+  });
+
+  test('has the digest of a replica that has not released its batches', async () => {
+    const history = await History.of(3);
+    const archive = await history.repository.archive();
+    const copy = await restore(archive, (await history.write(archive)).manifest);
+    expect(await copy.digest()).toBe(await history.stored.digest());
+  });
+
+  test('fetches after a power loss only the files that it lacks', async () => {
+    const history = await History.of(6);
+    const archive = await history.repository.archive();
+    const { manifest } = await history.write(archive);
+    const host = new TestHost(2);
+    history.store.intercept = ({ name }) => (name.endsWith(manifest.segments[4]!.name) ? 'fail' : undefined);
+    expect(await reasonOf(restore(archive, manifest, host))).toBe('REPOSITORY_UNAVAILABLE');
+    history.store.intercept = undefined;
+    host.restart();
+    const before = history.requests('get');
+    await restore(archive, manifest, host);
+    expect(history.requests('get') - before).toBe(2);
+  });
+
+  test('refuses a manifest that lacks a segment of its index', async () => {
+    const history = await History.of(2);
+    const archive = await history.repository.archive();
+    const { manifest } = await history.write(archive);
+    await expect(restore(archive, { ...manifest, segments: manifest.segments.slice(1) })).rejects.toThrow(
+      /lacks segment/,
+    );
+  });
+});
+
+describe('the collection of segments', () => {
+  test('keeps one whose upload was repeated because its answer was lost', async () => {
+    const history = await History.of(1);
+    const archive = await history.repository.archive();
+    history.store.intercept = ({ kind, name }) => (kind === 'put' && name.includes('/segments/') ? 'lose' : undefined);
+    expect(await reasonOf(history.write(archive))).toBe('REPOSITORY_UNAVAILABLE');
+    history.store.intercept = undefined;
+    await history.write(archive);
+    const { manifest } = await history.write(archive);
+    await history.repository.collectAll(archive, 1);
+    expect(history.objects).toHaveLength(1);
+    await restore(archive, manifest);
+  });
+
+  test('takes what a deposed leader has uploaded beside its successor, and later the other copy too', async () => {
+    const history = await History.of(2);
+    const { repository, store } = history;
+    const [deposed, successor] = [await repository.archive(1), await repository.archive(2)];
+    await history.interrupted(deposed);
+    const late = history.objects.map((name) => [name, store.objects.get(name)!] as const);
+    for (const [name] of late) store.objects.delete(name);
+    const { manifest } = await history.write(successor);
+    for (const [name, object] of late) store.objects.set(name, object);
+    await repository.collectAll(successor, 1);
+    expect(history.objects).toEqual(manifest.segments.map(({ name }) => successor.prefixes.segments + name).sort());
+    await restore(successor, manifest);
+    await history.deleteStream();
+    await history.write(successor);
+    await repository.collectAll(successor, 1);
+    expect(history.objects).toEqual([]);
+  });
+
+  test('waits while a kept snapshot names them, and then for the grace period after its manifest has gone', async () => {
+    const history = await History.of(2);
+    const { repository, store } = history;
+    const archive = await repository.archive();
+    const old = await history.write(archive);
+    await history.deleteStream();
+    await history.write(archive);
+    await repository.collectAll(archive, 2);
+    await restore(archive, old.manifest);
+    const deletedMs = new Map<string, number>();
+    store.intercept = ({ kind, name }) => void (kind === 'delete' && deletedMs.set(name, repository.clock.aheadMs));
+    await repository.collectAll(archive, 1);
+    const atMs = (folder: string): number => [...deletedMs].find(([name]) => name.includes(folder))![1];
+    expect(atMs('/segments/') - atMs('/manifests/')).toBeGreaterThanOrEqual(graceMs);
+  });
+
+  test('of a deleted stream goes on after a restart', async () => {
+    const history = await History.of(2);
+    const { repository, store } = history;
+    await history.write(await repository.archive());
+    await history.deleteStream();
+    await history.write(await repository.archive(2));
+    store.intercept = ({ kind, name }) => (kind === 'delete' && name.includes('/segments/') ? 'fail' : undefined);
+    expect(await reasonOf(repository.collectAll(await repository.archive(3), 1))).toBe('REPOSITORY_UNAVAILABLE');
+    expect(history.objects).toHaveLength(2);
+    store.intercept = undefined;
+    await repository.collectAll(await repository.archive(4), 1);
+    expect(history.objects).toEqual([]);
+  });
+
+  test('takes none while a manifest cannot be read', async () => {
+    const history = await History.of(2);
+    const archive = await history.repository.archive();
+    const { name } = await history.write(archive);
+    history.store.tamper(`${archive.prefixes.manifests}${name}`, flip);
+    await history.repository.collectAll(archive, 1);
+    expect((await archive.collect(new CollectionMemory(), { keep: 1, graceMs })).unreadableManifests).toEqual([name]);
+    expect(history.objects).toHaveLength(2);
+  });
+
+  test('leaves those of another cluster, which has the same segments because it was restored from this one', async () => {
+    const history = await History.of(2);
+    const { repository } = history;
+    const original = await repository.archive();
+    const { manifest } = await history.write(original);
+    const theirs = history.objects;
+    const copy = (await repository.open(2)).partition('c2', partitionId);
+    await history.write(copy);
+    expect(history.objects).toHaveLength(4);
+    await history.deleteStream();
+    await history.write(copy);
+    await repository.collectAll(copy, 1);
+    expect(history.objects).toEqual(theirs);
+    await restore(original, manifest);
+  });
+});
