@@ -78,3 +78,5 @@ export {
 } from './retention/retention.js';
 export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';
+export { isUnreadable } from './read/batch-source.js';
+export { firstIndexWhere, indexAbove } from './state/segment-table.js';

@@ -1,6 +1,8 @@
 /** Puts search together. */
+import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { QueryMethods } from '../../server/api/common/query-methods.js';
+import { sealingOptionsOf } from '../../server/cluster/common/partition-options.js';
 import type { SegmentIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
@@ -17,7 +19,10 @@ export interface SearchService {
 
 /** @param indexWorkers the pool of src/node/index-worker.ts */
 export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchService {
-  const index = new Indexer({ ...parts, workers: indexWorkers, router: parts.services.router });
+  const { router, featureLevel } = parts.services;
+  const options = sealingOptionsOf(parts.configuration);
+  const sealing = { options, isOn: () => options.isEnabled && featureLevel() >= thirdFeatureLevel };
+  const index = new Indexer({ ...parts, workers: indexWorkers, router, sealing });
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
   return {

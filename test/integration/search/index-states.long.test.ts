@@ -20,9 +20,9 @@ const topics = { web: 2, 'web-old': 1, 审计: 1 };
 const count = rounds(16, 60);
 
 /** With indexing off, the indexer makes its first round and no other. */
-async function start(indexing: 'on' | 'off', directory?: string): Promise<TestNode> {
+async function start(indexing: 'on' | 'off', directory?: string, more: readonly string[] = []): Promise<TestNode> {
   const flags = ['--query-block-bytes=6KiB', `--query-index-interval-ms=${indexing === 'on' ? '10' : '24h'}`];
-  const node = await startTestNode({ flags, ...(directory !== undefined && { directory }) });
+  const node = await startTestNode({ flags: [...flags, ...more], ...(directory !== undefined && { directory }) });
   await expect.poll(() => indexRounds(node)).toBeGreaterThan(0);
   return node;
 }
@@ -171,4 +171,45 @@ test('after retention has cut into segments', async () => {
   const tidied = new Comparison(node, kept);
   await tidied.run(count, 31);
   expectIndexUsed(tidied);
+});
+
+test('with sealed segments and a derived end, while they are damaged, and after their release', async () => {
+  const random = new SeededRandom(testSeed() + 4);
+  const sealing = ['--sealing-segment-bytes=16KiB', '--sealing-interval-ms=10'];
+  const metric = async (name: string): Promise<number> =>
+    Number(new RegExp(`^logboom_${name}\\S* (\\S+)$`, 'm').exec(await node.metrics())?.[1] ?? 0);
+  let node = await start('on', undefined, [...sealing, '--retention-check-interval-ms=24h']);
+  const records = await appendRandomRecords(node, random, topics, 600);
+  const sealed = new Comparison(node, records);
+  await sealed.run(count / 2, 40);
+  await indexCaughtUp(node);
+  expect(await sealed.unindexedShare()).toBeLessThan(0.15);
+  const files = (await readdir(node.directory, { recursive: true }))
+    .filter((name) => /\.segments\/.*\.seg$/.test(name))
+    .map((name) => path.join(node.directory, name));
+  expect(files.length).toBeGreaterThan(8);
+
+  // The store still has the batches, so searches scan those, and the node builds the files again.
+  const contents = await Promise.all(files.map((file) => readFile(file)));
+  for (const [at, file] of files.entries()) {
+    if (at % 3 === 0) await rm(file);
+    if (at % 3 === 1) await writeFile(file, Buffer.from(contents[at] as Buffer).fill(0, 0, 2000));
+  }
+  await sealed.run(count / 2, 41);
+  await sealed.unindexedShare();
+  const isSound = async (file: string, at: number) =>
+    (await readFile(file).catch(() => undefined))?.equals(contents[at]!);
+  await expect.poll(async () => (await Promise.all(files.map(isSound))).every(Boolean)).toBe(true);
+  await node.stop();
+
+  node = await start('on', node.directory, [
+    ...sealing,
+    '--retention-check-interval-ms=100',
+    '--state-store-flush-age-ms=100',
+  ]);
+  const released = new Comparison(node, records);
+  await expect.poll(() => metric('retention_deleted_batches_total')).toBeGreaterThan(0);
+  await released.run(count, 42);
+  expect(await released.unindexedShare()).toBeLessThan(0.15);
+  expectIndexUsed(released);
 });

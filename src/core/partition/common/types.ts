@@ -137,6 +137,10 @@ export interface ReadableSegments {
     pathOf(segment: SegmentRef): string;
     /** Has it repaired. */
     noteDamage(segment: SegmentRef, problem: string): void;
+    /** Undefined if the file is not here, or has another hash, which is noted as damage. */
+    readChecked(segment: SegmentRef): Promise<Uint8Array | undefined>;
+    readonly damaged: readonly { readonly segment: SegmentRef }[];
+    readonly directory: string;
   };
 }
 

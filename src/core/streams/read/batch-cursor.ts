@@ -162,7 +162,11 @@ export class BackwardCursor extends BatchCursor {
 
   protected override async scan(limit: number): Promise<readonly BatchRef[]> {
     if (this.#position <= this.#downTo) return [];
-    const found = await scanBatchesBackward(this.#reader, this.#streamId, 0, this.#position, limit);
+    // A scan that went on below the end would open a sealed file that the read does not need.
+    const found = await scanBatchesBackward(this.#reader, this.#streamId, this.#downTo, this.#position, limit);
+    const lowestSeq = found.at(-1)?.firstSeq ?? this.#position;
+    if (found.length < limit && lowestSeq > this.#downTo)
+      found.push(...(await scanBatchesBackward(this.#reader, this.#streamId, 0, lowestSeq, 1)));
     const entries: BatchEntry[] = [];
     for (const entry of found) {
       if (this.#position <= this.#downTo) break;

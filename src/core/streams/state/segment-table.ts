@@ -159,8 +159,8 @@ export type PublishedSegments = Pick<
 >;
 
 /** The index of the first segment that ends above `seq`; their number if there is none. */
-export function indexAbove(segments: readonly SealedSegment[], seq: number): number {
-  return firstIndexWhere(segments.length, (index) => (segments[index] as SealedSegment).toSeq > seq);
+export function indexAbove(segments: readonly { readonly toSeq: number }[], seq: number): number {
+  return firstIndexWhere(segments.length, (index) => (segments[index]?.toSeq as number) > seq);
 }
 
 /** A binary search below `count`, which it answers if there is no such index. `holds` must stay true from its first true on. */

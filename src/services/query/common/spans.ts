@@ -18,3 +18,10 @@ export function overlap(a: SeqRange, b: SeqRange): SeqRange {
 export const overlaps = (a: SeqRange, b: SeqRange): boolean => a.fromSeq < b.toSeq && b.fromSeq < a.toSeq;
 
 export const recordsIn = (range: SeqRange): number => range.toSeq - range.fromSeq;
+
+export const bothSpans = (a: Span, b: Span): Span => ({
+  fromSeq: Math.min(a.fromSeq, b.fromSeq),
+  toSeq: Math.max(a.toSeq, b.toSeq),
+  minNanos: a.minNanos < b.minNanos ? a.minNanos : b.minNanos,
+  maxNanos: a.maxNanos > b.maxNanos ? a.maxNanos : b.maxNanos,
+});

@@ -21,7 +21,12 @@ export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[
 }
 
 /** Small segments that follow each other, outside of the `taken` ranges; none when no merge is worth its work. */
-export function toBeMerged(segments: readonly Segment[], taken: readonly SeqRange[], weightMax: number): Segment[] {
+export function toBeMerged(
+  segments: readonly Segment[],
+  taken: readonly SeqRange[],
+  weightMax: number,
+  mayBeFinal: boolean,
+): Segment[] {
   const runs: Segment[][] = [];
   for (const segment of segments.filter(({ weight }) => weight < finalShare * weightMax)) {
     if (taken.some((range) => overlaps(range, segment))) continue;
@@ -29,7 +34,17 @@ export function toBeMerged(segments: readonly Segment[], taken: readonly SeqRang
     if (run?.at(-1)?.toSeq === segment.fromSeq) run.push(segment);
     else runs.push([segment]);
   }
-  return runs.map((run) => chooseOf(run, weightMax)).findLast((chosen) => chosen.length > 0) ?? [];
+  return (
+    runs
+      .map((run) => chooseOf(mayBeFinal ? run : smallEndOf(run, weightMax), weightMax))
+      .findLast((chosen) => chosen.length > 0) ?? []
+  );
+}
+
+/** The newest of them, which together stay below a final segment. */
+function smallEndOf(run: readonly Segment[], weightMax: number): Segment[] {
+  let weight = 0;
+  return run.slice(run.findLastIndex((segment) => (weight += segment.weight) >= finalShare * weightMax) + 1);
 }
 
 function chooseOf(run: readonly Segment[], weightMax: number): Segment[] {

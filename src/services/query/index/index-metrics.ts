@@ -1,5 +1,7 @@
 /** The metrics of the search index. */
 import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
+import { gapsOf } from './build-choice.js';
+import type { SealedView } from './sealed-view.js';
 import type { FiledSegment } from './stream-index.js';
 
 /** What one stream adds to the totals. */
@@ -12,15 +14,16 @@ export interface Share {
 
 export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
 
-export function shareOf(segments: readonly FiledSegment[], firstSeq: number): Share {
-  return segments.reduce(
-    ({ bytes, blocks, records }, { fileBytes, blockCount, fromSeq, toSeq }) => ({
-      bytes: bytes + fileBytes,
-      blocks: blocks + blockCount,
-      records: records + Math.max(0, toSeq - Math.max(fromSeq, firstSeq)),
-    }),
-    noShare,
-  );
+/** Sealed files are the records themselves, so their bytes are not those of the index. */
+export function shareOf(sealed: SealedView, derived: readonly FiledSegment[], firstSeq: number): Share {
+  const sum = <Item>(items: readonly Item[], of: (item: Item) => number): number =>
+    items.reduce((total, item) => total + of(item), 0);
+  const ranges = [...sealed.ranges, ...derived.flatMap((segment) => gapsOf(segment, sealed.ranges))];
+  return {
+    bytes: sum(derived, ({ fileBytes }) => fileBytes),
+    blocks: sealed.blockCount + sum(derived, ({ blockCount }) => blockCount),
+    records: sum(ranges, ({ fromSeq, toSeq }) => Math.max(0, toSeq - Math.max(fromSeq, firstSeq))),
+  };
 }
 
 export class IndexMetrics {
@@ -44,8 +47,11 @@ export class IndexMetrics {
       'Times that the search index of a stream could not be extended, as on a full disk.',
     );
     this.#gauges = {
-      bytes: metrics.gauge('logboom_index_bytes', 'Bytes of the files of the search index that are in use.'),
-      blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index.'),
+      bytes: metrics.gauge(
+        'logboom_index_bytes',
+        'Bytes of the files of the search index that are in use, without sealed segments.',
+      ),
+      blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index and in searchable sealed segments.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
         'Unindexed records, which searches must scan. Up to a quarter of query.blockBytes per stream is normal.',

@@ -1,4 +1,4 @@
-/** Builds the segments of every replica of this node behind the appends, and deletes those that are not needed. */
+/** Builds derived segments for what is not sealed in the replicas of this node, and deletes those that are not needed. */
 import { basename, dirname } from 'node:path';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -13,15 +13,18 @@ import { resumeMarkBytes } from '../../../server/cluster/common/partition-option
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { StreamView } from '../../../core/streams/index.js';
+import type { SealedSegment, StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
 import { EndPace } from './end-pace.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
+import { SealForecast, type ForecastParts } from './seal-forecast.js';
+import { SealedChecks } from './sealed-checks.js';
+import { sealedViewOf, type SealedView } from './sealed-view.js';
 import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
 
 export interface IndexerParts {
-  readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger' | 'metrics'>;
+  readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger' | 'metrics' | 'compressor'>;
   readonly configuration: {
     readonly query: Pick<Configuration['query'], 'blockBytes' | 'indexIntervalMs' | 'threads'>;
     readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
@@ -29,6 +32,7 @@ export interface IndexerParts {
   readonly workers: Workers;
   readonly router: { replicas(): Iterable<StreamsReplica>; replicaOfStream(name: string): StreamsReplica };
   readonly dataDirectory: string;
+  readonly sealing: Pick<ForecastParts, 'options' | 'isOn'>;
 }
 
 /** A stream that is large enough to be looked at, or has a folder. */
@@ -42,6 +46,7 @@ interface Followed {
   /** Since the last survey, it has not had the end of its records indexed. */
   mayIndexEnd: boolean;
   readonly pace: EndPace;
+  readonly forecast: SealForecast;
   /** The number of the last survey that found it due. */
   survey: number;
   failures: number;
@@ -61,7 +66,7 @@ interface FollowedReplica {
 /** A stream that has grown by less than a block even if it compresses so well is left alone. */
 const compressionMax = 32;
 /** In multiples of `query.indexIntervalMs`. */
-const intervals = { grace: 5, sweep: 60, retryMax: 600, trimmed: 3600 };
+const intervals = { grace: 5, fetch: 30, sweep: 60, retryMax: 600, trimmed: 3600 };
 /** Without a pause, a look at a hundred thousand would hold up consensus. */
 const streamsPerTurn = 4096;
 /** Of its own size. The index can be larger than the records, whose WAL and garbage need room to swell. */
@@ -72,6 +77,10 @@ const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
 export class Indexer implements SegmentIndex {
   readonly #parts: IndexerParts;
   readonly #streamParts: StreamIndexParts;
+  readonly #forecastParts: ForecastParts;
+  readonly #sealedChecks = new SealedChecks();
+  /** Of the streams that get no derived segments, by their sealed ones. */
+  readonly #unindexed = new WeakMap<readonly SealedSegment[], SealedView>();
   readonly #root: string;
   readonly #intervalMs: number;
   readonly #growthBytes: number;
@@ -109,6 +118,7 @@ export class Indexer implements SegmentIndex {
       graceMs: intervals.grace * indexIntervalMs,
       trimmedMs: intervals.trimmed * indexIntervalMs,
       putOffMs: intervals.retryMax * indexIntervalMs,
+      fetchMs: intervals.fetch * indexIntervalMs,
       signal: this.#stop.signal,
       requireSpace: () => this.#requireSpace(),
       onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
@@ -117,6 +127,8 @@ export class Indexer implements SegmentIndex {
         this.#warn('search index file outdated, missing or corrupt; rebuilding it', { path });
       },
     };
+    const intervalMs = Math.max(indexIntervalMs, parts.sealing.options.intervalMs);
+    this.#forecastParts = { ...parts.sealing, compressor: environment.compressor, intervalMs };
     this.#builds = new Semaphore(configuration.query.threads);
     this.#rounds = new Rounds(environment.clock, indexIntervalMs, () => this.#inTurn(false));
   }
@@ -129,6 +141,7 @@ export class Indexer implements SegmentIndex {
     this.#stop.abort();
     await this.#rounds.stop();
     await this.#underWay.drained();
+    await this.#sealedChecks.drained();
   }
 
   /** Looks at all streams and folders now, and resolves when all is done that can be. */
@@ -140,9 +153,9 @@ export class Indexer implements SegmentIndex {
     try {
       const replica = this.#parts.router.replicaOfStream(name);
       const stream = indexedStream({ replica, id, epoch });
-      if (stream === undefined) return [];
+      if (stream === undefined) return this.#sealedOnly(replica, id, epoch);
       const own = this.#followReplica(replica);
-      if (stream.storedBytes < this.#growthBytes && !own.streams.has(id)) return [];
+      if (this.#isSmall(replica, stream) && !own.streams.has(id)) return [];
       return await this.#follow(own, stream).index.segments(stream);
     } catch (error) {
       // The search goes on without the index, and meets by itself what is wrong with the replica.
@@ -153,8 +166,26 @@ export class Indexer implements SegmentIndex {
 
   discard(segment: Segment): void {
     const owner = ownerOf(basename(dirname(segment.path)));
+    if (owner === undefined) {
+      const checking = this.#sealedChecks.check(this.#parts.router.replicas(), segment.path);
+      checking.catch((error: unknown) => this.#warnUnlessUnavailable(error));
+    }
     const followed = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
     if (followed?.index.discard(segment) === true) this.#unsettled.add(followed);
+  }
+
+  /** A topic keeps the columns that were sealed before its index was switched off. */
+  #sealedOnly(replica: StreamsReplica, id: number, epoch: number): readonly Segment[] {
+    const stream = replica.machine.streamById(id);
+    if (stream?.epoch !== epoch) return [];
+    const sealed = replica.machine.segments.of(id);
+    const view = sealedViewOf(replica, stream, this.#unindexed.get(sealed));
+    this.#unindexed.set(sealed, view);
+    return view.segments;
+  }
+
+  #isSmall({ machine }: StreamsReplica, { id, storedBytes }: StreamView): boolean {
+    return storedBytes < this.#growthBytes && machine.segments.of(id).length === 0;
   }
 
   get #isStopped(): boolean {
@@ -212,7 +243,8 @@ export class Indexer implements SegmentIndex {
     const { replica, streams } = own;
     const { reader, machine } = replica;
     const lsn = replica.lsns.applied;
-    if (own.walked?.lsn === lsn && own.walked.reader === reader) return;
+    const hasDamage = machine.segments.count > 0 && replica.segments.files.damaged.length > 0;
+    if (own.walked?.lsn === lsn && own.walked.reader === reader && !hasDamage) return;
     const isSameStore = own.walked?.reader === reader;
     let [records, looked, found] = [0, 0, 0];
     for (const stream of machine.streams()) {
@@ -220,9 +252,10 @@ export class Indexer implements SegmentIndex {
       if (isDisabled(stream)) continue;
       records += stream.nextSeq - stream.firstSeq;
       const known = streams.get(stream.id);
-      if (known === undefined && stream.storedBytes < this.#growthBytes) continue;
+      if (known === undefined && this.#isSmall(replica, stream)) continue;
       found += 1;
-      if (known?.settled !== stream || !isSameStore) this.#enqueueIfDue(this.#follow(own, stream), nowMs);
+      if (known?.settled !== stream || !isSameStore || known.index.hasSealedNews(stream))
+        this.#enqueueIfDue(this.#follow(own, stream), nowMs);
     }
     for (const followed of found === streams.size ? [] : streams.values()) {
       if (indexedStream(followed) !== undefined) continue;
@@ -295,6 +328,7 @@ export class Indexer implements SegmentIndex {
       mayIndexEnd: true,
       survey: 0,
       pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
+      forecast: new SealForecast(this.#forecastParts, replica),
       failures: 0,
       retryAtMs: 0,
       share: noShare,
@@ -335,7 +369,9 @@ export class Indexer implements SegmentIndex {
     // A stream can be found due twice in one survey.
     if (followed.survey === this.#surveys) return;
     followed.survey = this.#surveys;
-    followed.mayIndexEnd = !followed.pace.waits(indexedStream(followed)?.nextSeq ?? 0, nowMs);
+    const stream = indexedStream(followed) as StreamView;
+    followed.forecast.observe(stream, nowMs);
+    followed.mayIndexEnd = !followed.pace.waits(stream.nextSeq, nowMs);
     this.#hasLeftEnds ||= !followed.mayIndexEnd;
   }
 
@@ -348,11 +384,15 @@ export class Indexer implements SegmentIndex {
     if (stream === undefined) return release();
     followed.settled = undefined;
     this.#unsettled.add(followed);
+    let givesWay = false as boolean;
     const build = await this.#attempt(followed, stream, async () => {
-      const next = await index.nextBuild(stream, followed.mayIndexEnd);
+      const forecast = await followed.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
+      const next = await index.nextBuild(stream, followed.mayIndexEnd, forecast);
+      givesWay = forecast.isBacklog;
+      this.#hasLeftEnds ||= forecast.left.length > 0;
       if (next !== undefined || index.isBuilding || !this.#isFollowed(followed)) return next;
       followed.failures = 0;
-      if (index.hasEndLeft) return undefined;
+      if (index.hasEndLeft || forecast.left.length > 0) return undefined;
       followed.settled = stream;
       if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
       return undefined;
@@ -364,10 +404,12 @@ export class Indexer implements SegmentIndex {
     }
     // Another thread can go on with the same stream.
     this.#queue.add(followed);
-    void this.#attempt(followed, stream, async () => {
+    const building = this.#attempt(followed, stream, async () => {
       await build.run();
       if (this.#isFollowed(followed)) this.#queue.add(followed);
     }).finally(release);
+    // The sealer keeps all threads but one.
+    if (givesWay) await building;
   }
 
   /** Undefined when the work has failed. */
@@ -389,7 +431,9 @@ export class Indexer implements SegmentIndex {
       this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
       return undefined;
     } finally {
-      if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(followed.index.knownSegments, stream.firstSeq));
+      const { index } = followed;
+      if (this.#isFollowed(followed))
+        this.#setShare(followed, shareOf(index.knownSealed, index.knownSegments, stream.firstSeq));
     }
   }
 

@@ -4,6 +4,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import {
   batchHolding,
   historyReader,
+  isUnreadable,
   readBatchesBackward,
   type LoadedBatch,
   type StreamView,
@@ -52,7 +53,8 @@ export async function loadPiece(
         lowSeq = firstSeq;
         continue;
       }
-      if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+      if (isUnreadable(error) && weight > 0) break;
+      if (!isLogboomError(error, 'DATA_CORRUPT') || isUnreadable(error)) throw error;
       if (storedBytesMax > 1) {
         // It goes on with one batch at a time, to find the damaged one.
         storedBytesMax = 1;

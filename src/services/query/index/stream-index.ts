@@ -1,4 +1,4 @@
-/** The index of one stream in one replica: which files are true of its records, and what is to be done next. */
+/** The index of one stream in one replica: which derived files are true of its records, and what is to be done next. */
 import { basename } from 'node:path';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -8,12 +8,16 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import { batchHolding, historyReader, type StreamView } from '../../../core/streams/index.js';
+import { isUnreadable, type StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
 import { segmentWeightOf, type Segment } from '../common/segments.js';
 import { overlaps } from '../common/spans.js';
 import { gapsOf, toBeMerged } from './build-choice.js';
+import { combined, usesOf } from './combined-segments.js';
+import { originOf } from './origin.js';
 import { loadPiece } from './piece.js';
+import type { Forecast } from './seal-forecast.js';
+import { noSealedView, sealedViewOf, type SealedView } from './sealed-view.js';
 import { parseSegmentName, segmentName } from './segment-name.js';
 import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
 
@@ -21,12 +25,14 @@ export interface StreamIndexParts {
   readonly environment: Pick<Environment, 'disk' | 'clock'>;
   readonly workers: Workers;
   readonly blockBytes: number;
-  /** A file that was merged into another stays for so long, for the searches that were told of it. */
+  /** A file that was merged into another, or whose records were sealed, stays for so long, for the searches that were told of it. */
   readonly graceMs: number;
   /** A file of which retention has deleted some records is built anew without them after so long. */
   readonly trimmedMs: number;
   /** A build that is likely to fail again is put off for so long, and the others go on. */
   readonly putOffMs: number;
+  /** A sealed file that the replica lacks is waited for so long, before a derived one is built in its place. */
+  readonly fetchMs: number;
   /** Aborts when the indexer stops. */
   readonly signal: AbortSignal;
   /** @throws when the disk has too little space */
@@ -72,6 +78,12 @@ export class StreamIndex {
   #checked: Checked | undefined;
   /** Ascending. Replaced, never changed: searches hold it. */
   #segments: readonly FiledSegment[] = [];
+  #sealed = noSealedView;
+  /** As `nextBuild` last saw it. */
+  #caredFor = noSealedView;
+  /** Since when each sealed file has been absent, by its id. */
+  #absentSinceMs = new Map<number, number>();
+  #combined: { sealed: SealedView; derived: readonly Segment[]; all: readonly Segment[] } | undefined;
   /** Paths that could not be read. Their names are valid, so they would otherwise be loaded again. */
   readonly #discarded = new Set<string>();
   /** Until when, by path. */
@@ -96,6 +108,11 @@ export class StreamIndex {
     return this.#segments;
   }
 
+  /** Likewise. */
+  get knownSealed(): SealedView {
+    return this.#sealed;
+  }
+
   get isBuilding(): boolean {
     return this.#building.size > 0;
   }
@@ -103,7 +120,17 @@ export class StreamIndex {
   /** Whether `nextBuild` has work, apart from new or trimmed records. */
   needsCare(stream: StreamView, nowMs: number): boolean {
     const dueMs = Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity, this.#putOff[0]?.untilMs ?? Infinity);
-    return dueMs <= nowMs || this.#checkedFor(stream) === undefined;
+    const awaitsFile = this.#sealed.absent.length > 0;
+    return dueMs <= nowMs || awaitsFile || this.#checkedFor(stream) === undefined || this.hasSealedNews(stream);
+  }
+
+  /** Whether a segment was sealed, retired, fetched or found damaged since the last `nextBuild`. */
+  hasSealedNews(stream: StreamView): boolean {
+    return this.sealed(stream) !== this.#caredFor;
+  }
+
+  sealed(stream: StreamView): SealedView {
+    return (this.#sealed = sealedViewOf(this.#replica, stream, this.#sealed));
   }
 
   /** Whether retention has deleted all records of a file, which `nextBuild` then deletes. */
@@ -111,10 +138,14 @@ export class StreamIndex {
     return (this.#segments[0]?.toSeq ?? Infinity) <= firstSeq;
   }
 
-  /** @param stream as it is now */
-  async segments(stream: StreamView): Promise<readonly FiledSegment[]> {
+  /** The sealed and the derived ones. @param stream as it is now */
+  async segments(stream: StreamView): Promise<readonly Segment[]> {
     const checked = await this.#check(stream);
-    return checked === this.#checked ? this.#segments : [];
+    const [sealed, derived] = [this.sealed(stream), this.#segments];
+    if (checked !== this.#checked) return sealed.segments;
+    if (this.#combined?.sealed !== sealed || this.#combined.derived !== derived)
+      this.#combined = { sealed, derived, all: combined(sealed, derived) };
+    return this.#combined.all;
   }
 
   /** False for a segment that is not in use any more. */
@@ -138,24 +169,28 @@ export class StreamIndex {
    *
    * @param mayIndexEnd it is false until the next round once the end was indexed, so that a busy stream gets no file for each append
    */
-  async nextBuild(stream: StreamView, mayIndexEnd: boolean): Promise<Build | undefined> {
+  async nextBuild(stream: StreamView, mayIndexEnd: boolean, forecast: Forecast): Promise<Build | undefined> {
     const checked = await this.#check(stream);
     if (checked !== this.#checked) throw new Interrupted();
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#dropTrimmed(stream, nowMs);
+    const left = [...forecast.left, ...this.#followSealed(stream, nowMs)];
     if (this.#tidyAtMs <= nowMs) await this.#tidy(checked);
     this.#putOff = this.#putOff.filter(({ untilMs }) => untilMs > nowMs);
     const { blockBytes, signal } = this.#parts;
     const weightMax = segmentWeightOf(blockBytes);
+    const gapsNow = (): SeqRange[] => this.#gaps(checked, stream, left);
     this.hasEndLeft = false;
-    for (let gaps = this.#gaps(checked, stream), gap = gaps.pop(); gap !== undefined; gap = gaps.pop()) {
+    for (let gaps = gapsNow(), gap = gaps.pop(); gap !== undefined; gap = gaps.pop()) {
       const isOfEnd = gap.toSeq === stream.nextSeq;
       this.hasEndLeft ||= isOfEnd && !mayIndexEnd;
       if (isOfEnd && !mayIndexEnd) continue;
-      const piece = await loadPiece(this.#replica, stream, gap, weightMax, signal);
-      if ('damage' in piece) {
-        this.#noteDamage(checked, stream, [piece]);
-        gaps = this.#gaps(checked, stream);
+      const piece = await loadPiece(this.#replica, stream, gap, weightMax, signal).catch((error: unknown) =>
+        this.#putOffUnreadable(gap, error),
+      );
+      if (piece === undefined || 'damage' in piece) {
+        this.#noteDamage(checked, stream, piece ? [piece] : []);
+        gaps = gapsNow();
       } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= endShareMin * blockBytes)
         return this.#prepare(checked, stream, piece, {
           endWeight: isOfEnd ? piece.weight : undefined,
@@ -163,12 +198,31 @@ export class StreamIndex {
           merged: [],
         });
     }
-    const taken = [...this.#building, ...this.#putOff];
-    const merged = toBeMerged(this.#segments, taken, weightMax);
+    const taken = [...this.#building, ...this.#putOff, ...left, ...this.#sealed.ranges];
+    const merged = toBeMerged(this.#segments, taken, weightMax, !forecast.isSealedInTime);
     const range = { fromSeq: merged[0]?.fromSeq ?? 0, toSeq: merged.at(-1)?.toSeq ?? 0 };
     return merged.length === 0
       ? undefined
       : this.#prepare(checked, stream, range, { endWeight: undefined, loads: [], merged });
+  }
+
+  /** Lets go of the derived files whose records are sealed. Answers the sealed files that are still waited for. */
+  #followSealed(stream: StreamView, nowMs: number): SeqRange[] {
+    const sealed = (this.#caredFor = this.sealed(stream));
+    const covered = new Set(this.#segments.filter((segment) => usesOf(segment, sealed).length === 0));
+    for (const { path } of covered) this.#spare(path);
+    if (covered.size > 0) this.#segments = this.#segments.filter((segment) => !covered.has(segment));
+    const sinceMs = (id: number): number => this.#absentSinceMs.get(id) ?? nowMs;
+    this.#absentSinceMs = new Map(sealed.absent.map(({ id }) => [id, sinceMs(id)]));
+    return sealed.absent.filter(({ id }) => nowMs - sinceMs(id) < this.#parts.fetchMs);
+  }
+
+  /** Nothing can be built from a sealed file until it is repaired. @throws any other error */
+  #putOffUnreadable(gap: SeqRange, error: unknown): undefined {
+    if (!isLogboomError(error) || !isUnreadable(error)) throw error;
+    const sealed = this.#replica.machine.segments.byId(Number(error.facts['segment']));
+    this.#putOffBuild({ fromSeq: sealed?.fromSeq ?? gap.fromSeq, toSeq: gap.toSeq }, false);
+    return undefined;
   }
 
   #dropTrimmed(stream: StreamView, nowMs: number): void {
@@ -188,9 +242,10 @@ export class StreamIndex {
     }
   }
 
-  #gaps({ damaged }: Checked, { firstSeq, nextSeq }: StreamView): SeqRange[] {
+  #gaps({ damaged }: Checked, { firstSeq, nextSeq }: StreamView, left: readonly SeqRange[]): SeqRange[] {
     const putOff = this.#putOff.filter(({ isMerge }) => !isMerge);
-    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...this.#segments, ...this.#building, ...damaged, ...putOff]);
+    const covered = [...this.#sealed.ranges, ...this.#segments, ...this.#building];
+    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...covered, ...damaged, ...putOff, ...left]);
   }
 
   #isReserved(range: SeqRange): boolean {
@@ -245,6 +300,7 @@ export class StreamIndex {
     const claimed = (await this.#names())
       .flatMap((name) => parseSegmentName(this.folder, name) ?? [])
       .filter(({ path, toSeq }) => toSeq > stream.firstSeq && toSeq <= stream.nextSeq && !this.#discarded.has(path))
+      .filter((segment) => usesOf(segment, this.sealed(stream)).length > 0)
       // From the end, and a merged file before those that it has replaced.
       .sort((a, b) => b.toSeq - a.toSeq || a.fromSeq - b.fromSeq);
     const found: FiledSegment[] = [];
@@ -350,16 +406,17 @@ export class StreamIndex {
     return (await this.#verify(checked.reader, checked.stream, segment)) !== undefined && checked === this.#checked;
   }
 
+  #spare(path: string): void {
+    const untilMs = this.#parts.environment.clock.monotonicMs() + this.#parts.graceMs;
+    this.#spared.set(path, untilMs);
+    this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
+  }
+
   #use(written: FiledSegment): void {
-    const { environment, graceMs } = this.#parts;
-    const untilMs = environment.clock.monotonicMs() + graceMs;
     const kept: FiledSegment[] = [];
     for (const segment of this.#segments) {
       if (!overlaps(segment, written)) kept.push(segment);
-      else if (segment.path !== written.path) {
-        this.#spared.set(segment.path, untilMs);
-        this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
-      }
+      else if (segment.path !== written.path) this.#spare(segment.path);
     }
     this.#segments = [...kept, written].sort((a, b) => a.fromSeq - b.fromSeq);
     this.#discarded.delete(written.path);
@@ -368,18 +425,3 @@ export class StreamIndex {
 
 /** The stream changed under a step. It is no fault; the next round goes on. */
 export class Interrupted extends Error {}
-
-/**
- * Tells the batch that ends at `toSeq` from any other. Logs that agree in an entry agree in all before it, and append times ascend,
- * so it stands for the earlier batches and their times as well.
- */
-async function originOf(
-  { machine, segments }: StreamsReplica,
-  reader: StateReader,
-  stream: StreamView,
-  toSeq: number,
-): Promise<string | undefined> {
-  const batch = await batchHolding(historyReader({ machine, reader, segments }), stream, toSeq - 1);
-  if (batch?.endSeq !== toSeq) return undefined;
-  return [stream.id, stream.epoch, batch.lsn, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
-}

@@ -3,9 +3,9 @@ import { TextMissing, unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { Period } from '../columns/period.js';
 import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
-import type { Segment, Span } from '../common/segments.js';
+import { usedRangeOf, type Segment, type Span } from '../common/segments.js';
 import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
-import { overlap, recordsIn, touches } from '../common/spans.js';
+import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
@@ -81,10 +81,13 @@ class SegmentSearch {
   readonly #hits: { readonly search: HitsSearch; readonly page: HitPage } | undefined;
   readonly #work: Record<keyof Work, number> = { ...noWork };
   readonly #untilMs: number;
+  /** The seqs to search in the segment that it is at. */
+  #range: SeqRange;
 
   constructor(input: SegmentsInput) {
     const { search } = input;
     this.#input = input;
+    this.#range = input.range;
     this.#goal = goalOf(input);
     this.#columns = this.#goal.columns();
     this.#period = new Period(this.#goal.time);
@@ -98,6 +101,7 @@ class SegmentSearch {
 
   /** Leaves blocks only when it is late. */
   search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
+    this.#range = overlap(usedRangeOf(segment), this.#input.range);
     if (given === undefined && !(touches(segment, this.#goal.time) && this.#isWanted(segment))) {
       this.#work.blocksSkipped += segment.blockCount;
       return [];
@@ -129,7 +133,7 @@ class SegmentSearch {
   #countsWhole(file: SegmentFile): boolean {
     const { pipeline, collector, time } = this.#goal;
     const { directory } = file;
-    const isInRange = recordsIn(overlap(directory, this.#input.range)) === recordsIn(directory);
+    const isInRange = recordsIn(overlap(directory, this.#range)) === recordsIn(directory);
     if (collector === undefined || !isInRange || pipeline.requirements.literals.length > 0) return false;
     const summary = readSummary(file.read(directory.summary), this.#input.topic);
     if (summary === undefined) return false;
@@ -155,7 +159,7 @@ class SegmentSearch {
 
   /** For a page, the most promising come first. */
   #choose(blocks: SegmentBlocks): number[] {
-    const numbers = blocks.select(this.#goal.pipeline, this.#input.range, this.#period);
+    const numbers = blocks.select(this.#goal.pipeline, this.#range, this.#period);
     this.#work.blocksSkipped += blocks.all.length - numbers.length;
     const search = this.#hits?.search;
     if (search === undefined) return numbers;
@@ -172,7 +176,7 @@ class SegmentSearch {
     const { search, page } = this.#hits;
     if (isBehind(span, search)) return false;
     if (page.bound === undefined || keyOrder(search.direction)(firstKey(span, search), page.bound) < 0) return true;
-    page.leaveOut(Math.max(span.fromSeq, this.#input.range.fromSeq));
+    page.leaveOut(Math.max(span.fromSeq, this.#range.fromSeq));
     return false;
   }
 
@@ -191,7 +195,7 @@ class SegmentSearch {
   #searchBlock(rows: BlockRows): void {
     const { pipeline, collector } = this.#goal;
     const hits = this.#hits;
-    this.#columns.select(rows, this.#input.range, this.#period);
+    this.#columns.select(rows, this.#range, this.#period);
     if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
     this.#columns.filterLines(rows);
     if (hits !== undefined) addHits(rows, hits.page, hits.search, { pipeline, shard: this.#input.shard });
@@ -200,7 +204,7 @@ class SegmentSearch {
     const work = this.#work;
     work[rows.isTextRead ? 'blocksScanned' : rows.runs.length > 0 ? 'blocksCounted' : 'blocksSkipped'] += 1;
     if (!rows.isTextRead) return;
-    work.recordsScanned += rows.countIn(this.#input.range);
+    work.recordsScanned += rows.countIn(this.#range);
     work.bytesScanned += rows.block.text.size;
   }
 
@@ -217,10 +221,3 @@ class SegmentSearch {
     }
   }
 }
-
-const bothSpans = (a: Span, b: Span): Span => ({
-  fromSeq: Math.min(a.fromSeq, b.fromSeq),
-  toSeq: Math.max(a.toSeq, b.toSeq),
-  minNanos: a.minNanos < b.minNanos ? a.minNanos : b.minNanos,
-  maxNanos: a.maxNanos > b.maxNanos ? a.maxNanos : b.maxNanos,
-});

@@ -1,53 +1,9 @@
 /** What a search has still to look at, with the most promising part first. */
-import { allTime } from '../common/records.js';
-import type { SeqRange } from '../common/records.js';
-import type { Segment, Span } from '../common/segments.js';
+import type { Span } from '../common/segments.js';
 import type { ShardSearch } from '../common/shard-search.js';
-import { overlap, recordsIn } from '../common/spans.js';
+import { recordsIn } from '../common/spans.js';
 import { firstKey, keyOrder } from '../scan/hit-page.js';
-import type { SegmentWork } from '../scan/segment-search.js';
-
-interface Counted extends Span {
-  /** Blocks and records that the search's work does not account for yet. */
-  readonly blockCount: number;
-  readonly records: number;
-}
-
-export interface SegmentPart extends Counted, SegmentWork {
-  readonly type: 'segment';
-}
-
-export interface BatchesPart extends Counted {
-  readonly type: 'batches';
-}
-
-export type Part = SegmentPart | BatchesPart;
-
-const anyTime = { minNanos: allTime.startNanos, maxNanos: allTime.endNanos - 1n };
-
-/** @param known what a segment says of the range */
-export function batchesPart(
-  { fromSeq, toSeq }: SeqRange,
-  { minNanos, maxNanos, blockCount }: Omit<Counted, keyof SeqRange | 'records'> = { ...anyTime, blockCount: 0 },
-): BatchesPart {
-  return { type: 'batches', fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
-}
-
-/** Covers the range exactly. */
-export function partsOf(range: SeqRange, segments: readonly Segment[]): Part[] {
-  const parts: Part[] = [];
-  let seq = range.fromSeq;
-  for (const segment of segments) {
-    const { fromSeq, toSeq } = overlap(segment, range);
-    if (fromSeq === toSeq) continue;
-    if (seq < fromSeq) parts.push(batchesPart({ fromSeq: seq, toSeq: fromSeq }));
-    const { minNanos, maxNanos, blockCount } = segment;
-    parts.push({ type: 'segment', segment, fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq });
-    seq = toSeq;
-  }
-  if (seq < range.toSeq) parts.push(batchesPart({ fromSeq: seq, toSeq: range.toSeq }));
-  return parts;
-}
+import type { Part, SegmentPart } from './parts.js';
 
 export class Frontier {
   /** The next one is the last. */

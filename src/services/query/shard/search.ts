@@ -5,7 +5,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { Batch, SeqRange } from '../common/records.js';
+import type { Batch, SeqRange, TimeRange } from '../common/records.js';
 import type { Segment, SegmentIndex } from '../common/segments.js';
 import { noWork } from '../common/shard-search.js';
 import type { LocalShard, ShardResult, ShardSearch, Work } from '../common/shard-search.js';
@@ -15,9 +15,9 @@ import type { Subject } from '../scan/goal.js';
 import { firstKey, HitPage, isBehind, keyOrder } from '../scan/hit-page.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
 import type { LeftBlocks } from '../scan/segment-search.js';
-import { batchesPart, Frontier } from './frontier.js';
-import type { BatchesPart, Part, SegmentPart } from './frontier.js';
+import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
+import { batchesPart, partsOf, type BatchesPart, type Part, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
 
 export interface SearcherOptions {
@@ -69,7 +69,9 @@ export class Search {
    */
   #effort: number;
   #taskBytes = taskBytes.first;
-  #isTimeKnown = false;
+  /** Which times a metric query needs is known only to those who have parsed it. */
+  #time: TimeRange | undefined;
+  #needsText = false;
   #reportedMs = -Infinity;
   #onIdle: () => void = () => undefined;
 
@@ -90,26 +92,20 @@ export class Search {
     this.#frontier = new Frontier(search);
     this.#page = search.type === 'hits' ? new HitPage(search) : undefined;
     this.#partials = partialsOf(options.workers, this.#subject, stop.signal);
+    this.#time = search.type === 'samples' ? undefined : search.time;
     this.#effort = search.type === 'hits' ? 0 : Infinity;
   }
 
   /**
-   * @param partsOf covers what retention has left of the range
+   * @param needsText batches are scanned in place of the segments that have none
    * @throws SegmentFailed, and as `ShardSearcher`
    */
-  async run(range: SeqRange, partsOf: (retained: SeqRange) => Part[]): Promise<ShardResult> {
+  async run(range: SeqRange, segments: readonly Segment[], needsText: boolean): Promise<ShardResult> {
     const { signal } = this.#stop;
-    const { search } = this.#subject;
+    this.#needsText = needsText;
     this.#work.recordsTotal = Math.max(0, recordsIn(range));
     this.#range = this.#retained(range);
-    // Most of a long history is of other times, and is not put in order.
-    const wanted: Part[] = [];
-    for (const part of partsOf(this.#range)) {
-      const isOfOtherTime = search.type !== 'samples' && !touches(part, search.time);
-      if (isOfOtherTime || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
-      else wanted.push(part);
-    }
-    this.#frontier.add(wanted);
+    this.#addWanted(partsOf(this.#range, segments));
 
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
@@ -132,12 +128,30 @@ export class Search {
     };
   }
 
+  /** Most of a long history is of other times, and is not put in order. */
+  #addWanted(parts: Iterable<Part>): void {
+    const { search } = this.#subject;
+    const wanted: Part[] = [];
+    for (const part of parts) {
+      const isOfOtherTime = this.#time !== undefined && !touches(part, this.#time);
+      const lacksText = part.type === 'segment' && this.#needsText && !part.segment.hasText;
+      if (isOfOtherTime || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
+      else wanted.push(lacksText ? batchesPart(part, part) : part);
+    }
+    this.#frontier.add(wanted);
+  }
+
   #startJobs(): void {
     // One more than there are threads, so that a job loads while the others are scanned.
     const jobsMax = Math.min(this.#options.configuration.query.threads + 1, Math.max(1, this.#effort));
     while (this.#jobs < jobsMax && !this.#stop.signal.aborted) {
       const { next } = this.#frontier;
       if (next === undefined || !this.#mayImprovePage(next)) break;
+      if (next.type === 'bundle') {
+        this.#frontier.take();
+        this.#addWanted(next.open());
+        continue;
+      }
       this.#jobs += 1;
       const job = next.type === 'segment' ? this.#searchSegments() : this.#scan(this.#frontier.take() as BatchesPart);
       void job
@@ -180,9 +194,8 @@ export class Search {
     for (const { records } of begun) this.#work.recordsDone += records;
     for (const { records } of left) this.#work.recordsDone -= records;
     this.#addHits(output);
-    // Which times a metric query needs is known only to those who have parsed it.
-    if (!this.#isTimeKnown) this.#skip((part) => !touches(part, output.time));
-    this.#isTimeKnown = true;
+    if (this.#time === undefined) this.#skip((part) => !touches(part, output.time));
+    this.#time ??= output.time;
     await this.#partials.add(parts[0]?.fromSeq ?? 0, output.partial);
   }
 

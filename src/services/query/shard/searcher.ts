@@ -8,7 +8,6 @@ import type {
   ShardSearcher,
   ShardSearchOptions,
 } from '../common/shard-search.js';
-import { batchesPart, partsOf } from './frontier.js';
 import { Search, SegmentFailed, type SearcherOptions } from './search.js';
 
 /** After so many, all batches are scanned. */
@@ -36,11 +35,8 @@ export class Searcher implements ShardSearcher {
       const stop = new AbortController();
       const unlink = linkAbort(stop, signal);
       try {
-        return await new Search({ ...this.#options, workers }, shard, search, stop, onProgress).run(range, (retained) =>
-          partsOf(retained, segments).map((part) =>
-            part.type === 'segment' && needsText && !part.segment.hasText ? batchesPart(part, part) : part,
-          ),
-        );
+        const pass = new Search({ ...this.#options, workers }, shard, search, stop, onProgress);
+        return await pass.run(range, segments, needsText);
       } catch (error) {
         if (!(error instanceof SegmentFailed)) throw error;
         if (error.why === 'textless') needsText = true;

@@ -14,7 +14,7 @@ import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
 import { overlap, recordsIn, touches } from '../../query/common/spans.js';
-import { partsOf } from '../../query/shard/frontier.js';
+import { partsAt } from '../../query/shard/parts.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { encodeBatches } from '../common/batches.js';
 import { SegmentFeed } from './segment-feed.js';
@@ -45,11 +45,12 @@ export class LocalShards {
     const ranges: SeqRange[] = [];
     let nextSeq = request.fromSeq;
     let selected = 0;
-    for (const part of partsOf(request, await orAborted(this.#index.segmentsOf(shard.stream()), signal))) {
+    const segments = await orAborted(this.#index.segmentsOf(shard.stream()), signal);
+    for (const part of partsAt(request, segments, time)) {
       if (selected === selectedSegmentsMax) break;
       const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
-      if (part.type !== 'segment') ranges.push(range);
-      else if (touches(part, time)) {
+      if (part.type === 'batches') ranges.push(range);
+      else if (part.type === 'segment' && touches(part, time)) {
         selected += 1;
         const input = { query: request.query, topic: pinned.topic, segment: part.segment, range, time };
         const found = await this.#parts.workers.run(selectSeqsTask, input, [], signal);

@@ -9,7 +9,7 @@ import { recordsIn, touches } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import { partsOf } from '../../query/shard/frontier.js';
+import { partsAt } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
 import type { Filter } from '../common/messages.js';
 
@@ -20,6 +20,7 @@ export interface Stretch extends SeqRange {
 
 interface Planned extends SeqRange {
   readonly segment?: Segment | undefined;
+  readonly isOfOtherTime?: boolean;
 }
 
 interface Wish {
@@ -86,9 +87,9 @@ export class SegmentFeed {
     }
   }
 
-  async #read({ segment, ...range }: Planned, { shard, filter, wanted }: Wish): Promise<Stretch> {
+  async #read({ segment, isOfOtherTime, ...range }: Planned, { shard, filter, wanted }: Wish): Promise<Stretch> {
+    if (isOfOtherTime === true) return { ...range, rows: [] };
     if (segment === undefined) return range;
-    if (!touches(segment, filter.time)) return { ...range, rows: [] };
     // Batches tell of what retention has deleted.
     if ((wanted.line && !segment.hasText) || !(await this.#isRetained(shard, range))) return range;
     const { query, time } = filter;
@@ -113,12 +114,14 @@ export class SegmentFeed {
 }
 
 function planOf(range: SeqRange, segments: readonly Segment[], { filter, wanted, mayEndEarly }: Wish): Planned[] {
-  const parts = partsOf(range, segments);
+  const parts = [...partsAt(range, segments, filter.time)];
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
   const needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
   const ofBatches = needsFirstLines ? parts.find((part) => touches(part, filter.time)) : undefined;
   return parts.flatMap((part): Planned[] => {
-    if (part.type !== 'segment' || part === ofBatches) return [{ fromSeq: part.fromSeq, toSeq: part.toSeq }];
+    const { fromSeq, toSeq } = part;
+    if (part.type !== 'batches' && !touches(part, filter.time)) return [{ fromSeq, toSeq, isOfOtherTime: true }];
+    if (part.type !== 'segment' || part === ofBatches) return [{ fromSeq, toSeq }];
     const length = Math.ceil(recordsIn(part) / stretchRecordsMax);
     const seqAt = (index: number): number => part.fromSeq + Math.floor((index * recordsIn(part)) / length);
     return Array.from({ length }, (_, at) => ({ segment: part.segment, fromSeq: seqAt(at), toSeq: seqAt(at + 1) }));

@@ -22,8 +22,10 @@ import { decodeBatches } from '../../../../src/services/query/segment/decode.js'
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
+import type { SealingOptions } from '../../../../src/core/sealing/types.js';
 import { MemoryTransaction } from '../../../core/streams/support/memory-store.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
+import { testCompressor } from '../../../core/streams/support/records.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { rounds } from '../../../support/rounds.js';
@@ -99,6 +101,7 @@ class Bench {
     this.indexer = new Indexer({
       environment: {
         clock: this.clock,
+        compressor: testCompressor,
         disk: {
           ...nodeEnvironmentParts.disk,
           freeBytes: () => Promise.resolve(this.freeBytes),
@@ -117,6 +120,7 @@ class Bench {
       workers,
       router: { replicas: () => (this.hasReplica ? [this.#replica] : []), replicaOfStream: () => this.#replica },
       dataDirectory: this.#directory,
+      sealing: { options: { intervalMs: 1000 } as SealingOptions, isOn: () => false },
     });
     return this.indexer;
   }

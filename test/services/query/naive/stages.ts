@@ -147,6 +147,8 @@ export function convert(text: string, conversion: Conversion): number | undefine
   const [, amount, unit = ''] = /^(-?\d+(?:\.\d+)?)([a-zA-Z]*)$/.exec(text) ?? [];
   const factor = units[conversion][unit];
   if (amount === undefined || factor === undefined) return undefined;
+  // As in Loki, a size is a whole number from 0.
+  if (conversion === 'bytes') return amount.startsWith('-') ? undefined : Math.floor(Number(amount) * factor);
   return (Number(amount) * factor) / (conversion === 'duration' ? 1e9 : 1);
 }
 

@@ -376,3 +376,27 @@ describe('a search that is disturbed', () => {
     expect([shard.loads, progress]).toMatchObject([9, [{ recordsTotal: 200 }]]);
   });
 });
+
+test.each([[['whole']], [[...Array<SegmentState>(150).fill('whole'), 'absent', 'deleted']]] as SegmentState[][][])(
+  'a long history is ruled out by bundles of segments, and a late record in one is found (%#)',
+  async (states) => {
+    const late = 140;
+    const lines = linesOf(600, (seq) => (seq === late ? { timeNanos: 590n * second } : {}));
+    const shard = new FakeShard(folder, lines, { batchRecords: 2, segmentBatches: 1, blockBytes: 1024, states });
+    const time = { startNanos: 590n * second, endNanos: 593n * second };
+    const found = await run(shard, hitsOf({ time, direction: 'forward' }));
+    expect(found.hits.map(({ seq }) => seq)).toEqual([late, 590, 591, 592]);
+    expect(found.work.recordsDone).toBe(600);
+    const whole = await run(shard, hitsOf({ limit: 1000 }), { fromSeq: 3, toSeq: 511 });
+    expect([whole.hits.length, new Set(whole.hits.map(({ seq }) => seq)).size]).toEqual([508, 508]);
+
+    // The bounds of the bundles are known by now.
+    let looks = 0;
+    for (const segment of shard.segments) {
+      const { maxNanos } = segment;
+      Object.defineProperty(segment, 'maxNanos', { get: () => ((looks += 1), maxNanos) });
+    }
+    expect((await run(shard, hitsOf({ limit: 2 }))).hits.map(({ seq }) => seq)).toEqual([599, 598]);
+    expect(looks).toBeLessThan(states.length === 1 ? 100 : 200);
+  },
+);

@@ -1,0 +1,24 @@
+/** What ties a derived segment to the records that it was made from. */
+import type { StateReader } from '../../../lib/base/state-machine.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { batchHolding, historyReader, isUnreadable, type StreamView } from '../../../core/streams/index.js';
+
+/**
+ * Tells the batch that ends at `toSeq` from any other. Logs that agree in an entry agree in all before it, and append times ascend,
+ * so it stands for the earlier batches and their times as well. Undefined if there is no such batch, or its sealed file cannot be read.
+ */
+export async function originOf(
+  { machine, segments }: StreamsReplica,
+  reader: StateReader,
+  stream: StreamView,
+  toSeq: number,
+): Promise<string | undefined> {
+  const batch = await batchHolding(historyReader({ machine, reader, segments }), stream, toSeq - 1).catch(
+    (error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return undefined;
+    },
+  );
+  if (batch?.endSeq !== toSeq) return undefined;
+  return [stream.id, stream.epoch, batch.lsn, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
+}

@@ -1,0 +1,116 @@
+/**
+ * Which records of a stream the indexer leaves to the sealer, so that they are not built twice. The leader may be another node, so
+ * each replica judges by the sealer's own rules, and by whether the sealed part of the stream grows.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Compressor } from '../../../lib/base/ports/compressor.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { isShortLived, segmentsIn, tailOf, worthMeasuring } from '../../../core/sealing/seal-choice.js';
+import { TailSizes } from '../../../core/sealing/tail-sizes.js';
+import type { SealingOptions } from '../../../core/sealing/types.js';
+import type { SealedSegment, StreamView } from '../../../core/streams/index.js';
+import type { SeqRange } from '../common/records.js';
+
+export interface ForecastParts {
+  readonly options: SealingOptions;
+  /** Whether the cluster's feature level and this node's settings let a leader seal. */
+  readonly isOn: () => boolean;
+  readonly compressor: Compressor;
+  /** The longer of the indexer's and the sealer's. */
+  readonly intervalMs: number;
+}
+
+export interface Forecast {
+  /** The indexer builds nothing of them for now. */
+  readonly left: readonly SeqRange[];
+  /** The sealer makes the final segments of the tail, so the indexer merges only into small ones. */
+  readonly isSealedInTime: boolean;
+  /** The sealer is at work on a tail that is too long to wait for. The indexer builds its newest records, but gives way. */
+  readonly isBacklog: boolean;
+}
+
+export const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false };
+
+const intervals = {
+  /** A stream that is due and gets no segment for so long is not going to get one soon. */
+  patience: 30,
+  /** A stream is fast if it fills a segment within so many. */
+  fill: 15,
+  /** It stays so while it is slower for no more than so many. */
+  lull: 3,
+};
+/** A sealer that keeps up is no more than so many segments behind. */
+const reachSegments = 16;
+
+export class SealForecast {
+  readonly #parts: ForecastParts;
+  readonly #replica: StreamsReplica;
+  #sizes: TailSizes | undefined;
+  /** As last measured. A tail that has just been sealed is too short to tell. */
+  #segmentsPerRecord = 0;
+  #lastSealedId: number | undefined;
+  /** Since when the stream has been due without getting a segment. */
+  #dueSinceMs: number | undefined;
+  #seen: { readonly nextSeq: number; readonly atMs: number } | undefined;
+  #isGrowing = false;
+  #fastUntilMs = -Infinity;
+
+  constructor(parts: ForecastParts, replica: StreamsReplica) {
+    this.#parts = parts;
+    this.#replica = replica;
+  }
+
+  /** It is told once a survey. Growth earns the stream time for which it counts as fast. */
+  observe({ nextSeq }: StreamView, nowMs: number): void {
+    const { intervalMs } = this.#parts;
+    const before = this.#seen ?? { nextSeq, atMs: nowMs };
+    const earnedMs = (nextSeq - before.nextSeq) * this.#segmentsPerRecord * intervals.fill * intervalMs;
+    const untilMs = Math.max(this.#fastUntilMs, before.atMs) + earnedMs;
+    this.#fastUntilMs = Math.min(untilMs, nowMs + intervals.lull * intervalMs);
+    this.#isGrowing = nextSeq > before.nextSeq;
+    this.#seen = { nextSeq, atMs: nowMs };
+  }
+
+  /** @throws LogboomError while the replica cannot be read */
+  async of(stream: StreamView, nowMs: number): Promise<Forecast> {
+    if (!this.#parts.isOn()) return noForecast;
+    const { machine } = this.#replica;
+    const last = machine.segments.of(stream.id).at(-1);
+    const tail = await this.#tailOf(stream, last);
+    if (tail === undefined || tail.segments < 1 || last?.id !== this.#lastSealedId) this.#dueSinceMs = undefined;
+    this.#lastSealedId = last?.id;
+    if (tail === undefined) return noForecast;
+    const { fromSeq, records, segments } = tail;
+    const inTime = { left: [{ fromSeq, toSeq: stream.nextSeq }], isSealedInTime: true, isBacklog: false };
+    if (segments < 1) return this.#isGrowing && nowMs < this.#fastUntilMs ? inTime : { ...inTime, left: [] };
+    this.#dueSinceMs ??= nowMs;
+    if (nowMs - this.#dueSinceMs >= intervals.patience * this.#parts.intervalMs)
+      return { ...noForecast, isBacklog: machine.segments.begun.size > 0 };
+    if (segments <= reachSegments) return inTime;
+    const toSeq = fromSeq + Math.ceil((records * reachSegments) / segments);
+    return { left: [{ fromSeq, toSeq }], isSealedInTime: false, isBacklog: true };
+  }
+
+  /** Undefined if the sealer skips the stream, or has nothing of it to seal. */
+  async #tailOf(
+    stream: StreamView,
+    last: SealedSegment | undefined,
+  ): Promise<{ readonly fromSeq: number; readonly records: number; readonly segments: number } | undefined> {
+    const { options, compressor } = this.#parts;
+    const tail = tailOf(stream, last);
+    if (tail === undefined) return undefined;
+    if (worthMeasuring([tail], options).length === 0) return { ...tail, segments: 0 };
+    const sizes = (this.#sizes ??= new TailSizes(compressor));
+    const size = sizes.known(tail) ?? (await sizes.measure(this.#replica.reader, tail).catch(unlessCorrupt));
+    if (size === undefined || size.gainsLittle || isShortLived(stream, size, tail, options)) return undefined;
+    const segments = segmentsIn(size, options);
+    this.#segmentsPerRecord = segments / tail.records;
+    return { ...tail, segments };
+  }
+}
+
+/** The sealer fails on that batch too. */
+function unlessCorrupt(error: unknown): undefined {
+  if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+  return undefined;
+}

@@ -1,0 +1,92 @@
+/** Cuts a range of a shard into the parts that are searched: segments, and batches where there is none. */
+import { firstIndexWhere } from '../../../core/streams/index.js';
+import { allTime, type SeqRange, type TimeRange } from '../common/records.js';
+import { usedRangeOf, type Segment, type Span } from '../common/segments.js';
+import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
+import type { SegmentWork } from '../scan/segment-search.js';
+
+interface Counted extends Span {
+  /** Blocks and records that the search's work does not account for yet. */
+  readonly blockCount: number;
+  readonly records: number;
+}
+
+export interface SegmentPart extends Counted, SegmentWork {
+  readonly type: 'segment';
+}
+
+export interface BatchesPart extends Counted {
+  readonly type: 'batches';
+}
+
+/** Many segments that follow each other. A search looks at them one by one only if their common bounds do not rule them out. */
+export interface BundlePart extends Counted {
+  readonly type: 'bundle';
+  open(): (SegmentPart | BatchesPart)[];
+}
+
+export type Part = SegmentPart | BatchesPart | BundlePart;
+
+const anyTime = { minNanos: allTime.startNanos, maxNanos: allTime.endNanos - 1n };
+const bundleSegments = 64;
+/** By the first segment. The bounds are those of the records, so they stay true when a file in the middle is replaced. */
+const bundles = new WeakMap<Segment, Counted>();
+
+/** @param known what a segment says of the range */
+export function batchesPart(
+  { fromSeq, toSeq }: SeqRange,
+  { minNanos, maxNanos, blockCount }: Omit<Counted, keyof SeqRange | 'records'> = { ...anyTime, blockCount: 0 },
+): BatchesPart {
+  return { type: 'batches', fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
+}
+
+/** They cover the range exactly, ascending. */
+export function* partsOf(range: SeqRange, segments: readonly Segment[]): Generator<Part, void, void> {
+  const usedAt = (at: number): SeqRange => usedRangeOf(segments[at] as Segment);
+  let seq = range.fromSeq;
+  let at = firstIndexWhere(segments.length, (index) => usedAt(index).toSeq > seq);
+  while (at < segments.length && seq < range.toSeq && usedAt(at).fromSeq < range.toSeq) {
+    const bundle = at % bundleSegments === 0 ? bundleAt(segments, at, range) : undefined;
+    const part = bundle ?? segmentPart(segments[at] as Segment, range);
+    if (seq < part.fromSeq) yield batchesPart({ fromSeq: seq, toSeq: part.fromSeq });
+    yield part;
+    seq = part.toSeq;
+    at += bundle === undefined ? 1 : bundleSegments;
+  }
+  if (seq < range.toSeq) yield batchesPart({ fromSeq: seq, toSeq: range.toSeq });
+}
+
+/** Likewise, but a bundle is left closed only if it is of another time. */
+export function* partsAt(range: SeqRange, segments: readonly Segment[], time: TimeRange): Generator<Part, void, void> {
+  for (const part of partsOf(range, segments))
+    yield* part.type === 'bundle' && touches(part, time) ? part.open() : [part];
+}
+
+function segmentPart(segment: Segment, range: SeqRange): SegmentPart {
+  const { fromSeq, toSeq } = overlap(usedRangeOf(segment), range);
+  const { minNanos, maxNanos, blockCount } = segment;
+  return { type: 'segment', segment, fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
+}
+
+function bundleAt(segments: readonly Segment[], at: number, range: SeqRange): BundlePart | undefined {
+  const [first, last] = [segments[at] as Segment, segments[at + bundleSegments - 1]];
+  if (last === undefined) return undefined;
+  const whole = { fromSeq: usedRangeOf(first).fromSeq, toSeq: usedRangeOf(last).toSeq };
+  if (whole.fromSeq < range.fromSeq || whole.toSeq > range.toSeq) return undefined;
+  const open = (): (SegmentPart | BatchesPart)[] =>
+    segments.slice(at, at + bundleSegments).flatMap((segment, index) => {
+      const part = segmentPart(segment, whole);
+      const fromSeq = index === 0 ? part.fromSeq : usedRangeOf(segments[at + index - 1] as Segment).toSeq;
+      return fromSeq < part.fromSeq ? [batchesPart({ fromSeq, toSeq: part.fromSeq }), part] : [part];
+    });
+  let bounds = bundles.get(first);
+  if (bounds?.toSeq !== whole.toSeq) {
+    const parts = open();
+    // A gap may have records of any time, and is soon filled.
+    if (parts.length > bundleSegments) return undefined;
+    const blockCount = parts.reduce((sum, part) => sum + part.blockCount, 0);
+    bounds = { ...parts.reduce<Span>(bothSpans, parts[0] as Span), blockCount, records: recordsIn(whole) };
+    bundles.set(first, bounds);
+  }
+  return { ...bounds, type: 'bundle', open };
+}
