@@ -32,6 +32,8 @@ interface Contents {
 }
 
 const ingestBounds: Bounds = [2, 0.8];
+const diskBounds: Bounds = [1.6, 0.8];
+const memoryBounds: Bounds = [2.5, 1.2];
 const pauseBetweenQuestionsMs = 200;
 /** The lines that agents read get their times from the clock, and no run is longer than this. */
 const agentRunMsMax = 3_600_000;
@@ -56,10 +58,10 @@ export async function measure(
         value: await cpuSecondsWhenQuiet(system.pid, run.quietSeconds),
       });
     } else writeFileSync(contentsFile, JSON.stringify(await ingest(system, directory, run, figures)));
-    figures.push({ name: 'disk without WAL, MB', value: diskBytesOf(data) / 1e6 });
+    figures.push({ name: 'disk without WAL, MB', value: diskBytesOf(data) / 1e6, bounds: diskBounds });
     figures.push(...(await ask(system, JSON.parse(readFileSync(contentsFile, 'utf8')) as Contents, run.rounds)));
     const { residentBytes, anonymousBytes } = memory.peaks();
-    figures.push({ name: 'peak memory, MB', value: residentBytes / 1e6 });
+    figures.push({ name: 'peak memory, MB', value: residentBytes / 1e6, bounds: memoryBounds });
     figures.push({ name: 'peak anonymous memory, MB', value: anonymousBytes / 1e6 });
     return figures;
   } finally {

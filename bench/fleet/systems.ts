@@ -1,6 +1,7 @@
 /** The two servers, each on a directory that may have data already. */
 import { Agent, request } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { apiPortOf, runVictoriaLogs } from '../ingest/servers.js';
 import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
 import { stepMs } from './fleet.js';
@@ -13,7 +14,7 @@ export interface System {
   readonly pushUrl: string;
   /** Whether a query finds every line that has been acknowledged. */
   readonly findsAtOnce: boolean;
-  /** Makes all acknowledged lines visible. */
+  /** Makes all acknowledged lines visible, and waits for the work that the server does only after a pause. */
   flush(): Promise<unknown>;
   ask(question: Question, scope: Scope): Promise<Answer>;
   stop(): Promise<void>;
@@ -49,6 +50,27 @@ function summed(numbers: readonly (readonly [key: string | undefined, value: unk
   return sums;
 }
 
+/** Sealed batches leave the state store after a flush and a round of retention, which come every ten seconds each. */
+const releaseMs = 24_000;
+const sealingMsMax = 600_000;
+
+async function sealedAndReleased(node: NodeProcess): Promise<void> {
+  const startedMs = performance.now();
+  for (let [before, sinceMs] = ['', startedMs]; ; await delay(2000)) {
+    const metrics = await node.metrics();
+    const sumOf = (name: string): number =>
+      [...metrics.matchAll(new RegExp(`^logboom_${name}(?:{.*})? (\\S+)$`, 'gm'))].reduce(
+        (sum, [, value]) => sum + Number(value),
+        0,
+      );
+    const [backlog, files] = [sumOf('sealing_backlog_bytes'), sumOf('sealing_files')];
+    const [state, nowMs] = [`${files} ${sumOf('retention_deleted_batches_total')}`, performance.now()];
+    if (state !== before || backlog > 0) [before, sinceMs] = [state, nowMs];
+    if (nowMs - sinceMs >= (files === 0 ? 2000 : releaseMs)) return;
+    if (nowMs - startedMs > sealingMsMax) throw new Error(`sealing has not caught up: ${backlog} bytes are left`);
+  }
+}
+
 export async function logboomIn(
   dataDirectory: string,
   flags: readonly string[],
@@ -64,7 +86,7 @@ export function logboomOf(node: NodeProcess): System {
     address: node.address,
     pushUrl: `${loki}/push`,
     findsAtOnce: true,
-    flush: () => Promise.resolve(),
+    flush: () => sealedAndReleased(node),
     async ask({ logql, kind, by = '' }, { startMs, endMs }) {
       const range = `query_range?start=${startMs / 1000}&end=${endMs / 1000}&step=${stepMs / 1000}&limit=${linesMax}`;
       const route = kind === 'instant' ? `query?time=${endMs / 1000}` : range;

@@ -35,6 +35,7 @@ function unlessEnded<Value>(read: () => Value): Value[] {
 export interface TreeUsage {
   /** It includes the children that have ended. */
   readonly cpuSeconds: number;
+  /** The processes map the same program and libraries, so mapped files count once: as many as the process with the most has. */
   readonly residentBytes: number;
   readonly anonymousBytes: number;
 }
@@ -47,12 +48,13 @@ export function usageOfTree(root: number): TreeUsage {
   const tree = processes.filter(({ pid }) => pid === root);
   for (const parent of tree) tree.push(...processes.filter(({ fields }) => fields[1] === parent.pid));
   const statuses = tree.flatMap(({ pid }) => unlessEnded(() => readFileSync(`/proc/${pid}/status`, 'utf8')));
-  const bytes = (line: RegExp): number =>
-    statuses.reduce((sum, text) => sum + 1024 * Number(line.exec(text)?.[1] ?? 0), 0);
+  const bytes = (line: RegExp): number[] => statuses.map((text) => 1024 * Number(line.exec(text)?.[1] ?? 0));
+  const total = (line: RegExp): number => bytes(line).reduce((sum, each) => sum + each, 0);
+  const anonymousBytes = total(/^RssAnon:\s+(\d+)/m);
   return {
     cpuSeconds: secondsOf(tree.flatMap(({ fields }) => fields.slice(11, 15))),
-    residentBytes: bytes(/^VmRSS:\s+(\d+)/m),
-    anonymousBytes: bytes(/^RssAnon:\s+(\d+)/m),
+    residentBytes: anonymousBytes + total(/^RssShmem:\s+(\d+)/m) + Math.max(0, ...bytes(/^RssFile:\s+(\d+)/m)),
+    anonymousBytes,
   };
 }
 
