@@ -42,9 +42,6 @@ if (!require('node:fs').existsSync(main)) {
   process.exit(1);
 }
 
-// Node holds the map of every loaded module in memory.
-process.setSourceMapsEnabled(!isAgent);
-
 // A deprecation warning of a package is meant for developers.
 process.noDeprecation = true;
 // So is the AWS SDK's notice of the Node.js that its later versions need, which puts eight lines of text into a JSON log.

@@ -19,3 +19,9 @@ export function hasOwnMemory(bytes: Uint8Array): boolean {
 export function freeBytes(bytes: Uint8Array): void {
   if (hasOwnMemory(bytes)) nowhere.postMessage(null, [bytes.buffer as ArrayBuffer]);
 }
+
+/**
+ * The size to allocate for a large buffer that is soon freed. Up to 32 MiB, glibc answers a freed buffer by keeping twice its size in
+ * the arena of every thread from then on. A larger one goes back to the kernel, and its untouched pages cost nothing.
+ */
+export const returnedSizeOf = (bytes: number): number => (bytes < 2 ** 22 ? bytes : Math.max(bytes, 2 ** 25 + 2 ** 16));

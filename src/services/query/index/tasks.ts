@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { crc32 } from '@node-rs/crc32';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { freeBytes } from '../../../lib/platform/free-bytes.js';
+import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { corruptBatch } from '../../../lib/records/reader.js';
 import { recordSetOf } from '../../../lib/zstd/sync.js';
@@ -43,7 +43,9 @@ export const writeSegmentTask: Task<SegmentOrder, SegmentOutcome> = {
 };
 
 function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; damaged: DamagedBatches[] } {
-  const room = Buffer.allocUnsafeSlow(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0));
+  const room = Buffer.allocUnsafeSlow(
+    returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
+  );
   let used = 0;
   const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
   const whole: WholeBatch[] = [];

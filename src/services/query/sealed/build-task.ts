@@ -1,6 +1,6 @@
 /** Builds a sealed file in a worker thread. */
 import type { BuiltSegment, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
-import { freeBytes, hasOwnMemory } from '../../../lib/platform/free-bytes.js';
+import { freeBytes, hasOwnMemory, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { recordSetOf } from '../../../lib/zstd/sync.js';
 import { unpackStored } from '../segment/batch-facts.js';
@@ -17,7 +17,9 @@ export const buildSealedTask: Task<BuildOrder, BuiltSegment> = {
   name: 'build-sealed',
   run({ id, layout, loads }) {
     const stored = loads.flatMap(unpackStored);
-    const room = Buffer.allocUnsafeSlow(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0));
+    const room = Buffer.allocUnsafeSlow(
+      returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
+    );
     let used = 0;
     const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
     try {
@@ -26,7 +28,7 @@ export const buildSealedTask: Task<BuildOrder, BuiltSegment> = {
         payload,
         content: recordSetOf(facts, payload, roomFor, (problem) => damagedBatch(facts, problem)),
       }));
-      return buildSealed(batches, layout, id);
+      return buildSealed(batches, layout, id, () => freeBytes(room));
     } finally {
       for (const bytes of [room, ...loads]) freeBytes(bytes);
     }

@@ -8,6 +8,7 @@ import {
   type SegmentLayout,
 } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
 import { headerOf } from '../segment/batch-table.js';
 import { derivedVersion } from '../segment/directory.js';
@@ -27,14 +28,20 @@ export const damagedBatch = ({ firstSeq }: BatchHeader, problem: string): Logboo
 
 /**
  * @param batches consecutive, one at least
+ * @param onEncoded their contents are not needed any more, and the check takes as much memory again
  * @throws LogboomError DATA_CORRUPT
  */
-export function buildSealed(batches: readonly SealedBatch[], layout: SegmentLayout, id: number): BuiltSegment {
+export function buildSealed(
+  batches: readonly SealedBatch[],
+  layout: SegmentLayout,
+  id: number,
+  onEncoded = (): void => {},
+): BuiltSegment {
   for (const { facts, content } of batches)
     if (content.length !== facts.uncompressedBytes || crc32(content) !== facts.contentCrc)
       throw damagedBatch(facts, 'it fails its checksum');
   const name = nameOfSealed(id);
-  const built = withColumns(batches, layout, name);
+  const built = withColumns(batches, layout, name, onEncoded);
   if (built !== undefined) return built;
   const bytes = encodePlain(batches, name);
   try {
@@ -51,11 +58,13 @@ function withColumns(
   batches: readonly SealedBatch[],
   { topic, blockBytes }: SegmentLayout,
   name: string,
+  onEncoded: () => void,
 ): BuiltSegment | undefined {
   if (blockBytes === undefined || looksMostlyRandom(batches)) return undefined;
   try {
     const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
+    onEncoded();
     requireBatches(bytes, batches, name);
     const { blockCount, weight, minNanos, maxNanos } = facts;
     return { bytes, search: { version: derivedVersion, blockBytes, blockCount, weight, minNanos, maxNanos } };
@@ -74,7 +83,7 @@ function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: st
     throw unreadable('it has other headers');
   const indexes = batches.map((_, index) => index);
   // This decoder checks each batch against the checksum in its header.
-  if (!(decoder instanceof PlainDecoder)) decoder.decode(file, indexes);
+  if (!(decoder instanceof PlainDecoder)) freeBytes(decoder.decode(file, indexes));
   else if (!decoder.payloads(file, indexes).every((own, at) => own.equals((batches[at] as SealedBatch).payload)))
     throw unreadable('it has other payloads');
 }
