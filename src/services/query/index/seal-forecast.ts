@@ -29,7 +29,7 @@ export interface Forecast {
   readonly isBacklog: boolean;
 }
 
-export const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false };
+const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false };
 
 const intervals = {
   /** A stream that is due and gets no segment for so long is not going to get one soon. */

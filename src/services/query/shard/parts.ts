@@ -20,7 +20,7 @@ export interface BatchesPart extends Counted {
 }
 
 /** Many segments that follow each other. A search looks at them one by one only if their common bounds do not rule them out. */
-export interface BundlePart extends Counted {
+interface BundlePart extends Counted {
   readonly type: 'bundle';
   open(): (SegmentPart | BatchesPart)[];
 }
