@@ -1,14 +1,20 @@
 /** A segment takes space before its batches give back more. This tells when the disk has too little for that. */
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Disk } from '../../lib/base/ports/disk.js';
-import type { SealingOptions } from './types.js';
+
+export interface RoomOptions {
+  /** A new file must leave so much of the disk free. */
+  readonly reserveBytes: number;
+  /** With less free space, sealing does not run ahead of the space that it gives back. */
+  readonly shortBelowBytes: number;
+}
 
 export class DiskRoom {
   readonly #freeBytes: () => Promise<number>;
-  readonly #options: SealingOptions;
+  readonly #options: RoomOptions;
 
   /** @param directory on the file system of the segments */
-  constructor(disk: Pick<Disk, 'freeBytes'>, directory: string, options: SealingOptions) {
+  constructor(disk: Pick<Disk, 'freeBytes'>, directory: string, options: RoomOptions) {
     this.#freeBytes = () => disk.freeBytes(directory);
     this.#options = options;
   }

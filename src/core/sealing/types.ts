@@ -3,11 +3,11 @@ import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
 import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
-import type { DiskRoom } from './disk-room.js';
+import type { DiskRoom, RoomOptions } from './disk-room.js';
 import type { SealingMetrics } from './metrics.js';
 import type { SealingPace } from './pace.js';
 
-export interface SealingOptions {
+export interface SealingOptions extends RoomOptions {
   /** Without it the node seals nothing as a leader. It still copies, reads and repairs what others seal. */
   readonly isEnabled: boolean;
   /** A stream is sealed when its tail has this weight (`weightOf`), or so many batches. */
@@ -21,10 +21,6 @@ export interface SealingOptions {
   readonly intervalMs: number;
   /** Each file is checked against its hash once in so long. */
   readonly scrubIntervalMs: number;
-  /** A new file must leave so much of the disk free. */
-  readonly reserveBytes: number;
-  /** With less free space, sealing does not run ahead of the space that it gives back. */
-  readonly shortBelowBytes: number;
   /** Appends wait when they have outrun sealing by so much; 0: never. */
   readonly backlogGrowthBytes: number;
 }

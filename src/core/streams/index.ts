@@ -44,7 +44,7 @@ export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
 export type { StreamFork } from './common/fork.js';
-export { appendTimeOf, clockToleranceMs } from './common/time-reset.js';
+export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../../lib/base/hash-slot.js';
 export { validateStreamName, validateTopicName } from '../../lib/base/stream-name.js';
 

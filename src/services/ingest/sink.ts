@@ -250,10 +250,11 @@ export class Sink {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const onAbort = (): void => write.onLeft?.();
-      const end = (): void => {
+      const answer = <Value>(settle: (value: Value) => void, value: Value): void => {
         signal?.removeEventListener('abort', onAbort);
         write.onAnswered?.();
         write.onAnswered = undefined;
+        settle(value);
       };
       const write: Write = {
         topic,
@@ -273,14 +274,8 @@ export class Sink {
         onlyShards: undefined,
         onLeft: undefined,
         onAnswered: undefined,
-        resolve: (decoded, repeated) => {
-          end();
-          resolve({ decoded, repeated });
-        },
-        reject: (error) => {
-          end();
-          reject(error as Error);
-        },
+        resolve: (decoded, repeated) => answer(resolve, { decoded, repeated }),
+        reject: (error) => answer(reject, error),
       };
       signal?.addEventListener('abort', onAbort);
       this.#queues.add(write);

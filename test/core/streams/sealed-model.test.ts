@@ -8,6 +8,7 @@ import {
   firstSeqHeld,
   retentionCommand,
   seqAtTime,
+  type AppendCommand,
 } from '../../../src/core/streams/index.js';
 import { rounds } from '../../support/rounds.js';
 import { SealedPartition } from './support/sealed-partition.js';
@@ -17,7 +18,7 @@ const name = 'app';
 class Twins {
   readonly sealed = new SealedPartition();
   readonly plain = new SealedPartition();
-  readonly #sent = [];
+  readonly #sent: AppendCommand[] = [];
   readonly #numbers = [0, 0, 0];
   #epoch = 1;
   #state: number;
@@ -40,14 +41,14 @@ class Twins {
   }
 
   /** Both must answer alike. The one that is not sealed then gets entries that change nothing, so that their LSNs stay equal. */
-  async #alike(ask) {
-    const answers = [];
+  async #alike<Answer>(ask: (partition: SealedPartition) => Promise<Answer>) {
+    const answers: unknown[] = [];
     for (const partition of this.#both) {
-      answers.push(await ask(partition).catch(({ reason, message }) => ({ reason, message })));
+      answers.push(await ask(partition).catch(({ reason, message }: Record<string, unknown>) => ({ reason, message })));
     }
     this.#pad();
     expect(answers[0]).toEqual(answers[1]);
-    return answers[0];
+    return answers[0] as Answer;
   }
 
   #pad(): void {
@@ -152,11 +153,12 @@ test('a sealed stream answers as one that is not', async () => {
   await fc.assert(
     fc.asyncProperty(fc.noShrink(fc.nat()), async (seed) => {
       const twins = new Twins(seed);
+      const times = (count: number, step: () => unknown) => Array.from({ length: count }, () => step);
       const steps = [
-        ...Array(12).fill(() => twins.append()),
-        ...Array(6).fill(() => twins.read()),
-        ...Array(3).fill(() => twins.repeat()),
-        ...Array(2).fill(() => twins.seal()),
+        ...times(12, () => twins.append()),
+        ...times(6, () => twins.read()),
+        ...times(3, () => twins.repeat()),
+        ...times(2, () => twins.seal()),
         () => twins.retain(),
         () => twins.resetTime(),
         () => twins.sealed.lacking.clear(),

@@ -143,8 +143,8 @@ export class ReadAhead {
       this.#readers.delete(reader);
       for (const stretch of reader.ready.splice(0)) this.bytes -= stretch.bytes.length;
     }
-    if (this.#readers.size === 0) return;
-    this.#sweep ??= setTimeout(() => {
+    if (this.#readers.size === 0 || this.#sweep !== undefined) return;
+    this.#sweep = setTimeout(() => {
       this.#sweep = undefined;
       this.#evict();
     }, idleMs).unref();

@@ -1,17 +1,24 @@
 /** A partition in memory whose streams can be sealed. Its files are lists of batches, so that no codec is involved. */
 import { LogboomError } from '../../../../src/lib/base/errors.js';
+import type {
+  BatchHeader,
+  SegmentReader,
+  SegmentRef,
+  TailBatch,
+} from '../../../../src/lib/base/ports/segment-codec.js';
 import { loadPiece } from '../../../../src/core/sealing/piece.js';
 import {
   expectResult,
   findSealedRepeat,
   historyReader,
   nextPhysicalDeletion,
+  type AppendCommand,
 } from '../../../../src/core/streams/index.js';
 import { MemoryStore } from './memory-store.js';
 import { TestPartition } from './partition.js';
 
-function tableOf(headers) {
-  const last = headers.at(-1);
+function tableOf(headers: BatchHeader[]) {
+  const last = headers.at(-1)!;
   const producers = headers.flatMap(({ producer }) => producer ?? []);
   let bytes = 0;
   return {
@@ -22,13 +29,13 @@ function tableOf(headers) {
     codecs: Uint8Array.from(headers, ({ codec }) => codec),
     uncompressedBytes: Uint32Array.from(headers, ({ uncompressedBytes }) => uncompressedBytes),
     contentCrcs: Uint32Array.from(headers, ({ contentCrc }) => contentCrc),
-    producerNumbers: Uint32Array.from(headers, ({ producer }) => producers.indexOf(producer) + 1),
+    producerNumbers: Uint32Array.from(headers, ({ producer }) => producers.indexOf(producer!) + 1),
     firstRecordNumbers: Float64Array.from(headers, ({ producer }) => producer?.firstRecordNumber ?? 0),
     producers,
   };
 }
 
-function spansOf(headers) {
+function spansOf(headers: BatchHeader[]) {
   const spans = new Map<number, number[]>();
   for (const { producer, recordCount } of headers) {
     if (producer === undefined) continue;
@@ -41,16 +48,16 @@ function spansOf(headers) {
 export class SealedPartition extends TestPartition {
   override featureLevel = 3;
   /** By id. */
-  readonly files = new Map<number, { header; payload }[]>();
+  readonly files = new Map<number, TailBatch[]>();
   /** The ids of the files that this replica cannot read. */
   readonly lacking = new Set<number>();
   /** The ids of the files that were read. */
   readonly opened = new Set<number>();
 
-  readonly #reads = {
+  readonly #reads: SegmentReader = {
     table: async (segment) => tableOf(this.#open(segment).map(({ header }) => header)),
     producerSpans: async (segment) => spansOf(this.#open(segment).map(({ header }) => header)),
-    payloads: async (segment, { indexes }) => indexes.map((index) => this.#open(segment)[index].payload),
+    payloads: async (segment, { indexes }) => indexes.map((index) => this.#open(segment)[index]!.payload),
   };
 
   get history() {
@@ -61,7 +68,7 @@ export class SealedPartition extends TestPartition {
   async build(name: string, batchesMax = Infinity, fromSeq?: number) {
     const stream = this.view(name);
     const { id } = expectResult(this.run({ type: 'begin-segment', streamId: stream.id }), 'segment-begun');
-    const batches = [];
+    const batches: TailBatch[] = [];
     const bounds = {
       streamId: stream.id,
       fromSeq: fromSeq ?? this.tailSeq(name),
@@ -70,7 +77,7 @@ export class SealedPartition extends TestPartition {
       batchesMax,
       spanMsMax: Infinity,
     };
-    const draft = { add: (added) => batches.push(...added) };
+    const draft = { add: (added: TailBatch[]) => batches.push(...added) };
     const { facts } = await loadPiece(this.store, bounds, draft as never, new AbortController().signal);
     this.files.set(id, batches);
     const file = { id, sha256: id.toString(16).padStart(64, '0'), fileBytes: 1 };
@@ -92,16 +99,16 @@ export class SealedPartition extends TestPartition {
   }
 
   /** As the leader does it. */
-  async propose(command) {
+  async propose(command: AppendCommand) {
     const result = this.run(command);
     if (result.type !== 'maybe-sealed') return result;
-    const repeat = await findSealedRepeat(this.history, command.streamId, result, command.producer.firstRecordNumber);
+    const repeat = await findSealedRepeat(this.history, command.streamId, result, command.producer!.firstRecordNumber);
     return this.run({ ...command, repeat });
   }
 
   /** The next step of physical deletion, to be carried out by the caller. */
   nextDeletion(batchesMax = 3, persistedLsn = this.store.appliedLsn) {
-    const hasFile = ({ id }) => !this.lacking.has(id);
+    const hasFile = ({ id }: SegmentRef) => !this.lacking.has(id);
     return nextPhysicalDeletion(this.machine, this.store, { persistedLsn, batchesMax, hasFile });
   }
 
@@ -130,7 +137,7 @@ export class SealedPartition extends TestPartition {
     await this.restart();
   }
 
-  #open({ id }) {
+  #open({ id }: SegmentRef) {
     if (this.lacking.has(id)) throw new LogboomError('SEGMENT_UNAVAILABLE', 'no file', { facts: { segment: id } });
     this.opened.add(id);
     return this.files.get(id)!;

@@ -90,7 +90,7 @@ export class SealedBench {
   restart(): Indexer {
     const inline = inlineWorkers([writeSegmentTask]);
     let running = 0;
-    const run = async (task, input) => {
+    const run = async (task: typeof writeSegmentTask, input: Parameters<typeof task.run>[0]) => {
       this.buildsAtOnceMax = Math.max(this.buildsAtOnceMax, ++running);
       // Long enough for the next build to be loaded.
       await new Promise((resolve) => setTimeout(resolve, 2));
@@ -165,7 +165,11 @@ export class SealedBench {
 
   async release(): Promise<void> {
     const { machine, store } = this.partition;
-    const budget = { persistedLsn: store.appliedLsn, batchesMax: 1000, hasFile: (each) => this.files.has(each) };
+    const budget = {
+      persistedLsn: store.appliedLsn,
+      batchesMax: 1000,
+      hasFile: (each: SealedSegment) => this.files.has(each),
+    };
     for (let step; (step = await nextPhysicalDeletion(machine, store, budget)) !== undefined; step.done())
       store.deletePhysically(step.deletion);
   }
@@ -194,7 +198,7 @@ export class SealedBench {
 
   search(search: ShardSearch): Promise<ShardResult> {
     const inline = inlineWorkers(scanTasks);
-    const run = async (task, input) => {
+    const run: typeof inline.run = async (task, input) => {
       await this.duringSearch();
       return inline.run(task, 'budgetMs' in input ? { ...input, budgetMs: 0 } : input);
     };

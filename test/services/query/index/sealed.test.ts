@@ -182,7 +182,7 @@ const pick = <Item>(items: readonly Item[], at: number): Item | undefined => ite
 const changes = {
   append: (bench, at) => bench.append(1 + 12 * at),
   seal: (bench, at) => seal(bench, at, 'stored'),
-  sealOther: (bench, at) => seal(bench, at, pick(['absent', 'plain', 'of another version'] as const, at)!),
+  sealOther: (bench, at) => seal(bench, at, pick(['absent', 'plain', 'of another version'] as const, at)),
   release: (bench) => bench.release(),
   index: (bench, at) => bench.pass(at < 0.5 ? 1 : 7),
   restart: (bench) => bench.restart(),
