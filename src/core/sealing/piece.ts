@@ -1,6 +1,11 @@
 /** Loads the batches of one segment from the store into a draft, on the main thread. It decodes none. */
 import { LogboomError } from '../../lib/base/errors.js';
-import { weightOf, type SegmentDraft, type SegmentRef, type TailBatch } from '../../lib/base/ports/segment-codec.js';
+import {
+  loadWeightOf,
+  type SegmentDraft,
+  type SegmentRef,
+  type TailBatch,
+} from '../../lib/base/ports/segment-codec.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
 import { readTailBatches, scanStoredBatches, type BatchEntry, type SealedSegment } from '../streams/index.js';
 
@@ -73,7 +78,8 @@ export async function loadPiece(
       first ??= entry;
       if (weight >= bounds.weightMax || batchCount >= bounds.batchesMax) break;
       if (entry.appendTimeMs - first.appendTimeMs > bounds.spanMsMax) break;
-      weight += weightOf((batches[taken++] as TailBatch).header);
+      const { header, payload } = batches[taken++] as TailBatch;
+      weight += loadWeightOf(header, payload);
       batchCount += 1;
       appendTimeMsMax = Math.max(appendTimeMsMax, entry.appendTimeMs);
       last = entry;

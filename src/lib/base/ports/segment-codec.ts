@@ -44,6 +44,10 @@ const weights = { batch: 256, record: 16 };
 export const weightOf = (batch: Pick<BatchHeader, 'uncompressedBytes' | 'recordCount'>): number =>
   batch.uncompressedBytes + weights.batch + weights.record * batch.recordCount;
 
+/** A build holds the payloads too, and a zstd frame may be padded to any size. */
+export const loadWeightOf = (batch: Parameters<typeof weightOf>[0], payload: Uint8Array): number =>
+  Math.max(weightOf(batch), payload.length);
+
 /** What a search needs to know of a file without opening it. */
 export interface SearchFacts {
   /** Of the parts that are derived from the records. A build that derives them otherwise does not search them. */

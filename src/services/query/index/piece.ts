@@ -10,7 +10,7 @@ import {
   type StreamView,
 } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
-import { weightOf } from '../../../lib/base/ports/segment-codec.js';
+import { loadWeightOf } from '../../../lib/base/ports/segment-codec.js';
 import { packStored, storedBatchOf, type StoredBatch } from '../segment/batch-facts.js';
 import type { DamagedBatches } from './segment-order.js';
 
@@ -70,7 +70,7 @@ export async function loadPiece(
       if (isComplete()) break;
       taken.push(storedBatchOf(batch));
       fromSeq = batch.records.firstSeq;
-      weight += weightOf(batch.records);
+      weight += loadWeightOf(batch.records, batch.records.payload);
     }
     loads.push(packStored(taken.reverse()));
   }
