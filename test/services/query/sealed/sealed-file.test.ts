@@ -14,8 +14,13 @@ import { batchOfBytes } from '../records/batches.js';
 import { batchLists } from '../segment/any-batches.js';
 import { batchOf, contentOf, storedOf } from '../segment/support.js';
 import { codecOver, essenceOf, fleetBatches, readAll, sampleBatches, seal, sealedName } from './support.js';
+import { variedBatches } from './varied-batches.js';
 
 const kinds = { columns: 256, plain: undefined };
+
+/** Users have such files and no other copy. Never write one again: a new version gets files of its own. */
+const golden = (name: string): Buffer =>
+  Buffer.from(readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8').replaceAll('\n', ''), 'hex');
 
 describe.each(Object.entries(kinds))('a sealed file of the kind %s', (kind, blockBytes) => {
   it('gives back any batches, all or some, and is the same when it is built again', async () => {
@@ -33,9 +38,7 @@ describe.each(Object.entries(kinds))('a sealed file of the kind %s', (kind, bloc
   });
 
   it('stays readable as version 3 wrote it', async () => {
-    // Users have such files and no other copy. Never write this one again: a new version gets a file of its own.
-    const hex = readFileSync(new URL(`golden/${kind}-v3.txt`, import.meta.url), 'utf8');
-    const codec = codecOver(Buffer.from(hex.replaceAll('\n', ''), 'hex'));
+    const codec = codecOver(golden(`${kind}-v3`));
     expect(essenceOf(await readAll(codec))).toEqual(essenceOf(sampleBatches));
     expect([...(await codec.producerSpans(sealedName))]).toEqual([40, 1000, 1004, 41, 0, 1]);
   });
@@ -84,6 +87,13 @@ describe.each(Object.entries(kinds))('a sealed file of the kind %s', (kind, bloc
     });
     await fc.assert(property, { numRuns: rounds(400, 30_000) });
   });
+});
+
+it('holds records of every kind in columns, and reads them as version 3 wrote them', async () => {
+  const { bytes, search } = await seal(variedBatches, 1024);
+  expect(search).toBeDefined();
+  for (const file of [bytes, golden('varied-v3')])
+    expect(essenceOf(await readAll(codecOver(file)))).toEqual(essenceOf(variedBatches));
 });
 
 it('gives its batches back whatever another version has derived from them', async () => {
