@@ -16,6 +16,7 @@ import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { SealedSegment, StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
+import { combined } from './combined-segments.js';
 import { EndPace } from './end-pace.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
 import { SealForecast, type ForecastParts } from './seal-forecast.js';
@@ -158,9 +159,9 @@ export class Indexer implements SegmentIndex {
       if (this.#isSmall(replica, stream) && !own.streams.has(id)) return [];
       return await this.#follow(own, stream).index.segments(stream);
     } catch (error) {
-      // The search goes on without the index, and meets by itself what is wrong with the replica.
+      // The search goes on without derived files, and meets by itself what is wrong with the replica.
       if (!isLogboomError(error)) this.#warn('the search index of a stream cannot be read', { stream: name, error });
-      return [];
+      return unlessUnavailable(() => this.#sealedOnly(this.#parts.router.replicaOfStream(name), id, epoch)) ?? [];
     }
   }
 
@@ -181,7 +182,7 @@ export class Indexer implements SegmentIndex {
     const sealed = replica.machine.segments.of(id);
     const view = sealedViewOf(replica, stream, this.#unindexed.get(sealed));
     this.#unindexed.set(sealed, view);
-    return view.segments;
+    return combined(view, []);
   }
 
   #isSmall({ machine }: StreamsReplica, { id, storedBytes }: StreamView): boolean {

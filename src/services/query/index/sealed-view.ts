@@ -13,6 +13,8 @@ export interface SealedView {
   readonly blockCount: number;
   /** Those that could be searched if the replica had a sound file. */
   readonly absent: readonly SealedSegment[];
+  /** The same ones as a search takes them. Their times are still true, and most of a damaged file can be read. */
+  readonly unsound: readonly Segment[];
   /** What the view was made from. */
   readonly sealed: readonly SealedSegment[];
   readonly timeResets: StreamView['timeResets'];
@@ -23,6 +25,7 @@ export const noSealedView: SealedView = {
   ranges: [],
   blockCount: 0,
   absent: [],
+  unsound: [],
   sealed: [],
   timeResets: [],
 };
@@ -65,6 +68,7 @@ function withoutRetired(view: SealedView, fromSeq: number): SealedView {
     ranges: view.ranges.filter(isLeft).map((range) => ({ ...range, fromSeq: Math.max(range.fromSeq, fromSeq) })),
     blockCount: view.segments.slice(0, count).reduce((left, { blockCount }) => left - blockCount, view.blockCount),
     absent: view.absent.filter(isLeft),
+    unsound: view.unsound.filter(isLeft),
   };
 }
 
@@ -74,23 +78,36 @@ function extended(
   { segments: { files } }: Replica,
   stream: StreamView,
 ): Omit<SealedView, 'sealed'> {
-  const [segments, ranges, absent] = [[] as Segment[], [...view.ranges], [...view.absent]];
+  const [segments, ranges, absent, unsound] = [[] as Segment[], [...view.ranges], [...view.absent], [...view.unsound]];
   for (const sealed of added) {
     const { search, fromSeq, toSeq } = sealed;
     if (search === undefined || !isSearchable(sealed, stream)) continue;
+    const { minNanos, maxNanos, blockCount, weight } = search;
+    const segment = {
+      path: files.pathOf(sealed),
+      fromSeq,
+      toSeq,
+      minNanos,
+      maxNanos,
+      blockCount,
+      weight,
+      hasText: true,
+    };
     if (files.has(sealed)) {
-      const { minNanos, maxNanos, blockCount, weight } = search;
-      const path = files.pathOf(sealed);
-      segments.push({ path, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true });
+      segments.push(segment);
       const before = ranges.at(-1)?.toSeq === fromSeq ? ranges.pop() : undefined;
       ranges.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
-    } else absent.push(sealed);
+    } else {
+      absent.push(sealed);
+      unsound.push(segment);
+    }
   }
   return {
     segments: view.segments.concat(segments),
     ranges,
     blockCount: segments.reduce((sum, { blockCount }) => sum + blockCount, view.blockCount),
     absent,
+    unsound,
     timeResets: stream.timeResets,
   };
 }

@@ -142,7 +142,7 @@ export class StreamIndex {
   async segments(stream: StreamView): Promise<readonly Segment[]> {
     const checked = await this.#check(stream);
     const [sealed, derived] = [this.sealed(stream), this.#segments];
-    if (checked !== this.#checked) return sealed.segments;
+    if (checked !== this.#checked) return combined(sealed, []);
     if (this.#combined?.sealed !== sealed || this.#combined.derived !== derived)
       this.#combined = { sealed, derived, all: combined(sealed, derived) };
     return this.#combined.all;

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { rmSync, symlinkSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
@@ -98,7 +98,7 @@ describe('the segments of a search', () => {
     expect([await bench.layout(), bench.builds]).toEqual([['sealed 0-10'], []]);
   });
 
-  it('leave out a damaged sealed file, which is reported and kept, and which holds up no other build', async () => {
+  it('count a damaged sealed file as unindexed, which is reported and kept, and which holds up no other build', async () => {
     const bench = await benchWith(15);
     await bench.seal(5, 'plain');
     const segment = await bench.seal(5);
@@ -107,13 +107,42 @@ describe('the segments of a search', () => {
     await expect(bench.search(all)).rejects.toMatchObject({ reason: 'SEGMENT_UNAVAILABLE' });
     expect(bench.files.damaged).toMatchObject([{ segment: { id: segment.id } }]);
     await bench.pass(40);
-    expect(await bench.layout()).toEqual(['derived 0-10', 'derived 20-30']);
+    expect(await bench.layout()).toEqual(['derived 0-10', 'sealed 10-20', 'derived 20-30']);
     expect(bench.gauges.get('unindexed_records')).toBe(10);
     bench.flip(segment, 0);
     await bench.repair(segment);
     await bench.pass();
     expect(await bench.layout()).toEqual(['derived 0-10', 'sealed 10-20', 'derived 20-30']);
     expect([bench.gauges.get('unindexed_records'), bench.warnings]).toEqual([0, []]);
+  });
+
+  it.each(['on', 'off'])(
+    'keep the times of a lost file, so that only searches of those fail, with the index %s',
+    async (index) => {
+      const bench = await benchWith(15);
+      const [, lost] = [await bench.seal(5), await bench.seal(5), await bench.seal(5)];
+      await bench.release();
+      if (index === 'off')
+        bench.partition.run(updateStreamCommand(bench.stream, { indexDisabled: true }, bench.partition.limits));
+      rmSync(bench.files.pathOf(lost));
+      await expect(bench.search(all)).rejects.toMatchObject({ reason: 'SEGMENT_UNAVAILABLE' });
+      expect(bench.files.has(lost)).toBe(false);
+      await bench.pass(40);
+      const seqsOf = async (search: Partial<HitsSearch>) =>
+        (await bench.search({ ...all, ...search })).hits.map(({ seq }) => seq);
+      expect(await seqsOf({ time: { ...allTime, startNanos: nanos(bench.lines[20]!.timeMs) } })).toHaveLength(10);
+      expect(await seqsOf({ direction: 'backward', limit: 3 })).toEqual([29, 28, 27]);
+      await expect(bench.search(all)).rejects.toMatchObject({ reason: 'SEGMENT_UNAVAILABLE' });
+    },
+  );
+
+  it('are the sealed ones alone when the folder of the derived ones cannot be read', async () => {
+    const bench = await benchWith(10);
+    await bench.seal(5);
+    const root = `${bench.files.directory}/../search-index`;
+    symlinkSync('search-index', root);
+    expect(await bench.layout()).toEqual(['sealed 0-10']);
+    expect(bench.warnings).toEqual(['the search index of a stream cannot be read']);
   });
 
   it('keep a sound sealed file that a search has failed on', async () => {
