@@ -12,7 +12,8 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
- * `groups` is `swarm` with a consumer group in place of most other clients, and `exports` with an export.
+ * `groups` is `swarm` with a consumer group in place of most other clients, and `exports` with an export. `sealing` is `swarm` with tiny
+ * segments and the faults that are aimed at them.
  */
 export const profiles = [
   'swarm',
@@ -26,6 +27,7 @@ export const profiles = [
   'quiet',
   'groups',
   'exports',
+  'sealing',
 ] as const;
 export type Profile = (typeof profiles)[number];
 
@@ -294,6 +296,38 @@ export interface GroupPlan {
   readonly hasHold: boolean;
 }
 
+/** `write` is the leader's, `copy` a follower's, and `install` that of a replica which is about to take a snapshot as its state. */
+export const sealingSteps = [
+  'begin',
+  'write',
+  'copy',
+  'rename',
+  'seal',
+  'release',
+  'sweep',
+  'upload',
+  'install',
+] as const;
+export type SealingStep = (typeof sealingSteps)[number];
+
+/** The settings `sealing.*` of all nodes, and the faults that are aimed at segments. */
+export interface SealingPlan {
+  readonly segmentBytes: number;
+  readonly segmentBatches: number;
+  readonly tailBatches: number;
+  readonly intervalMs: number;
+  readonly scrubIntervalMs: number;
+  readonly builds: number;
+  /** Undefined: all files are plain, which takes less of the processor than columns. */
+  readonly blockBytes: number | undefined;
+  /** Each is struck after so long on average, when a node next takes it. */
+  readonly struckSteps: readonly SealingStep[];
+  readonly strikeEveryMs: number;
+  /** On average; 0: never. */
+  readonly fileDamageEveryMs: number;
+  readonly objectDamageEveryMs: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -323,6 +357,8 @@ export interface Plan {
   readonly clients: ClientPlan;
   readonly group?: GroupPlan;
   readonly export?: ExportPlan;
+  /** Undefined: sealing is switched off. */
+  readonly sealing?: SealingPlan;
   /** Undefined: no node has a repository, and nothing is archived. */
   readonly snapshots?: SnapshotPlan;
   readonly actions: readonly Action[];

@@ -1,7 +1,7 @@
 /** A codec of the simulator's own under zstd's number: runs of equal bytes, behind the size. Deterministic, and quick. */
 import type { Clock } from '../src/lib/base/ports/clock.js';
 import { sleep } from '../src/lib/base/ports/clock.js';
-import { CompressionError, type Codec, type Compressor } from '../src/lib/base/ports/compressor.js';
+import { Codec, CompressionError, type Compressor } from '../src/lib/base/ports/compressor.js';
 
 const sizeBytes = 4;
 
@@ -46,12 +46,14 @@ export class SimulatedCompressor implements Compressor {
     this.#clock = clock;
   }
 
-  async compress(_codec: Codec, bytes: Uint8Array): Promise<Uint8Array> {
+  async compress(codec: Codec, bytes: Uint8Array): Promise<Uint8Array> {
+    if (codec === Codec.none) return bytes;
     await sleep(this.#clock, 0.05);
     return compressRuns(bytes);
   }
 
-  async decompress(_codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
+  async decompress(codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
+    if (codec === Codec.none) return bytes;
     await sleep(this.#clock, 0.05);
     return expandRuns(bytes, maxBytes);
   }

@@ -149,9 +149,7 @@ export class SimulatedDisk {
   }
 
   get usedBytes(): number {
-    // A file of two names takes its bytes once.
-    const inodes = new Set(this.#namespace.files().map(([, inode]) => inode));
-    return [...inodes].reduce((sum, inode) => sum + inode.size, 0);
+    return this.#namespace.usedBytes;
   }
 
   /** The disk as one process sees it, until the next crash. */
@@ -212,6 +210,11 @@ export class SimulatedDisk {
   /** What a process would read. */
   contents(path: string): Uint8Array {
     return this.#file(path).contents();
+  }
+
+  /** What a power loss is sure to leave of a file; undefined if there is none, or its name may be lost. */
+  durableContents(path: string): Uint8Array | undefined {
+    return this.#namespace.durableFile(path)?.syncedContents();
   }
 
   /** Puts a synced file there, or replaces its content. */

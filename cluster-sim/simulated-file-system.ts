@@ -82,6 +82,11 @@ export class Inode {
     return new Uint8Array(this.#seen.view());
   }
 
+  /** What a power loss is sure to leave. */
+  syncedContents(): Uint8Array {
+    return this.#durable.view();
+  }
+
   read(target: Uint8Array, position: number): number {
     const source = this.#seen.view().subarray(position, position + target.length);
     target.set(source);
@@ -207,6 +212,20 @@ export class Namespace {
 
   get(path: string): Node | undefined {
     return this.#seen.get(path);
+  }
+
+  /** The file that has this name now, if it would also have it after a power loss. */
+  durableFile(path: string): Inode | undefined {
+    const node = this.#seen.get(path);
+    const isKept = node === this.#durable.get(path) && this.#durable.has(parentOf(path));
+    return isKept && node instanceof Inode ? node : undefined;
+  }
+
+  /** A file of two names takes its bytes once. */
+  get usedBytes(): number {
+    let bytes = 0;
+    for (const node of new Set(this.#seen.values())) if (node instanceof Inode) bytes += node.size;
+    return bytes;
   }
 
   exists(path: string): boolean {

@@ -13,6 +13,7 @@ import { ElectionProbe } from './clients/election-probe.js';
 import { LabelWriter } from './clients/label-writer.js';
 import { ownStreams } from './clients/own-stream-client.js';
 import { Reader, Walker } from './clients/readers.js';
+import { Repeater } from './clients/repeater.js';
 import { ProducerInstance, TokenHolder } from './clients/rivals.js';
 import { StreamKeeper } from './clients/stream-keeper.js';
 import { TimeKeeper } from './clients/time-keeper.js';
@@ -221,10 +222,11 @@ class Simulation {
     if (plan.profile !== 'calm') made.push(new ElectionProbe(part('probe')));
     // Behind the others, whose ids are part of what they draw.
     for (let index = 0; index < clients.readers; index += 1) made.push(new BoundedReader(part('bounded reader')));
-    const { probed, tokens, epochs, labelled, timed } = ownStreams(plan);
+    const { probed, tokens, epochs, labelled, timed, repeated } = ownStreams(plan);
     if (plan.actions.some(({ kind }) => kind === 'clock-leap')) {
       made.push(new TimeKeeper({ ...part('time keeper'), ...timed }));
     }
+    if (plan.sealing !== undefined) made.push(new Repeater({ ...part('repeater'), ...repeated }));
     // Where appends have conditions at all, they have every kind.
     if (clients.conditionalAppenders === 0) return made;
     made.push(new ContractProbe({ ...part('contract probe'), ...probed }));

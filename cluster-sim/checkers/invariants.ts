@@ -85,6 +85,19 @@ export const invariants = {
     "A group trims only after every voter's node has verified access to the group's repository.",
   'votes-go-to-complete-logs':
     'A replica votes only for a candidate whose log is at least as up to date as its own (Raft 5.4.1).',
+  'sealing-changes-no-answer':
+    'Appends, repeats, retention and reads are answered as by a server that never seals (rule 11).',
+  'archived-segments-are-whole':
+    'An archived snapshot names exactly the segments of its state. Each is whole in the repository, and was uploaded once (rule 12).',
+  'apply-needs-no-segment':
+    'Apply touches no file and no object store, and answers alike on all replicas, whatever each has released. The hashed state has every descriptor (rule 13).',
+  'segments-go-through-the-log':
+    "A replica deletes a segment's file only after it has persisted the entry that aborted or retired the segment (rule 14).",
+  'needed-segments-stay':
+    "A segment's object is deleted only when no kept snapshot names it and the grace period is over (rule 14).",
+  'replicas-read-their-own-disks':
+    'A replica has every retained record in its store, or in a synced file of its own (rule 15).',
+  'sealed-is-on-a-durable-quorum': 'A segment is sealed only after a majority of the voters has synced its file.',
   'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':
     'A deleted replica never restarts under its old id, because it has forgotten its votes and entries.',

@@ -120,6 +120,13 @@ export abstract class Client {
     if (error instanceof RealityError) return false;
     if (error instanceof OutcomeUnknown) return true;
     if (isLogboomError(error, 'DATA_CORRUPT')) return this.cluster.hasDamage;
+    // A repeat may be overtaken by seals. A file is unavailable only after damage, since each replica has all records.
+    if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) {
+      const { hasDamage, segments } = this.cluster;
+      return (
+        segments !== undefined && (error.facts['segment'] === undefined || hasDamage || segments.damaged.length > 0)
+      );
+    }
     // A node of a cluster does not have every partition, and may not have it any more.
     if (isLogboomError(error, 'PARTITION_NOT_FOUND')) return this.cluster.plan.membership !== undefined;
     return isLogboomError(error) && passing.has(error.reason);

@@ -5,6 +5,8 @@ import type { StateTransaction } from '../../src/lib/base/state-machine.js';
 import { decodeCommand } from '../../src/core/streams/commands/codec.js';
 import { Keyspace } from '../../src/core/streams/format/keys.js';
 import { StreamsStateMachine, type StreamsResult } from '../../src/core/streams/index.js';
+import { ClearingWork } from '../../src/core/streams/state/clearing-work.js';
+import type { AppliedEntry } from '../checkers/history-book.js';
 import { TimeChecker } from '../checkers/time-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';
@@ -82,32 +84,67 @@ function firstValueOf(entry: Uint8Array): string {
   return (command.type === 'append' ? valuesOf(command)[0] : undefined) ?? '';
 }
 
+export interface MachineWatcher {
+  onApplying(isApplying: boolean): void;
+  onApplied(applied: AppliedEntry): void;
+  /** The replica is about to delete the batches of a stream below `seq` from its store, although they are retained. */
+  onRelease(streamId: number, seq: number): void;
+}
+
+class ObservedClearing extends ClearingWork {
+  onClearing: (streamId: number, seq: number) => void = () => {};
+
+  override clearsBelow(...[task, seq]: Parameters<ClearingWork['clearsBelow']>): void {
+    this.onClearing(task.streamId, seq);
+    super.clearsBelow(task, seq);
+  }
+}
+
+interface ObservedOptions {
+  readonly forgetsProducers: boolean;
+  /** Whether the fate of appends can be looked up by what they append. */
+  readonly notesContent: boolean;
+  readonly watcher: MachineWatcher | undefined;
+}
+
 export class ObservedMachine extends StreamsStateMachine {
+  override readonly clearing = new ObservedClearing();
   readonly #partitionId: number;
   readonly #applied: AppliedCommands;
   readonly #forgetsProducers: boolean;
   /** Producers written since the start, of a machine that forgets them. */
   readonly #known = new Set<string>();
-
   readonly #notesContent: boolean;
+  readonly #watcher: MachineWatcher | undefined;
 
-  /** @param options.notesContent whether the fate of appends can be looked up by what they append */
   constructor(
     partitionId: number,
     applied: AppliedCommands,
-    { forgetsProducers = false, notesContent = false }: { forgetsProducers?: boolean; notesContent?: boolean } = {},
+    { forgetsProducers, notesContent, watcher }: ObservedOptions,
   ) {
     super();
     this.#notesContent = notesContent;
     this.#partitionId = partitionId;
     this.#applied = applied;
     this.#forgetsProducers = forgetsProducers;
+    this.#watcher = watcher;
+    this.clearing.onClearing = (streamId, seq) => {
+      if (seq > (this.streamById(streamId)?.firstSeq ?? Infinity)) watcher?.onRelease(streamId, seq);
+    };
   }
 
   override apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): StreamsResult {
     const seen = this.#forgetsProducers ? this.#forgetful(transaction) : transaction;
     const isFirst = !this.#applied.isApplied(this.#partitionId, lsn);
-    const result = super.apply(lsn, command, isFirst ? this.#noting(lsn, seen) : seen);
+    const values: Uint8Array[] = [];
+    let result: StreamsResult;
+    this.#watcher?.onApplying(true);
+    try {
+      result = super.apply(lsn, command, isFirst ? this.#noting(lsn, seen, values) : seen);
+    } finally {
+      this.#watcher?.onApplying(false);
+    }
+    this.#watcher?.onApplied({ partitionId: this.#partitionId, lsn, entry: command, result, values });
     this.#applied.note(this.#partitionId, lsn, command, result);
     if (isFirst && this.#notesContent && result.type === 'appended' && !result.repeated) {
       this.#applied.noteContent(firstValueOf(command), result);
@@ -115,10 +152,13 @@ export class ObservedMachine extends StreamsStateMachine {
     return result;
   }
 
-  #noting(lsn: Lsn, transaction: StateTransaction): StateTransaction {
+  #noting(lsn: Lsn, transaction: StateTransaction, values: Uint8Array[]): StateTransaction {
     return {
       getIndex: (key) => transaction.getIndex(key),
-      putIndex: (key, value) => transaction.putIndex(key, value),
+      putIndex: (key, value) => {
+        values.push(value);
+        transaction.putIndex(key, value);
+      },
       deleteIndex: (key) => transaction.deleteIndex(key),
       putRecords: (...pieces) => {
         this.#applied.noteRecords(this.#partitionId, lsn, pieces);

@@ -20,10 +20,10 @@ const intervalMs = 600;
 export function ownStreams({
   seed,
   partitions,
-}: Plan): Record<'probed' | 'tokens' | 'epochs' | 'timed' | 'labelled', OwnStream> {
-  const own = (name: string, index: number): OwnStream => ({
+}: Plan): Record<'probed' | 'tokens' | 'epochs' | 'timed' | 'labelled' | 'repeated', OwnStream> {
+  const own = (name: string, index: number, retentionBytes = 0): OwnStream => ({
     index,
-    stream: placedByName(streamPlan(name, 1 + ((seed + index) % partitions)), partitions),
+    stream: placedByName({ ...streamPlan(name, 1 + ((seed + index) % partitions)), retentionBytes }, partitions),
   });
   return {
     probed: own('probed', 100),
@@ -31,6 +31,7 @@ export function ownStreams({
     labelled: own('labelled', 110),
     epochs: own('epochs', 102),
     timed: own('timed', 103),
+    repeated: own('repeated', 104, (seed % 2) * 800),
   };
 }
 

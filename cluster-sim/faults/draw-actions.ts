@@ -259,6 +259,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],
   exports: ['flush', 'transfer-leader', 'crash'],
+  sealing: ['flush', 'delete-stream', 'clock-jump', 'replica-moves', 'node-joins', 'away', 'trim-log'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [

@@ -58,6 +58,17 @@ export function drawStreams(random: RandomStream, partitions: number): StreamPla
   return streams;
 }
 
+/** One that keeps all, one for each kind of retention, and one that is deleted now and then. */
+export function everyKindOfStream(random: RandomStream, partitions: number): StreamPlan[] {
+  const anywhere = (name: string): StreamPlan => streamPlan(name, random.integer(1, partitions));
+  return [
+    streamPlan('main', 1),
+    { ...streamPlan('kept', partitions), retentionBytes: random.pick([0.5, 2, 10]) * kibibyte },
+    { ...anywhere('aged'), retentionAgeMs: random.pick([4000, 20_000]) },
+    { ...anywhere('gone'), mayBeDeleted: true },
+  ];
+}
+
 /** Groups fall quiet in them: with lulls, stores are soon flushed for their age. */
 export function drawLulls(random: RandomStream): Pick<ClientPlan, 'lullMs' | 'lullEveryMs'> {
   return random.chance(0.5)

@@ -14,6 +14,7 @@ import type { Nemesis } from './nemesis.js';
 import { noStoreFailures } from '../simulated-ordered-store.js';
 import { misplaced, restMs } from './placement-ending.js';
 import { replaceNode } from './replacement.js';
+import { SealingEnding } from './sealing-ending.js';
 import { loseForGood } from './unsurvivable.js';
 
 export interface EndingParts {
@@ -64,6 +65,7 @@ export class Ending {
       this.#equalStates() ??
       this.#placement() ??
       this.#newcomer() ??
+      this.#sealing() ??
       this.#equalContents() ??
       this.#nothingLeft() ??
       this.#loss()
@@ -117,6 +119,20 @@ export class Ending {
     if (left !== undefined) return left;
     cluster.count('new nodes that joined at the end');
     return this.#equalStates();
+  }
+
+  #sealing(): string | undefined {
+    const { cluster } = this.#parts;
+    const { segments } = cluster;
+    if (segments === undefined || cluster.plan.sealing === undefined) return undefined;
+    const ending = new SealingEnding({
+      cluster,
+      segments,
+      plan: cluster.plan.sealing,
+      members: () => this.#members().filter(({ partitionId }) => partitionId !== 0),
+      until: (limitMs, what, isSo) => this.#until(limitMs, what, isSo),
+    });
+    return ending.run() ?? this.#converge();
   }
 
   #trimLogs(): void {

@@ -13,6 +13,7 @@
 import { isQuorum, votersOf } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
+import { holdsLastFile } from './segment-damage.js';
 
 export class FaultBudget {
   readonly #cluster: Cluster;
@@ -31,6 +32,7 @@ export class FaultBudget {
     const { plan, checker } = this.#cluster;
     if (plan.nodes < 3 || this.damaged.size > 0 || node.keptDown !== undefined || this.isConfigurationChanging())
       return false;
+    if (holdsLastFile(this.#cluster, node)) return false;
     const others = this.#cluster.nodes.filter((other) => other !== node && !other.damaged);
     for (const [partitionId, { newestConfiguration }] of checker.truths) {
       const intact = new Set(others.map((other) => other.replicaIdIn(partitionId)));

@@ -6,6 +6,7 @@ import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
 import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
+import { withSealing } from './draw-sealing.js';
 import { calmSnapshots, drawSnapshots } from './draw-snapshots.js';
 import {
   drawBandwidth,
@@ -15,6 +16,7 @@ import {
   drawLulls,
   drawNetwork,
   drawStreams,
+  everyKindOfStream,
   streamPlan,
 } from './draw-weather.js';
 
@@ -31,16 +33,18 @@ export const calmDisk: DiskWeather = {
 export function makePlan(seed: number, profile: Profile, durationMs: number): Plan {
   switch (profile) {
     case 'cluster':
-      return clusterPlan(seed, durationMs);
+      return withSealing(clusterPlan(seed, durationMs));
     case 'calm':
       return calmPlan(seed, durationMs);
     case 'quiet':
       return quietPlan(seed, durationMs);
     case 'groups':
-      return withGroup(swarmPlan(seed, durationMs, profile));
+      return withSealing(withGroup(swarmPlan(seed, durationMs, profile)));
     case 'exports':
-      return withExport(swarmPlan(seed, durationMs, profile));
+      return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
     case 'swarm':
+    case 'sealing':
+      return withSealing(swarmPlan(seed, durationMs, profile));
     case 'wired':
     case 'bootstrap':
     case 'churn':
@@ -96,10 +100,10 @@ function calmPlan(seed: number, durationMs: number): Plan {
  */
 function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, 'calm' | 'cluster'>): Plan {
   const random = new RandomStream(seed, 'plan');
-  const hasSpares = profile === 'churn' || profile === 'bootstrap';
+  const hasSpares = profile === 'churn' || profile === 'bootstrap' || profile === 'sealing';
   const nodes = nodesOf(random, profile);
   const spares = nodes >= 4 && (hasSpares || random.chance(0.5)) ? nodes - 3 : 0;
-  const partitions = random.integer(1, 3);
+  const partitions = random.integer(1, profile === 'sealing' ? 2 : 3);
   const lulls = drawLulls(new RandomStream(seed, 'lulls'));
   const all = Array.from({ length: nodes }, (_, index) => index + 1);
   const drawn = {
@@ -129,12 +133,12 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
     clocks: all.map(() =>
       profile === 'lease' ? { skewMs: 0, drift: random.pick([-0.3, 0, 0.3]) } : drawClock(random),
     ),
-    streams: drawStreams(random, partitions),
+    streams: profile === 'sealing' ? everyKindOfStream(random, partitions) : drawStreams(random, partitions),
     clients: busierFor(profile, { ...drawClients(random), ...lulls }),
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = ['swarm', 'groups', 'exports'].includes(profile) ? ofWholeServer(wired) : wired;
+  const base = ['swarm', 'groups', 'exports', 'sealing'].includes(profile) ? ofWholeServer(wired) : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
@@ -206,15 +210,18 @@ function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
   if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
+  if (profile === 'sealing') return random.pick([1, 2, 3, 3, 3, 4, 4, 4]);
   return random.pick(profile === 'churn' ? [4, 5] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);
 }
 
-/** What is to be trimmed must have been flushed. */
+/** What is to be trimmed or released must have been flushed. */
 function flushAgeOf(drawn: number, profile: Profile): number {
-  return profile === 'bootstrap' ? drawn / 4 : drawn;
+  return profile === 'bootstrap' || profile === 'sealing' ? drawn / 4 : drawn;
 }
 
 /** Logs grow fast enough that a node which is away for a while finds its entries gone. */
 function busierFor(profile: Profile, clients: ClientPlan): ClientPlan {
+  // Each stream has a producer, and a conditional appender brings the clients that probe the API.
+  if (profile === 'sealing') return { ...clients, appendsPerSecond: 10, producers: 4, conditionalAppenders: 1 };
   return profile === 'bootstrap' ? { ...clients, appendsPerSecond: 10 + clients.appendsPerSecond / 2 } : clients;
 }

@@ -13,6 +13,8 @@ import { noStoreFailures } from '../simulated-ordered-store.js';
 import { trimLog } from './operator-trims.js';
 import { replaceNode } from './replacement.js';
 import { rotLog, rotRecordsAbove, rotStore } from './rot.js';
+import { SealingStrikes } from './sealing-strikes.js';
+import { SegmentDamage } from './segment-damage.js';
 import { starveNodes } from './starvation.js';
 import { stepDownUnheard } from './unheard-step-downs.js';
 import { rotUnflushedLog } from './unflushed-rot.js';
@@ -53,12 +55,13 @@ export class Nemesis {
       const onDamaged = (node: SimulatedNode): void => this.#damaged(node);
       void rotUnflushedLog(this.#cluster, { mayDamage, isOver, onDamaged });
     }
-    if (this.#has('starvation', 'bootstrap')) void starveNodes(this.#cluster, isOver);
+    if (this.#has('starvation', 'bootstrap') || plan.profile === 'sealing') void starveNodes(this.#cluster, isOver);
     if (this.#has('archive-races', 'bootstrap')) void raceArchives(this.#cluster, isOver);
     const isUnheard = plan.membership === undefined || this.#has('unheard-step-downs');
     if (plan.clients.lullEveryMs > 0 && isUnheard) void stepDownUnheard(this.#cluster, isOver);
     if (plan.profile === 'bootstrap') this.#failReadsOfInstalled();
     if (plan.profile === 'lease') this.#cutOffLeaders();
+    this.#disturbSealing();
     for (const { node, untilMs } of plan.snapshots?.blind ?? []) {
       world.at(untilMs, () => this.#cluster.node(node)?.restart(200));
     }
@@ -67,6 +70,13 @@ export class Nemesis {
         if (!this.#ended) this.#do(action);
       });
     }
+  }
+
+  #disturbSealing(): void {
+    const { segments, plan } = this.#cluster;
+    if (segments === undefined || plan.sealing === undefined) return;
+    new SealingStrikes(this.#cluster).run(segments, plan.sealing);
+    new SegmentDamage(this.#cluster, segments).run(plan.sealing);
   }
 
   /** Where the server places replicas, each seed draws what it has. */

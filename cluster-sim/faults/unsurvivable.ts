@@ -6,9 +6,11 @@ import { isLogboomError } from '../../src/lib/base/errors.js';
 import { isSystemStream } from '../../src/lib/base/shards.js';
 import { contentDigest } from '../checkers/content-digest.js';
 import { isQuorum } from '../checkers/quorums.js';
+import { replicaOn } from '../checkers/segment-checker.js';
+import { segmentPath } from '../checkers/segment-places.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import type { History } from '../clients/history.js';
-import { Witness } from '../clients/witness.js';
+import { Witness, type ReadBack } from '../clients/witness.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import { canRotBeforeLastGroup, rotBeforeLastGroup, rotRecord } from './rot.js';
@@ -36,7 +38,8 @@ export function loseForGood(parts: LossParts): string | undefined {
   const { cluster } = parts;
   const random = cluster.random('losses');
   const partitionId = random.integer(1, cluster.plan.partitions);
-  for (const loss of random.shuffled([loseRecord, loseLogs, loseMajority])) {
+  const losses = [loseRecord, loseLogs, loseMajority, ...(cluster.segments === undefined ? [] : [loseSegment])];
+  for (const loss of random.shuffled(losses)) {
     const missing = loss(parts, partitionId);
     if (missing !== impossible) return missing;
   }
@@ -98,6 +101,48 @@ async function readLsns(node: SimulatedNode, partitionId: number): Promise<reado
   const replica = node.manager?.replicas.find((candidate) => candidate.partitionId === partitionId);
   return replica === undefined || replica.stopped !== undefined ? [] : (await contentDigest(replica)).recordLsns;
 }
+
+/** The last copies of a segment go while the nodes are down, so that no cache has its records. */
+const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partitionId) => {
+  const { segments } = cluster;
+  const members = membersOf(partitionId);
+  const kept = [...(segments?.history.of(partitionId).streams.values() ?? [])]
+    .filter(({ retention }) => retention?.retentionBytes === 0 && retention.retentionAgeMs === 0)
+    .flatMap((stream) => stream.segments);
+  if (segments === undefined || kept.length === 0) return impossible;
+  const segment = cluster.random('losses').pick(kept);
+  const name = replicaOn(members[0] as SimulatedNode, partitionId)?.machine.streamById(segment.streamId)?.name;
+  if (name === undefined || !members.every((node) => segments.hasSoundFile(node, segment))) return impossible;
+  cluster.note(0, `END: all copies of ${segmentPath(segment)} are gone`);
+  for (const object of segments.objects.objectsOf(segment)) segments.objects.damage(object, undefined);
+  // A crash would undo a release that is not flushed yet, and the store would have the batches again.
+  let flushing = members.length;
+  for (const node of members)
+    void replicaOn(node, partitionId)
+      ?.flush()
+      .finally(() => (flushing -= 1));
+  const missing = until(answerMsMax, 'flushes', () => flushing === 0);
+  for (const node of members) {
+    node.crash('process', 100);
+    node.damaged = true;
+    node.disk.removeNow(segmentPath(segment));
+  }
+  const isServed = (): boolean => members.every(({ isUp }) => isUp) && cluster.leaderOf(partitionId) !== undefined;
+  let readBack: ReadBack | undefined;
+  const read = (): string | undefined => {
+    const witness = new Witness(
+      { cluster, history, books, id: 100, kind: 'witness', isRunning: () => true },
+      partitionId,
+    );
+    void witness.readAll(cluster.random('losses').pick(members).id, [name]).then((answer) => (readBack = answer));
+    return until(answerMsMax, 'an answer about a lost segment', () => readBack !== undefined);
+  };
+  const left = missing ?? until(answerMsMax, 'nodes that start without a segment', isServed) ?? read();
+  const what = (): string => `partition ${partitionId}: segment ${segment.id} is lost, and ${name} is read as a whole`;
+  cluster.verdict.require(readBack !== 'whole', 'damage-is-told', what);
+  if (left === undefined) cluster.count('loss of all copies of a segment told');
+  return left;
+};
 
 /** Every copy of the log is damaged where it cannot be a torn tail: no node may start with what is left. */
 const loseLogs: Loss = ({ cluster, membersOf, until }, partitionId) => {

@@ -6,6 +6,7 @@ import { ArchiveChecker } from '../checkers/archive-checker.js';
 import { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';
 import { describeConfiguration, membersOf, votersOf } from '../checkers/quorums.js';
+import { SegmentChecker } from '../checkers/segment-checker.js';
 import { TableChecker } from '../checkers/table-checker.js';
 import { Verdict } from '../checkers/verdict.js';
 import { AppliedCommands, ObservedMachine } from '../clients/observed-machine.js';
@@ -63,6 +64,7 @@ export class Cluster implements Surroundings {
   readonly sockets: Sockets;
   readonly tables: TableChecker;
   readonly archives: ArchiveChecker;
+  readonly segments: SegmentChecker | undefined;
   objectsOutage: OutagePeriod | undefined;
   readonly applied: AppliedCommands;
   readonly nodes: readonly SimulatedNode[];
@@ -108,6 +110,7 @@ export class Cluster implements Surroundings {
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
     this.exports = plan.export && new ExportWorld(this, plan.export);
+    this.segments = plan.sealing && new SegmentChecker(this);
     this.archives = new ArchiveChecker({
       verdict: this.verdict,
       objects: this.objects,
@@ -159,10 +162,11 @@ export class Cluster implements Surroundings {
     return leader?.node;
   }
 
-  createMachine(partitionId: number): ObservedMachine {
+  createMachine(nodeId: number, partitionId: number): ObservedMachine {
     return new ObservedMachine(partitionId, this.applied, {
       forgetsProducers: this.mutant === 'producers-forgotten-on-restart',
       notesContent: this.plan.membership !== undefined,
+      watcher: this.segments?.watcherOf(nodeId, partitionId),
     });
   }
 
@@ -290,6 +294,8 @@ export class Cluster implements Surroundings {
         this.count('snapshots archived');
         this.note(record.nodeId, `partition ${record.partitionId} is archived up to ${record.archivedLsn}`);
         this.archives.archived(record.partitionId, archive);
+        const manifest = `${this.#formedClusterId}/${record.partitionId}/manifests/${archive.manifest}`;
+        this.segments?.objects.archived(record.partitionId, archive.archivedLsn, manifest);
       },
       onInstalling: ({ nodeId }) => this.onInstalling(nodeId),
       onInstalled: (record, isOfPeer) => {

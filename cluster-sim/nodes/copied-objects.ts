@@ -1,11 +1,11 @@
 /**
- * A copy of the repository at another place, identity and all, that goes on being copied: small objects come at once, chunks do
- * not come any more. What a node stores or deletes there stays there.
+ * A copy of the repository at another place, identity and all, that goes on being copied: small objects come at once, chunks and
+ * segments do not come any more. What a node stores or deletes there stays there.
  */
 import { MemoryObjectStore } from '../memory-object-store.js';
 import type { SharedObjects } from './shared-objects.js';
 
-const isChunk = (name: string): boolean => name.includes('/chunks/');
+const isChunk = (name: string): boolean => name.includes('/chunks/') || name.includes('/segments/');
 
 export class CopiedObjects extends MemoryObjectStore {
   readonly #original: SharedObjects;
@@ -45,7 +45,10 @@ export class CopiedObjects extends MemoryObjectStore {
       if (folder !== 'manifests' || Number(partition) !== partitionId) continue;
       const manifest = parsed(bytes);
       if (manifest?.lsn !== lsn) continue;
-      const chunks = manifest.chunks.map((chunk) => `${cluster}/${partition}/chunks/${chunk.name}`);
+      const chunks = [
+        ...manifest.chunks.map((chunk) => `${cluster}/${partition}/chunks/${chunk.name}`),
+        ...(manifest.segments ?? []).map((segment) => `${cluster}/${partition}/segments/${segment.name}`),
+      ];
       const lost = this.#old.has(name) ? undefined : chunks.find((chunk) => !this.objects.has(chunk));
       if (lost === undefined) return undefined;
       missing = lost;
@@ -69,6 +72,7 @@ export class CopiedObjects extends MemoryObjectStore {
 interface Manifest {
   readonly lsn: number;
   readonly chunks: readonly { readonly name: string }[];
+  readonly segments?: readonly { readonly name: string }[];
 }
 
 /** Undefined: it was damaged before it was copied, and nobody takes it for a snapshot. */

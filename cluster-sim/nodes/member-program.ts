@@ -1,6 +1,8 @@
 /** The server as it runs: `NodeServer` on simulated ports, with links, metadata, placement and services of its own. */
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { asPartitionId } from '../../src/lib/base/ids.js';
+import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type { SegmentCodec } from '../../src/lib/base/ports/segment-codec.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/metadata/index.js';
 import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
@@ -8,11 +10,12 @@ import { checkPipelines } from '../../src/server/pipelines/central.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
+import { inProcessSegmentCodec } from '../../src/services/query/sealed/in-process-codec.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
 import { linkAddressOf, SimulatedLinks } from '../network/simulated-links.js';
-import type { MembershipPlan } from '../plan.js';
+import type { MembershipPlan, SealingPlan } from '../plan.js';
 import { forgettingRemovals, ObservedMetadata } from './member-mutants.js';
 import { mutatedObserver } from './mutant-adapters.js';
 import { compareMs } from './node-repository.js';
@@ -122,6 +125,7 @@ export class MemberProgram implements ServerProgram {
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
+      segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId) =>
         repository && {
           connection: repository.connect(environment, clock, clusterId),
@@ -180,6 +184,17 @@ export class MemberProgram implements ServerProgram {
     this.#cluster.remark(id, `has a build of feature level ${featureLevel} now`);
   }
 
+  #segmentCodec({ disk, compressor }: Environment): SegmentCodec {
+    const codec = inProcessSegmentCodec({ disk, compressor });
+    const { blockBytes } = this.#cluster.plan.sealing ?? {};
+    return {
+      draft: (layout) => codec.draft({ ...layout, blockBytes: layout.blockBytes && blockBytes }),
+      table: (...args) => codec.table(...args),
+      producerSpans: (...args) => codec.producerSpans(...args),
+      payloads: (...args) => codec.payloads(...args),
+    };
+  }
+
   #configuration(): Configuration {
     const { plan } = this.#cluster;
     const { id, settings } = this.#machine;
@@ -206,6 +221,7 @@ export class MemberProgram implements ServerProgram {
       },
       trim: { ...defaults.trim, mode: founders.length > 1 ? 'auto' : 'persisted' },
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
+      ...sealingSettings(plan.sealing),
       shutdown: { drainMs },
       export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },
       retention: { ...defaults.retention, checkIntervalMs: plan.maintenanceMs },
@@ -221,7 +237,7 @@ export class MemberProgram implements ServerProgram {
     return {
       ...options,
       createMachine: (partitionId) =>
-        partitionId === 0 ? this.#metadataMachine() : this.#cluster.createMachine(partitionId),
+        partitionId === 0 ? this.#metadataMachine() : this.#cluster.createMachine(id, partitionId),
       ...sizedOptions(plan, settings),
       replica: {
         ...options.replica,
@@ -241,6 +257,16 @@ export class MemberProgram implements ServerProgram {
       onShown: (state) => tables.see(id, state),
     });
   }
+}
+
+function sealingSettings(plan: SealingPlan | undefined): Pick<Configuration, 'sealing' | 'query'> {
+  const { sealing, query } = defaults;
+  if (plan === undefined) return { sealing: { ...sealing, enabled: false }, query };
+  const { segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs } = plan;
+  return {
+    sealing: { ...sealing, segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs },
+    query: { ...query, threads: plan.builds },
+  };
 }
 
 function textOf(error: unknown): string {

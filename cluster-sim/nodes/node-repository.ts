@@ -240,6 +240,7 @@ export class NodeRepository {
   }
 
   #intercept({ kind, name }: ObjectOperation): ObjectFault | undefined {
+    this.#cluster.segments?.request(this.#nodeId, kind, name);
     const ofOutage = this.#ofOutage(kind);
     if (!this.#cluster.faultsOn) return ofOutage;
     const fault = this.#draw(kind) ?? this.#heldBack(kind) ?? (kind === 'put' ? this.#lostRace(name) : undefined);

@@ -4,13 +4,23 @@ import { MemoryObjectStore } from '../memory-object-store.js';
 export class SharedObjects extends MemoryObjectStore {
   /** Told of every object before it is deleted by a server. */
   onDelete: (name: string) => void = () => {};
+  /** The same, and of every object that a server stores. */
+  onChange: (name: string, change: 'put' | 'delete') => void = () => {};
   /** Objects that were damaged or removed on purpose. */
   readonly damaged = new Set<string>();
   /** Objects that a node has stored in a copy of the repository instead. */
   readonly elsewhere = new Set<string>();
 
+  override put(name: string, parts: readonly Uint8Array[]): void {
+    super.put(name, parts);
+    this.onChange(name, 'put');
+  }
+
   override delete(...[names, options]: Parameters<MemoryObjectStore['delete']>): Promise<void> {
-    for (const name of names) if (this.objects.has(name)) this.onDelete(name);
+    for (const name of names.filter((each) => this.objects.has(each))) {
+      this.onDelete(name);
+      this.onChange(name, 'delete');
+    }
     return super.delete(names, options);
   }
 

@@ -6,6 +6,7 @@ import { isDiskError } from '../../src/lib/base/ports/disk.js';
 import type { Environment } from '../../src/lib/base/ports/environment.js';
 import type { Random } from '../../src/lib/base/ports/random.js';
 import { StoreFailure } from '../../src/core/state-store/index.js';
+import { isOfSegments } from '../checkers/segment-places.js';
 import { RealityError } from '../engine/guards.js';
 import { SimulatedDisk, type DiskFault, type DiskOperation } from '../simulated-disk.js';
 import { describeSettings, initialSettings } from '../node-settings.js';
@@ -373,10 +374,12 @@ export class SimulatedNode implements Machine {
     const blobKind = /\.(blob|compacting)$/.exec(operation.path)?.[1];
     const blobCount = blobKind && blobCounts[`${kind} ${blobKind}`];
     if (blobCount) this.#cluster.count(blobCount);
-    if (kind === 'write' && blobKind === undefined) {
+    if (kind === 'write' && blobKind === undefined && !isOfSegments(operation.path)) {
       this.#noteLaterWrite(operation.path);
       this.#lastLogWrite = { path: operation.path, position: operation.position };
     }
+    const ofSealing = this.#cluster.segments?.diskOperation(this, operation);
+    if (ofSealing !== undefined) return ofSealing;
     const fault = this.nextFaults.get(kind);
     if (fault !== undefined) {
       this.nextFaults.delete(kind);

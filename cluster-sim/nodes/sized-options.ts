@@ -70,6 +70,6 @@ export function sizedReplicaOptions(plan: Plan, settings: NodeSettings) {
     readsMax,
     raftLimits,
     processor: { ...defaultReplicaOptions.processor, groupEntriesMax },
-    archiving,
+    archiving: { ...archiving, ...(plan.sealing && { scrubIntervalMs: plan.sealing.scrubIntervalMs }) },
   };
 }

@@ -9,6 +9,7 @@ import type {
 import type { WireMessage } from '../../src/core/raft/types.js';
 import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
+import type { SegmentChecker } from '../checkers/segment-checker.js';
 import type { TableChecker } from '../checkers/table-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
@@ -69,6 +70,8 @@ export interface Surroundings {
   readonly fabric: LinkFabric;
   readonly sockets: Sockets;
   readonly tables: TableChecker;
+  /** Undefined in a run without sealing. */
+  readonly segments: SegmentChecker | undefined;
   /** What the snapshot repository holds. */
   readonly objects: SharedObjects;
   /** Undefined in a run without an export. */
@@ -79,7 +82,7 @@ export interface Surroundings {
   random(subsystem: string): RandomStream;
   readonly nodes: readonly Machine[];
   nodeOfReplica(partitionId: number, replicaId: number): Machine | undefined;
-  createMachine(partitionId: number): ObservedMachine;
+  createMachine(nodeId: number, partitionId: number): ObservedMachine;
   /** The node was told that it was removed, and has ended. */
   nodeExpelled(nodeId: number): void;
   /** The node refuses its data: someone is to replace it. */

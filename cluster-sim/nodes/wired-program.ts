@@ -81,7 +81,7 @@ export class WiredProgram implements ServerProgram {
       },
       nodesKnown: () => plan.nodes,
       storeProvider,
-      createMachine: (partitionId: number) => this.#cluster.createMachine(partitionId),
+      createMachine: (partitionId: number) => this.#cluster.createMachine(this.#node.id, partitionId),
       ...sized,
       replica: {
         ...defaultReplicaOptions,

@@ -1,7 +1,7 @@
 /** What a range of runs must have met: a fault that never happened has proved nothing. */
 import { outageCounts } from '../nodes/object-outages.js';
 import { topologies } from '../network/topologies.js';
-import type { Profile } from '../plan.js';
+import { sealingSteps, type Profile } from '../plan.js';
 
 /** Names of counts, all to be above 0 over a range: with all kinds of faults, whoever places the replicas. */
 const everyFault = [
@@ -153,6 +153,18 @@ const everyMembership = [
   'topics grown',
 ];
 
+/** What a range with sealing must have met. */
+const everySealing = [
+  'files of segments deleted',
+  'plain segments sealed',
+  'repeats of sealed batches',
+  'runs ended with sealing at rest',
+  'sealed streams read back',
+  'segments aborted',
+  'segments released',
+  'segments sealed under faults',
+];
+
 const required: Readonly<Record<Profile, readonly string[]>> = {
   bootstrap: [
     ...everySnapshots,
@@ -179,7 +191,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'trims by archived LSN',
     'walks',
   ],
-  swarm: [...everySwarm, ...everySnapshots, ...everyMembership],
+  swarm: [...everySwarm, ...everySnapshots, ...everyMembership, ...everySealing],
   wired: [
     ...everySwarm,
     ...everySnapshots,
@@ -188,6 +200,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'retention steps',
   ],
   groups: [
+    ...everySealing,
     'commits of lost leases refused',
     'commits of members accepted',
     'commits of older positions sent',
@@ -211,6 +224,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'topics of groups grown',
   ],
   exports: [
+    ...everySealing,
     'crashes',
     'exports flushed',
     'exports paused',
@@ -222,6 +236,37 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'puts of exports that were repeated',
     'topics of exports created again',
     'topics of exports grown',
+  ],
+  sealing: [
+    ...everySealing,
+    ...sealingSteps.map((step) => `crashes at a segment's ${step}`),
+    ...['damaged', 'cut short', 'gone missing'].flatMap((harm) => [
+      `files of segments ${harm}`,
+      `objects of segments ${harm}`,
+    ]),
+    'first seqs set inside of a segment',
+    'full disks',
+    'kills while sealing',
+    'late uploads of segments',
+    'logs trimmed for operators',
+    'loss of all copies of a segment told',
+    'objects of segments collected',
+    'power losses while sealing',
+    'repeats of sealed batches with a higher epoch',
+    'sealers deposed',
+    'seals refused',
+    'snapshots archived with segments',
+    'segments fetched for a snapshot',
+    'segments of deleted streams',
+    'segments of which only the repository had a copy',
+    'segments retired by retention',
+    'segments sealed in columns',
+    'segments sealed while the members changed',
+    'segments that met a disk error',
+    'segments that met a full disk',
+    'segments that met a stalled disk',
+    'segments that retention overtook while they were built',
+    'times of sealed batches set back',
   ],
   lease: [
     'appends acknowledged',
@@ -241,7 +286,13 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'stores reopened',
     'trims',
   ],
-  cluster: [...everyFault, ...everyRepository, ...everyMembership, 'nodes that joined one that was alone'],
+  cluster: [
+    ...everyFault,
+    ...everyRepository,
+    ...everyMembership,
+    ...everySealing,
+    'nodes that joined one that was alone',
+  ],
   churn: [
     'configuration changes',
     'elections under a joint configuration',

@@ -51,6 +51,7 @@ export class Sampler {
       const queuedBytes = fabric.at(id)?.queuedBytes ?? 0;
       this.#memoryLimits.look({ id, manager, settings: own, queuedBytes }, settings);
     }
+    for (const node of running) this.#cluster.segments?.look(node);
     this.#quietFollowers.look(
       world.nowMs,
       running.flatMap(({ manager }) => manager?.replicas.filter(({ stopped }) => stopped === undefined) ?? []),

@@ -8,6 +8,8 @@ export interface StoredSeed {
   readonly seed: number;
   readonly profile: Profile;
   readonly durationMs: number;
+  /** It was found when its profile had sealing. The others run without, as they did then. */
+  readonly seals?: true;
   readonly found: string;
 }
 

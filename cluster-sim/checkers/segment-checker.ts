@@ -1,0 +1,195 @@
+/** The files of sealed segments on all disks, compared with what the log says of them. It asks no replica what it has. */
+import { batchKey } from '../../src/core/streams/format/keys.js';
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { MachineWatcher } from '../clients/observed-machine.js';
+import type { Cluster } from '../nodes/cluster.js';
+import type { SimulatedNode } from '../nodes/simulated-node.js';
+import type { Manager } from '../nodes/surroundings.js';
+import type { SealingStep } from '../plan.js';
+import type { DiskFault, DiskOperation } from '../simulated-disk.js';
+import { HistoryBook, type KnownSegment } from './history-book.js';
+import { describeConfiguration, isQuorum } from './quorums.js';
+import { SegmentObjects } from './segment-objects.js';
+import { isSegment, segmentPath, segmentPaths } from './segment-places.js';
+
+export class SegmentChecker {
+  readonly history: HistoryBook;
+  readonly objects: SegmentObjects;
+  /** Told of each step as a node takes it. It may answer a fault of the step's disk operation. */
+  onStep: (step: SealingStep, node: SimulatedNode, partitionId: number) => DiskFault | undefined = () => undefined;
+  /** The copies that were damaged on purpose, repaired or not. */
+  readonly damaged: { readonly node: SimulatedNode; readonly segment: KnownSegment }[] = [];
+  readonly #cluster: Cluster;
+  #isApplying = false;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.history = new HistoryBook({
+      verdict: cluster.verdict,
+      isTimeSteady: !cluster.plan.actions.some(({ kind }) => kind === 'clock-jump' || kind === 'clock-leap'),
+      count: (what) => cluster.count(what),
+      onBegun: (partitionId) => this.#leaderAt('begin', partitionId),
+      onSealed: (segment) => {
+        this.#checkQuorum(segment);
+        if (cluster.faultsOn) cluster.count('segments sealed under faults');
+        this.#leaderAt('seal', segment.partitionId);
+      },
+    });
+    this.objects = new SegmentObjects(cluster, this.history);
+  }
+
+  /** Whether the node has the whole file, and would have it after a power loss. */
+  hasSoundFile(node: SimulatedNode, segment: KnownSegment): boolean {
+    return isSegment(node.disk.durableContents(segmentPath(segment)), segment);
+  }
+
+  diskOperation(node: SimulatedNode, { kind, path }: DiskOperation): DiskFault | undefined {
+    this.#requireOutsideOfApply(node, path);
+    const [, partition, id, isPart] = segmentPaths.exec(path) ?? [];
+    if (id === undefined) return undefined;
+    const partitionId = Number(partition);
+    if (isPart === undefined) {
+      if (kind !== 'removeTree' && kind !== 'removeFile') return undefined;
+      this.#checkDeletion(node, { partitionId, id: Number(id), path });
+      return this.onStep('sweep', node, partitionId);
+    }
+    if (kind === 'rename') return this.onStep('rename', node, partitionId);
+    if (kind !== 'write' && kind !== 'datasync') return undefined;
+    const replica = replicaOn(node, partitionId);
+    const step = replica?.status.bootstrap !== undefined ? 'install' : replica?.isLeader === true ? 'write' : 'copy';
+    if (step === 'install' && kind === 'write') this.#cluster.count('segments fetched for a snapshot');
+    return this.onStep(step, node, partitionId);
+  }
+
+  /** A request to the object store. */
+  request(nodeId: number, kind: string, name: string): void {
+    const node = this.#cluster.node(nodeId) as SimulatedNode;
+    this.#requireOutsideOfApply(node, name);
+    if (kind !== 'put' || !name.includes('/segments/')) return;
+    const { checker } = this.#cluster;
+    this.objects.uploads(
+      name,
+      (partitionId) => checker.record(partitionId, node.replicaIdIn(partitionId))?.archivedLsn ?? 0,
+    );
+    this.onStep('upload', node, Number(name.split('/')[1]));
+  }
+
+  watcherOf(nodeId: number, partitionId: number): MachineWatcher {
+    return {
+      onApplying: (isApplying) => (this.#isApplying = isApplying),
+      onApplied: (applied) => this.history.applied(applied),
+      onRelease: (streamId, seq) => this.#releases(nodeId, partitionId, { streamId, seq }),
+    };
+  }
+
+  #releases(nodeId: number, partitionId: number, { streamId, seq }: { streamId: number; seq: number }): void {
+    const node = this.#cluster.node(nodeId) as SimulatedNode;
+    const { segments = [] } = this.history.of(partitionId).streams.get(streamId) ?? {};
+    const segment = segments.find(({ fromSeq, toSeq }) => fromSeq < seq && seq <= toSeq);
+    if (segment === undefined) return;
+    this.#cluster.count('segments released');
+    this.#cluster.verdict.require(
+      this.#mayLack(node, segment) || this.hasSoundFile(node, segment),
+      'replicas-read-their-own-disks',
+      () =>
+        `node ${nodeId}, partition ${partitionId}: deletes the batches of ${segmentPath(segment)} without that file`,
+    );
+    this.onStep('release', node, partitionId);
+  }
+
+  /** Once a second, at a node that runs. */
+  look(node: SimulatedNode): void {
+    for (const replica of node.manager?.replicas ?? []) {
+      if (replica.partitionId === 0 || replica.stopped !== undefined || node.damaged) continue;
+      try {
+        this.#checkReadable(node, replica);
+        this.#checkStreams(node, replica);
+      } catch (error) {
+        // The store is being reopened, or its reads fail.
+        if (!isLogboomError(error)) throw error;
+      }
+    }
+  }
+
+  #checkReadable(node: SimulatedNode, { partitionId, reader }: Manager['replicas'][number]): void {
+    const history = this.history.of(partitionId);
+    for (const segment of history.segmentsAt(reader.appliedLsn)) {
+      if (node.disk.durableContents(segmentPath(segment))?.length === segment.fileBytes) continue;
+      if (this.#mayLack(node, segment)) continue;
+      const { streamId, fromSeq, toSeq, last } = segment;
+      const firstSeq = Math.max(fromSeq, history.streams.get(streamId)?.firstSeq ?? toSeq);
+      const seqs = [Math.min(firstSeq, toSeq - last.recordCount), toSeq - last.recordCount];
+      this.#cluster.verdict.require(
+        seqs.every((seq) => reader.getIndex(batchKey(streamId, seq)) !== undefined),
+        'replicas-read-their-own-disks',
+        () => `node ${node.id}, partition ${partitionId}: has neither ${segmentPath(segment)} nor its batches`,
+      );
+    }
+  }
+
+  /** Retention decides by these. */
+  #checkStreams(node: SimulatedNode, { partitionId, machine, lsns }: Manager['replicas'][number]): void {
+    const history = this.history.of(partitionId);
+    if (lsns.applied < history.lsn) return;
+    for (const [id, known] of history.streams) {
+      const [expected, found] = [known, machine.streamById(id)].map(
+        (stream) => `seqs [${stream?.firstSeq}, ${stream?.nextSeq}) and ${stream?.storedBytes} bytes`,
+      );
+      this.#cluster.verdict.require(
+        found === expected,
+        'sealing-changes-no-answer',
+        () => `node ${node.id}, partition ${partitionId}: stream ${id} has ${found}, not ${expected}`,
+      );
+    }
+  }
+
+  #mayLack(node: SimulatedNode, segment: KnownSegment): boolean {
+    return node.damaged || this.damaged.some((copy) => copy.node === node && copy.segment === segment);
+  }
+
+  /** The voters may have changed since the segment was begun. A replica that is gone by now may have had the file. */
+  #checkQuorum(segment: KnownSegment): void {
+    const { checker, verdict } = this.#cluster;
+    const { partitionId, id } = segment;
+    const all = checker.truth(partitionId)?.configurations ?? [];
+    const meanwhile = all.slice(all.findLastIndex(({ lsn }) => lsn <= id)).map(({ confState }) => confState);
+    if (meanwhile.length > 1) this.#cluster.count('segments sealed while the members changed');
+    const holds = (replicaId: number): boolean => {
+      const record = checker.record(partitionId, replicaId);
+      const node = this.#cluster.node(record?.nodeId ?? 0);
+      return node === undefined || record?.discarded === true || node.damaged || this.hasSoundFile(node, segment);
+    };
+    verdict.require(
+      meanwhile.some((confState) => isQuorum(confState, holds)),
+      'sealed-is-on-a-durable-quorum',
+      () =>
+        `partition ${partitionId}: segment ${id} is sealed, and no quorum of ${meanwhile.map(describeConfiguration).join(' or ')} has its file`,
+    );
+  }
+
+  #checkDeletion(node: SimulatedNode, file: { partitionId: number; id: number; path: string }): void {
+    const { partitionId, id, path } = file;
+    const endedLsn = this.history.of(partitionId).ended.get(id) ?? Infinity;
+    const persistedLsn = this.#cluster.checker.record(partitionId, node.replicaIdIn(partitionId))?.persisted ?? 0;
+    this.#cluster.count('files of segments deleted');
+    this.#cluster.verdict.require(
+      endedLsn <= persistedLsn,
+      'segments-go-through-the-log',
+      () =>
+        `node ${node.id}, partition ${partitionId}: deletes ${path} with persisted LSN ${persistedLsn}; the log ends it at ${endedLsn}`,
+    );
+  }
+
+  #requireOutsideOfApply(node: SimulatedNode, what: string): void {
+    const message = (): string => `node ${node.id}: touches ${what} while it applies an entry`;
+    this.#cluster.verdict.require(!this.#isApplying, 'apply-needs-no-segment', message);
+  }
+
+  #leaderAt(step: SealingStep, partitionId: number): void {
+    const leader = this.#cluster.leaderOf(partitionId);
+    if (leader !== undefined) this.onStep(step, leader, partitionId);
+  }
+}
+
+export const replicaOn = (node: SimulatedNode, partitionId: number): Manager['replicas'][number] | undefined =>
+  node.manager?.replicas.find((replica) => replica.partitionId === partitionId);

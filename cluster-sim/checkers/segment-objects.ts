@@ -1,0 +1,159 @@
+/** The segments in the shared repository, compared with the manifests that name them and with what the log has sealed. */
+import type { Cluster } from '../nodes/cluster.js';
+import type { HistoryBook, KnownSegment } from './history-book.js';
+import { isSegment } from './segment-places.js';
+
+interface Archived {
+  readonly lsn: number;
+  readonly manifest: string;
+  /** The names of objects, by segment id. */
+  readonly segments: ReadonlyMap<number, string>;
+}
+
+/** docs/formats/snapshots.md: `<cluster>/<partition>/segments/<id>-...` */
+const placeOf = (name: string): { partitionId: number; id: number } | undefined => {
+  const [, partition, folder, rest = ''] = name.split('/');
+  return folder === 'segments' ? { partitionId: Number(partition), id: Number.parseInt(rest, 10) } : undefined;
+};
+
+export class SegmentObjects {
+  readonly #cluster: Cluster;
+  readonly #history: HistoryBook;
+  /** By partition, ascending. Those whose manifests a server has deleted are left out. */
+  readonly #archived = new Map<number, Archived[]>();
+  /** By name: when it was stored, or the last manifest that named it was deleted. */
+  readonly #neededAtMs = new Map<string, number>();
+  /** By name: snapshots up to this LSN may not know that it was damaged. */
+  readonly #excusedLsn = new Map<string, number>();
+  /** The stored objects whose hash is right. */
+  readonly #sound = new WeakSet<object>();
+
+  constructor(cluster: Cluster, history: HistoryBook) {
+    this.#cluster = cluster;
+    this.#history = history;
+    cluster.objects.onChange = (name, change) => (change === 'put' ? this.#stored(name) : this.#deleted(name));
+  }
+
+  /** @param manifest the name of its object */
+  archived(partitionId: number, lsn: number, manifest: string): void {
+    const { objects, verdict } = this.#cluster;
+    const segments = objects.damaged.has(manifest) ? undefined : this.#namedBy(manifest);
+    if (segments === undefined) return;
+    this.#archived.set(partitionId, [...(this.#archived.get(partitionId) ?? []), { lsn, manifest, segments }]);
+    const require = (holds: boolean, what: string): void =>
+      verdict.require(holds, 'archived-segments-are-whole', () => `partition ${partitionId}, ${manifest}: ${what}`);
+    const sealed = this.#history.of(partitionId).segmentsAt(lsn);
+    require(segments.size === sealed.length, `names ${segments.size} segments, and its state ${sealed.length}`);
+    for (const segment of sealed) {
+      const name = segments.get(segment.id) ?? '';
+      const isExcused = lsn <= (this.#excusedLsn.get(name) ?? 0);
+      require(isExcused || this.#isSound(name, segment), `segment ${segment.id} (${name}) is missing or damaged`);
+    }
+    if (sealed.length > 0) this.#cluster.count('snapshots archived with segments');
+  }
+
+  /** A node asks to store an object. It need not know of snapshots that its replica has not heard of, or cannot read. */
+  uploads(name: string, knownLsn: (partitionId: number) => number): void {
+    const { objects, verdict, plan } = this.#cluster;
+    const place = placeOf(name);
+    if (place === undefined || plan.snapshots?.objects.misreadPerMillion !== 0) return;
+    const known = this.#archived.get(place.partitionId)?.find(({ lsn }) => lsn === knownLsn(place.partitionId));
+    const earlier = known?.segments.get(place.id);
+    if (known === undefined || earlier === undefined) return;
+    verdict.require(
+      this.#excusedLsn.has(earlier) || objects.damaged.has(known.manifest),
+      'archived-segments-are-whole',
+      () => `partition ${place.partitionId}: ${name} is uploaded, although ${known.manifest} has it as ${earlier}`,
+    );
+  }
+
+  /** The object that the newest archived snapshot has for the segment, unless it is damaged. */
+  soundObjectOf(segment: KnownSegment): string | undefined {
+    const name = this.#archived.get(segment.partitionId)?.at(-1)?.segments.get(segment.id);
+    return name !== undefined && this.#isSound(name, segment) ? name : undefined;
+  }
+
+  /** Whether the newest archived snapshot names an object for the segment that is not sound. */
+  isDamaged(segment: KnownSegment): boolean {
+    const newest = this.#archived.get(segment.partitionId)?.at(-1);
+    if (newest === undefined || this.#cluster.objects.damaged.has(newest.manifest)) return false;
+    return newest.segments.has(segment.id) && this.soundObjectOf(segment) === undefined;
+  }
+
+  objectsOf({ partitionId, id }: KnownSegment): string[] {
+    return [...this.#cluster.objects.objects.keys()].filter((name) => name.includes(`/${partitionId}/segments/${id}-`));
+  }
+
+  /** Replaces what is stored; undefined removes it. No snapshot notices a change that keeps the size, since none reads it again. */
+  damage(name: string, bytes: Uint8Array | undefined): void {
+    const { objects, checker } = this.#cluster;
+    const isUnseen = bytes !== undefined && bytes.length === objects.objects.get(name)?.bytes.length;
+    const committedLsn = checker.truth(placeOf(name)?.partitionId ?? 0)?.committedLsn ?? 0;
+    this.#excusedLsn.set(name, isUnseen ? Infinity : committedLsn);
+    objects.damage(name, bytes);
+  }
+
+  /** One that no manifest names, although a snapshot was archived after its upload. Until then the next attempt may take it up. */
+  orphan(): string | undefined {
+    const names = [...this.#cluster.objects.objects.keys()];
+    const manifests = names.filter((name) => name.includes('/manifests/')).map((name) => this.#namedBy(name));
+    // A collector deletes nothing beside a manifest that it cannot read.
+    if (manifests.includes(undefined)) return undefined;
+    const named = new Set(manifests.flatMap((segments) => [...(segments?.values() ?? [])]));
+    return names.find((name) => {
+      const place = placeOf(name);
+      if (place === undefined || named.has(name)) return false;
+      return Number(name.split('-').at(-2)) <= (this.#archived.get(place.partitionId)?.at(-1)?.lsn ?? 0);
+    });
+  }
+
+  #stored(name: string): void {
+    if (placeOf(name) === undefined) return;
+    this.#cluster.count('segments uploaded');
+    this.#neededAtMs.set(name, this.#cluster.world.nowMs);
+  }
+
+  #deleted(name: string): void {
+    const { world, verdict, plan, objects } = this.#cluster;
+    const partitionId = Number(name.split('/')[1]);
+    const archived = this.#archived.get(partitionId) ?? [];
+    const at = archived.findIndex(({ manifest }) => manifest === name);
+    const [gone] = at < 0 ? [] : archived.splice(at, 1);
+    if (!objects.damaged.has(name))
+      for (const each of gone?.segments.values() ?? []) this.#neededAtMs.set(each, world.nowMs);
+    const id = placeOf(name)?.id;
+    // What is damaged is deleted to be stored again.
+    if (id === undefined || this.#excusedLsn.has(name)) return;
+    this.#cluster.count('objects of segments collected');
+    const kept = archived.find(({ manifest, segments }) => segments.get(id) === name && !objects.damaged.has(manifest));
+    verdict.require(
+      kept === undefined,
+      'needed-segments-stay',
+      () => `${name} is deleted, and ${kept?.manifest} names it`,
+    );
+    const idleMs = world.nowMs - (this.#neededAtMs.get(name) ?? 0);
+    // Clocks drift.
+    const graceMs = (plan.snapshots?.graceMs ?? 0) / 2;
+    verdict.require(
+      idleMs >= graceMs,
+      'needed-segments-stay',
+      () => `${name} is deleted ${idleMs} ms after it was needed`,
+    );
+  }
+
+  #isSound(name: string, segment: KnownSegment): boolean {
+    const object = this.#cluster.objects.objects.get(name);
+    if (object !== undefined && !this.#sound.has(object) && isSegment(object.bytes, segment)) this.#sound.add(object);
+    return object !== undefined && this.#sound.has(object);
+  }
+
+  /** Undefined if the manifest is not in the shared repository, or was damaged. */
+  #namedBy(manifest: string): Map<number, string> | undefined {
+    const { objects } = this.#cluster;
+    const bytes = objects.damaged.has(manifest) ? undefined : objects.objects.get(manifest)?.bytes;
+    if (bytes === undefined) return undefined;
+    const { segments = [] } = JSON.parse(new TextDecoder().decode(bytes)) as { segments?: { name: string }[] };
+    const folder = `${manifest.slice(0, manifest.indexOf('/manifests/'))}/segments/`;
+    return new Map(segments.map(({ name }) => [Number.parseInt(name, 10), folder + name]));
+  }
+}

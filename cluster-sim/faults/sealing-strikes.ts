@@ -1,0 +1,117 @@
+/** Strikes a node in the moment in which it takes a step of sealing: chance alone would seldom hit those few milliseconds. */
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { replicaOn, type SegmentChecker } from '../checkers/segment-checker.js';
+import type { RandomStream } from '../engine/random.js';
+import { cutsOf } from '../network/topologies.js';
+import type { Cluster } from '../nodes/cluster.js';
+import type { SimulatedNode } from '../nodes/simulated-node.js';
+import type { SealingPlan, SealingStep } from '../plan.js';
+import type { DiskFault } from '../simulated-disk.js';
+
+type Blow = 'crash' | 'depose' | 'full' | 'error' | 'stall';
+
+const ofFiles: readonly Blow[] = ['crash', 'crash', 'full', 'error', 'stall'];
+const blowsAt: Readonly<Record<SealingStep, readonly Blow[]>> = {
+  begin: ['crash', 'depose'],
+  write: [...ofFiles, 'depose'],
+  copy: ofFiles,
+  rename: ['crash', 'crash', 'error', 'stall'],
+  seal: ['crash', 'depose'],
+  release: ['crash'],
+  sweep: ['crash', 'crash', 'error'],
+  upload: ['crash', 'depose'],
+  install: [...ofFiles, 'crash', 'crash'],
+};
+
+interface Moment {
+  readonly step: SealingStep;
+  readonly node: SimulatedNode;
+  readonly partitionId: number;
+}
+
+export class SealingStrikes {
+  readonly #cluster: Cluster;
+  readonly #random: RandomStream;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#random = cluster.random('sealing strikes');
+  }
+
+  run(segments: SegmentChecker, { struckSteps, strikeEveryMs }: SealingPlan): void {
+    const { world } = this.#cluster;
+    // Few runs install a snapshot more than once or twice.
+    const nextMs = (step: SealingStep): number =>
+      world.nowMs + this.#random.exponential(strikeEveryMs / (step === 'install' ? 10 : 1));
+    const dueMs = new Map(struckSteps.map((step) => [step, nextMs(step)]));
+    segments.onStep = (step, node, partitionId) => {
+      if (!this.#cluster.faultsOn || world.nowMs < (dueMs.get(step) ?? Infinity)) return undefined;
+      dueMs.set(step, nextMs(step));
+      return this.#strike(this.#random.pick(blowsAt[step]), { step, node, partitionId });
+    };
+  }
+
+  #strike(blow: Blow, moment: Moment): DiskFault | undefined {
+    const cluster = this.#cluster;
+    cluster.note(moment.node.id, `p${moment.partitionId}: is struck at the ${moment.step} of a segment: ${blow}`);
+    switch (blow) {
+      case 'full':
+        cluster.count('segments that met a full disk');
+        return { kind: 'fail', code: 'ENOSPC' };
+      case 'error':
+        cluster.count('segments that met a disk error');
+        return { kind: 'fail', code: 'EIO' };
+      case 'stall':
+        cluster.count('segments that met a stalled disk');
+        return { kind: 'delay', delayMs: this.#random.between(500, 10_000) };
+      case 'crash':
+        this.#soon(() => this.#crash(moment));
+        return undefined;
+      case 'depose':
+        if (moment.step === 'upload') this.#holdUploads(moment.node);
+        this.#soon(() => this.#depose(moment));
+        // The deposed leader writes its file when another has long aborted the segment.
+        return moment.step === 'write' ? { kind: 'delay', delayMs: this.#random.between(0, 5000) } : undefined;
+    }
+  }
+
+  /** In the middle of the step's operation, or of one of the next few. */
+  #soon(strike: () => void): void {
+    const { world, plan } = this.#cluster;
+    const delayMs = this.#random.pick([0, plan.disk.operationMsMax, 3 * plan.disk.syncMsMax]) * this.#random.fraction();
+    world.after(delayMs, () => this.#cluster.faultsOn && strike());
+  }
+
+  #crash({ step, node }: Moment): void {
+    if (node.state === 'down') return;
+    const kind = this.#random.pick(['process', 'power'] as const);
+    this.#cluster.count(`crashes at a segment's ${step}`);
+    this.#cluster.count(kind === 'power' ? 'power losses while sealing' : 'kills while sealing');
+    node.crash(kind, this.#random.between(50, 2000));
+  }
+
+  /** They arrive when its successor has uploaded the same segments, or collects garbage. */
+  #holdUploads({ repository }: SimulatedNode): void {
+    repository?.delay('put', 2 * (this.#cluster.plan.snapshots?.graceMs ?? 0), 100);
+    this.#cluster.count('late uploads of segments');
+  }
+
+  /** By a transfer, or by a cut: then it goes on for a while as if it led. */
+  #depose({ node, partitionId }: Moment): void {
+    const { world, network, nodes, plan } = this.#cluster;
+    const replica = replicaOn(node, partitionId);
+    const others = replica?.confState.voters.filter((voter) => voter !== replica.replicaId) ?? [];
+    if (replica?.isLeader !== true || others.length === 0) return;
+    this.#cluster.count('sealers deposed');
+    if (this.#random.chance(0.5)) {
+      const order = [node, ...nodes.filter((other) => other !== node)].map(({ id }) => id);
+      world.after(this.#random.between(2, 4) * plan.electionTicks * plan.tickMs, network.cut(cutsOf('isolate', order)));
+      return;
+    }
+    try {
+      replica.transferLeader(this.#random.pick(others));
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+    }
+  }
+}
