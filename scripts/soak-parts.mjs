@@ -42,6 +42,7 @@ export const parts = {
       range('cluster', 30, '2m'),
       range('groups', 100, '2m'),
       range('exports', 100, '2m'),
+      range('sealing', 100, '1m'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),
       range('lease', 30, '1m'),

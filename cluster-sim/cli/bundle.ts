@@ -9,7 +9,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, s
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { isSourceMutant, sourceMutants, type Patch, type SourceMutant } from '../mutants/source-mutants.js';
+import type { Patch } from '../mutants/patches.js';
+import { isSourceMutant, sourceMutants, type SourceMutant } from '../mutants/source-mutants.js';
 
 const simulatorEntry = 'cluster-sim/main.ts';
 const root = findRoot(import.meta.dirname);

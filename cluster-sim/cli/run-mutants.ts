@@ -1,6 +1,7 @@
 /** `mutants`: proof that the checkers find bugs. Each deliberate bug runs, seed after seed, until it is caught. */
 import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
+import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
 import type { Profile } from '../plan.js';
 import { bundleSimulator } from './bundle.js';
@@ -32,6 +33,7 @@ export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescripti
 
 /** Where a bug shows itself soonest, if not in the default profile. */
 const profileOf: Readonly<Record<string, Profile>> = {
+  ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
   'conf-change-before-current-term-commit': 'churn',
@@ -73,6 +75,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
 
 /** What has to catch a bug whose consequences others may stumble over as well; of the rest, any check will do. */
 const provenBy: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(Object.entries(sealingMutants).map(([name, mutant]) => [name, mutant.provenBy])),
   'accept-append-below-snapshot': 'commit-never-regresses',
   'collect-without-grace': 'needed-chunks-stay',
   'epoch-is-never-withdrawn': 'quiet-followers-have-a-leader',

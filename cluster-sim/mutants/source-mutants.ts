@@ -1,17 +1,6 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
-
-export interface Patch {
-  /** Relative to the project's root. */
-  readonly file: string;
-  /** Text that must occur in the file exactly once. */
-  readonly find: string;
-  readonly replace: string;
-}
-
-const replace = (file: string, find: string, text: string): Patch => ({ file, find, replace: text });
-const remove = (file: string, find: string): Patch => replace(file, find, '');
-const before = (file: string, find: string, text: string): Patch => replace(file, find, `${text} ${find}`);
-const after = (file: string, find: string, text: string): Patch => replace(file, find, `${find} ${text}`);
+import { after, before, remove, replace, type Patch } from './patches.js';
+import { sealingMutants } from './sealing-mutants.js';
 
 const leader = 'src/core/raft/leader.ts';
 const protocol = 'src/core/raft/protocol.ts';
@@ -307,6 +296,7 @@ export const sourceMutants = {
     description: 'retention does not wait for exports',
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
+  ...sealingMutants,
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { importMutated } from '../../support/mutated.js';
 import { runSoup } from './soup.js';
@@ -40,7 +41,7 @@ const uncaught = [
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;
-type SoupMutant = Exclude<SourceMutant, (typeof uncaught)[number]>;
+type SoupMutant = Exclude<SourceMutant, (typeof uncaught)[number] | keyof typeof sealingMutants>;
 
 /** The first seed from 1 that catches each, so that this test is quick. A change of the soup moves them: search again. */
 const caughtAt: Record<SoupMutant, number> = {
@@ -81,7 +82,9 @@ describe('consensus under random schedules', () => {
   });
 
   it('has a seed for every mutant that it can catch', () => {
-    expect([...Object.keys(caughtAt), ...uncaught].toSorted()).toEqual(Object.keys(sourceMutants).toSorted());
+    expect([...Object.keys(caughtAt), ...uncaught, ...Object.keys(sealingMutants)].toSorted()).toEqual(
+      Object.keys(sourceMutants).toSorted(),
+    );
   });
 
   it.each(Object.keys(caughtAt) as SoupMutant[])('catches the mutant %s', async (mutant) => {
