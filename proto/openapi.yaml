@@ -1099,6 +1099,8 @@ components:
         producer_count: { type: integer }
         shard_count: { type: integer }
         deleting: { type: boolean }
+        sealed_records: { type: integer, format: int64 }
+        disk_bytes: { type: integer, format: int64 }
     Export:
       type: object
       description: The message Export of exports.proto, which explains its fields.

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { isLoopback } from '../../lib/base/loopback.js';
+import { isLoopback } from '../../lib/base/address.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { ClientError } from './errors.js';
 import { tlsCredentials } from './tls-credentials.js';

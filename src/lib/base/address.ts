@@ -8,6 +8,12 @@ export function formatAddress(host: string, port: number): string {
   return bare.includes(':') ? `[${bare}]:${port}` : `${bare}:${port}`;
 }
 
+/** Whether only this machine can connect to an address. */
+export function isLoopback(host: string): boolean {
+  const bare = withoutBrackets(host).toLowerCase();
+  return bare === 'localhost' || bare === '::1' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(bare);
+}
+
 export const isEverywhere = (host: string): boolean => ['0.0.0.0', '::'].includes(withoutBrackets(host));
 
 /** The host for Node's `listen`. Without one, Node listens on `::`, or on `0.0.0.0` where the kernel has no IPv6. */

@@ -1,5 +1,5 @@
 /** Where the listeners for senders listen, and what is wrong with their settings taken together. */
-import { isLoopback } from '../../lib/base/loopback.js';
+import { isLoopback } from '../../lib/base/address.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import { validateStreamName } from '../../core/streams/index.js';
 import { listenerPortOffsets } from './listener-settings.js';

@@ -1,13 +1,12 @@
 /** Settings that are right by themselves and wrong together. */
 import path from 'node:path';
-import { formatAddress, isEverywhere, withoutBrackets } from '../../lib/base/address.js';
+import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
 import { formatBytes } from '../../lib/base/units.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
 import type { Violation } from './listener-validation.js';
 import { settings, type Configuration } from './settings.js';
-import { isLoopback } from '../../lib/base/loopback.js';
 
 /** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
 export const entryOverheadBytes = 64 * 1024;

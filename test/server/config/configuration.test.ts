@@ -150,6 +150,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'snapshots.maxAgeMs': ['10m', 600_000],
   'snapshots.keep': ['5', 5],
   'snapshots.keepHourly': ['24', 24],
+  'snapshots.scrubIntervalMs': ['2h', 7_200_000],
   'snapshots.concurrent': ['2', 2],
   'snapshots.bytesPerSecond': ['50MiB', 50 * mib],
   'snapshots.collectGraceMs': ['1h', 3_600_000],

@@ -1,7 +1,7 @@
 /** Runs the pipelines whose source is syslog or Lumberjack, with the listeners that the server uses. */
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { isLoopback } from '../../../lib/base/loopback.js';
+import { isLoopback } from '../../../lib/base/address.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';

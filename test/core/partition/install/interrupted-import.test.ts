@@ -103,6 +103,7 @@ it('not of a snapshot that the log was trimmed past meanwhile', async () => {
 it('gives way where the disk is full and another partition has begun as well', async () => {
   const permits = new ImportPermits(1);
   const removed: number[] = [];
+  const discarded: number[] = [];
   let attempts = 0;
   const bootstrap = new Bootstrap({
     partitionId,
@@ -128,6 +129,7 @@ it('gives way where the disk is full and another partition has begun as well', a
     leader: () => undefined,
     openPeer: () => expect.unreachable('nobody is asked'),
     removeStaging: () => Promise.resolve(void removed.push(attempts)),
+    discardSegments: () => Promise.resolve(void discarded.push(attempts)),
     stagedLsn: () => Promise.resolve(undefined),
     isNeeded: () => true,
     install: () => Promise.resolve(true),
@@ -136,6 +138,7 @@ it('gives way where the disk is full and another partition has begun as well', a
   await bootstrap.ended();
   // The last time when it is done.
   expect(removed).toEqual([2, 4]);
+  expect(discarded).toEqual([2]);
 });
 
 it('by a full disk, when all is fetched and nothing is put in place yet', () => {
