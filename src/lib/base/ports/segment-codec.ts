@@ -77,6 +77,7 @@ export interface SegmentDraft {
   add(batches: readonly TailBatch[]): void;
   /**
    * Builds the file, and checks that it gives every batch back. The same batches, layout and id give the same bytes.
+   * A draft is finished once.
    *
    * @throws LogboomError DATA_CORRUPT, WORKER_FAILED; the signal's reason
    */

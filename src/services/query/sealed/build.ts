@@ -84,8 +84,7 @@ function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: st
   const indexes = batches.map((_, index) => index);
   // This decoder checks each batch against the checksum in its header.
   if (!(decoder instanceof PlainDecoder)) freeBytes(decoder.decode(file, indexes));
-  else if (!decoder.payloads(file, indexes).every((own, at) => own.equals((batches[at] as SealedBatch).payload)))
-    throw unreadable('it has other payloads');
+  else if (!decoder.hasPayloadsOf(file, batches)) throw unreadable('it has other payloads');
 }
 
 const numberFields = [

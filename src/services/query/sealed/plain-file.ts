@@ -1,4 +1,6 @@
 /** A plain file has the payloads of its batches as they were sent, and nothing to search by. */
+import { reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { StoredBatch } from '../segment/batch-facts.js';
 import { looksRandom } from '../filter/looks-random.js';
 import { writeHeaders, writeSpans } from '../segment/batch-table.js';
@@ -16,12 +18,14 @@ export function encodePlain(batches: readonly StoredBatch[], name: string): Buff
   const pack = new PartWriter(1024);
   const packs: Pack[] = [];
   let batchCount = 0;
-  batches.forEach(({ payload }, at) => {
+  batches.forEach(({ facts, payload }, at) => {
     pack.raw(payload);
     batchCount += 1;
     if (pack.length < packBytes && at < batches.length - 1) return;
     const { written } = pack;
-    packs.push({ batchCount, part: looksRandom(written) ? file.storeAsIs(written) : file.storeBytes(written) });
+    // Binary records look random too, and often compress well.
+    const isCompressed = facts.codec !== Codec.none && looksRandom(written);
+    packs.push({ batchCount, part: isCompressed ? file.storeAsIs(written) : file.storeBytes(written) });
     pack.reset((batchCount = 0));
   });
   const headers = batches.map(({ facts }) => facts);
@@ -66,6 +70,18 @@ export class PlainDecoder {
   /** Of memory. */
   get bytes(): number {
     return this.#places.byteLength;
+  }
+
+  /** Whether the file has exactly these payloads. It holds one pack at a time. */
+  hasPayloadsOf(file: PartFile, batches: readonly StoredBatch[]): boolean {
+    const [places, room] = [this.#places, reusedRoom()];
+    let at = 0;
+    return this.#packs.every(({ part, batchCount }) => {
+      const bytes = file.readInto(part, room);
+      return batches
+        .slice(at, at + batchCount)
+        .every(({ payload }) => bytes.subarray(places[3 * at + 1], places[3 * at++ + 2]).equals(payload));
+    });
   }
 
   /** The checksum of their packs vouches for them. */

@@ -2,10 +2,12 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import {
   SegmentUnreadable,
+  type BuiltSegment,
   type SegmentCodec,
   type SegmentDraft,
   type SegmentLayout,
 } from '../../../lib/base/ports/segment-codec.js';
+import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import { packStored } from '../segment/batch-facts.js';
 import type { buildSealedTask } from './build-task.js';
@@ -44,18 +46,26 @@ function valueOf<Value>(read: reads.Read<Value>): Value {
 
 function draftOf(layout: SegmentLayout, builders: Workers): SegmentDraft {
   const loads: Uint8Array[] = [];
+  const build = (id: number, blockBytes: number | undefined, signal: AbortSignal): Promise<BuiltSegment> => {
+    // A second attempt needs the loads, so the thread gets a copy. A message would make two, which the allocator keeps.
+    const copy = Buffer.allocUnsafeSlow(returnedSizeOf(loads.reduce((sum, { length }) => sum + length, 0)));
+    let end = 0;
+    const copies = loads.map((load) => (copy.set(load, end), copy.subarray(end, (end += load.length))));
+    return builders.run(buildTask, { id, layout: { ...layout, blockBytes }, loads: copies }, [copy.buffer], signal);
+  };
   return {
     add: (batches) => void loads.push(packStored(batches.map(({ header, payload }) => ({ facts: header, payload })))),
     async finish(id, signal) {
       try {
-        // The loads are copied, since a second attempt needs them.
-        if (layout.blockBytes !== undefined) return await builders.run(buildTask, { id, layout, loads }, [], signal);
+        return await build(id, layout.blockBytes, signal);
       } catch (error) {
         // Content on which the parsers fail would otherwise keep its stream from being sealed for ever.
         const hasFailed = isLogboomError(error, 'WORKER_FAILED') || isLogboomError(error, 'DEADLINE_EXCEEDED');
-        if (!hasFailed) throw error;
+        if (!hasFailed || layout.blockBytes === undefined) throw error;
+        return await build(id, undefined, signal);
+      } finally {
+        for (const load of loads.splice(0)) freeBytes(load);
       }
-      return builders.run(buildTask, { id, layout: { ...layout, blockBytes: undefined }, loads }, [], signal);
     },
   };
 }
