@@ -32,11 +32,18 @@ const options: Readonly<Record<string, object>> = {
   unit: shared,
   component: shared,
   mocked: {},
+  sealed: {
+    ...shared,
+    env: { LOGBOOM_TEST_SEALED: '1' },
+    setupFiles: [...common.setupFiles, 'test/support/seal-before-reads.ts'],
+  },
   upgrade: { globalSetup: ['test/released/support/build-releases.ts'] },
 };
 
 export default defineConfig(({ mode }) => {
-  const chosen = testFiles.filter(({ suites }) => mode === 'test' || suites.some((suite) => suite === mode));
+  const chosen = testFiles.filter(({ project, suites }) =>
+    mode === 'test' ? project !== 'sealed' : suites.some((suite) => suite === mode),
+  );
   return {
     test: {
       // More than there are cores: many tests wait for a disk, a timer or an election.

@@ -74,6 +74,11 @@ export const parts = {
     lane: 'rest',
     commands: [`${fullRounds} --project unit --project component --project mocked --maxWorkers 2`],
   },
+  sealed: {
+    about: 'the tests of paging, producers, retention, Kafka, groups, exports and SQL again, on tiny sealed segments',
+    lane: 'rest',
+    commands: [`${vitest} --mode sealed --reporter verbose --maxWorkers 2`],
+  },
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',

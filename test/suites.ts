@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import picomatch from 'picomatch';
 
-/** `quick` is `npm test` and `rest` is `npm run test:all`. CI runs both. */
-export type Suite = 'quick' | 'rest' | 'soak';
+/** `quick` is `npm test` and `rest` is `npm run test:all`. CI runs both. `sealed` is the soak's part of that name. */
+export type Suite = 'quick' | 'rest' | 'soak' | 'sealed';
 
 /** A file belongs to the first project that matches it. Patterns are relative to test/, without `.test.ts`. */
 export const projects = {
@@ -64,6 +64,7 @@ export const slow = [
   'lib/zstd/server-zstd',
   'node/{many-partitions,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,agents/simulated-cluster}',
+  'server/api/streams/sealed-{appends,reads}',
   'server/api/{local-api,streams/checkpoints,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/after-restore',
@@ -81,6 +82,29 @@ export const slow = [
   '{console,integration,kubernetes,released}/**',
 ];
 
+/** These run a second time in the project `sealed`, where every read finds its records in segment files. CI runs the core. */
+export const againSealed = {
+  core: [
+    'node/node',
+    'cli/{read-topics,stream-reset-time}',
+    'services/export/exporter',
+    'services/groups/lag-metrics',
+    'services/protocols/kafka/{administration,records/fetch,records/produce}',
+  ],
+  others: [
+    'cli/{append-and-read,append-topics,export,groups,search/commands,sql/sql}',
+    'client/consume/consumer',
+    'node/node-limits',
+    'server/api/{streams/checkpoints,topic-reads/large-records,topics/topics}',
+    'server/restore/after-restore',
+    'services/export/{archive/earlier-records,archive/pagination,archive/trimmed,methods}',
+    'services/groups/{expiry,node}',
+    'services/protocols/{http/reading,http/search,kafka/leader-epochs,postgres/queries}',
+    'services/query/{against-naive,follow/filtered-tail,follow/source-context}',
+    'services/sql/{against-duckdb,archive,segments,tables}',
+  ],
+};
+
 /**
  * Such files need a process of their own: they replace modules, or look at state of the process that earlier files change.
  * Fake timers are such state, because they also catch the timers of whatever an earlier file has left running.
@@ -94,6 +118,8 @@ const matchers = Object.entries(projects).map(([project, pattern]) => ({ project
 const isOnlyInSoak = picomatch(onlyInSoak);
 const isQuickExample = picomatch(quickExamples);
 const isSlow = picomatch(slow);
+const isAgainSealed = picomatch(Object.values(againSealed).flat());
+const isSealedCore = picomatch(againSealed.core);
 
 function classify(name: string) {
   const text = readFileSync(path.join(import.meta.dirname, `${name}.test.ts`), 'utf8');
@@ -102,9 +128,12 @@ function classify(name: string) {
   const suites: Suite[] = [];
   if (!isOnlyInSoak(name)) suites.push(isSlow(name) && !isQuickExample(name) ? 'rest' : 'quick');
   if (isOnlyInSoak(name) || variesInSoak.test(text) || project === 'upgrade') suites.push('soak');
-  return { name, file: `test/${name}.test.ts`, project, suites };
+  const run = { name, file: `test/${name}.test.ts`, project, suites };
+  if (!isAgainSealed(name)) return [run];
+  const sealedSuites: Suite[] = isSealedCore(name) ? ['rest', 'sealed'] : ['sealed'];
+  return [run, { ...run, project: 'sealed', suites: sealedSuites }];
 }
 
 export const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.test.ts'))
-  .map((file) => classify(file.slice(0, -'.test.ts'.length).replaceAll(path.sep, '/')));
+  .flatMap((file) => classify(file.slice(0, -'.test.ts'.length).replaceAll(path.sep, '/')));

@@ -7,6 +7,7 @@ import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
+import { sealedRunFlags } from '../support/sealed-run.js';
 import { runHere } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 
@@ -36,6 +37,7 @@ export class ServedCommands {
       `--port=${port}`,
       '--http-port=0',
       '--disk-low-water-mark-bytes=0',
+      ...sealedRunFlags,
       ...this.#flags,
     ];
     this.node = await startNode(loadConfiguration({ flags }).configuration, { logger: noLogger });

@@ -9,6 +9,7 @@ import { startNode, loadConfiguration } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
 import type { AppendResponseMessage, ClusterResponses, StreamResponses } from '../support/messages.js';
 import { healthClient, reflectionClient } from '../support/standard-clients.js';
+import { sealedRunFlags } from '../support/sealed-run.js';
 import {
   batchOf,
   clusterClient,
@@ -39,6 +40,7 @@ beforeAll(async () => {
       `--data-dir=${directory}/data`,
       '--wal-segment-bytes=32MiB',
       '--node-name=test',
+      ...sealedRunFlags,
     ],
   });
   node = await startNode(configuration, { logger: noLogger });

@@ -16,6 +16,7 @@ import type {
   VerifyMessage,
 } from './messages.js';
 import { decodeStatusDetails, packageDefinition } from './proto-codecs.js';
+import { sealedRunFlags } from './sealed-run.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 export type ServerStream<Message> = ClientReadableStream<Message>;
@@ -67,6 +68,7 @@ export const testFlags = [
   '--wal-segment-bytes=32MiB',
   '--retention-check-interval-ms=100',
   '--shutdown-drain-ms=2s',
+  ...sealedRunFlags,
 ];
 
 export interface TestNode {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import picomatch from 'picomatch';
 import { expect, test, vi } from 'vitest';
 import { profiles } from '../../cluster-sim/plan.js';
-import { onlyInSoak, projects, quickExamples, slow, testFiles } from '../suites.js';
+import { againSealed, onlyInSoak, projects, quickExamples, slow, testFiles } from '../suites.js';
 
 async function soakParts(seed: number) {
   vi.stubEnv('LOGBOOM_TEST_SEED', String(seed));
@@ -19,7 +19,12 @@ test('every pattern matches a file', () => {
     const [braces, list] = /\{([^{}]*)\}/.exec(pattern) ?? [];
     return list?.split(',').flatMap((each) => alternatives(pattern.replace(braces!, each))) ?? [pattern];
   };
-  const patterns = [...Object.values(projects), ...onlyInSoak, ...quickExamples, ...slow].flatMap(alternatives);
+  const patterns = [
+    ...Object.values({ ...projects, ...againSealed }).flat(),
+    ...onlyInSoak,
+    ...quickExamples,
+    ...slow,
+  ].flatMap(alternatives);
   expect(patterns.filter((pattern) => !testFiles.some(({ name }) => picomatch.isMatch(name, pattern)))).toEqual([]);
 });
 

@@ -8,6 +8,7 @@
  *   the client.
  * - Batches are verified side by side and proposed in the order received.
  */
+import { setMaxListeners } from 'node:events';
 import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../wire/requests.js';
 import { encodeAppendSessionAnswers, withAppendsMax } from '../wire/responses.js';
 import type { SessionAppends, SessionRequest } from '../common/session-appends.js';
@@ -78,6 +79,8 @@ class AppendSession {
 
   run(): Promise<void> {
     const { signal } = this.#context;
+    // Each append that looks up a sealed batch listens to it, and Node would take more than ten for a leak.
+    setMaxListeners(0, signal);
     const { drain } = this.#options;
     const onDrain = (): void => this.#end(drain.reason);
     const onAbort = (): void => this.#finish?.reject(signal.reason);

@@ -1,0 +1,9 @@
+/** The second run of the files that `againSealed` in test/suites.ts lists. seal-before-reads.ts is its setup. */
+
+export const isSealedRun: boolean = process.env['LOGBOOM_TEST_SEALED'] === '1';
+
+/** Every batch is due, and a segment has a few at most. */
+export const tinySegmentFlags = ['--sealing-tail-batches=0', '--sealing-segment-batches=7', '--sealing-interval-ms=10'];
+
+/** For every node that such a file starts. */
+export const sealedRunFlags: readonly string[] = isSealedRun ? tinySegmentFlags : [];

@@ -1,0 +1,96 @@
+/** Lets a test say when the nodes of its process seal. They need `tinySegmentFlags`, and seal nothing in between. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { SegmentFiles } from '../../src/core/partition/segments/segment-files.js';
+import { RetentionSchedule } from '../../src/core/retention/retention-schedule.js';
+import type { RetentionTask } from '../../src/core/retention/retention-task.js';
+import { Sealer } from '../../src/core/sealing/sealer.js';
+import { Sealing } from '../../src/core/sealing/sealing.js';
+import { isSystemStream } from '../../src/lib/base/shards.js';
+import type { OwnStreamsReplica } from '../../src/server/cluster/common/replicas.js';
+import { Indexer } from '../../src/services/query/index/indexer.js';
+import { patienceMs } from './patience.js';
+
+export class SealingControl {
+  /** Those that run. */
+  readonly replicas = new Set<OwnStreamsReplica>();
+  /** How often somebody has turned to a file whose batches the store no longer has. */
+  fileReads = 0;
+  readonly #released = new Set<string>();
+  readonly #retentions = new Set<RetentionTask>();
+  readonly #restores: (() => void)[] = [];
+  #waiting = 0;
+
+  constructor(onReplica: (replica: OwnStreamsReplica) => void = () => {}) {
+    const isAsked = (): boolean => this.#waiting > 0;
+    this.#wrap(Sealer.prototype, 'round', (round) => (isAsked() ? round() : Promise.resolve()));
+    this.#wrap(Sealing.prototype, 'add', (add, sealed, ...others) => {
+      const replica = sealed as OwnStreamsReplica;
+      const end = add(replica, ...others);
+      this.replicas.add(replica);
+      onReplica(replica);
+      return () => (this.replicas.delete(replica), end());
+    });
+    this.#wrap(RetentionSchedule.prototype, 'add', (add, task) => (this.#retentions.add(task), add(task)));
+    const counted = (path: string): string => ((this.fileReads += Number(this.#released.has(path))), path);
+    this.#wrap(SegmentFiles.prototype, 'pathOf', (pathOf, segment) => counted(pathOf(segment)));
+    // Searches and SQL open the files by paths that the indexer remembers.
+    this.#wrap(Indexer.prototype, 'segmentsOf', async (segmentsOf, stream) => {
+      const segments = await segmentsOf(stream);
+      for (const { path } of segments) counted(path);
+      return segments;
+    });
+  }
+
+  restore(): void {
+    for (const restore of this.#restores.splice(0)) restore();
+  }
+
+  async sealAll(): Promise<void> {
+    await Promise.all(Array.from(this.replicas, (replica) => this.seal(replica)));
+  }
+
+  /** Resolves when the records that the leader has now are in files and gone from its store, or when it leads no more. */
+  async seal(replica: OwnStreamsReplica): Promise<void> {
+    const leads = (): boolean => this.replicas.has(replica) && replica.isLeader;
+    if (!leads()) return;
+    const streams = [...replica.machine.streams()].filter(({ name }) => !isSystemStream(name));
+    const ends = streams.map(({ id, nextSeq }) => ({ id, nextSeq }));
+    const waitUntil = async (what: string, seqOf: (id: number) => number): Promise<void> => {
+      const isLeft = ({ id, nextSeq }: (typeof ends)[number]): boolean =>
+        Math.max(seqOf(id), replica.machine.streamById(id)?.firstSeq ?? Infinity) < nextSeq;
+      for (const untilMs = performance.now() + patienceMs; leads() && ends.some(isLeft); await pause(5)) {
+        if (performance.now() > untilMs) throw new Error(`partition ${replica.partitionId} was not ${what}`);
+      }
+    };
+    this.#waiting += 1;
+    await waitUntil('sealed', (id) => replica.machine.segments.of(id).at(-1)?.toSeq ?? 0).finally(
+      () => (this.#waiting -= 1),
+    );
+    if (!leads()) return;
+    const segments = [...replica.machine.segments.all()];
+    if (segments.some(({ sealLsn }) => sealLsn > replica.lsns.persisted)) await replica.flush();
+    await waitUntil('released', (id) => {
+      const seq = replica.machine.clearing.storedFrom(id);
+      const isDue = seq < (replica.machine.segments.of(id).at(-1)?.toSeq ?? 0);
+      if (isDue) for (const task of this.#retentions) task.beginRound();
+      return seq;
+    });
+    // Asking for a path counts as a read, and this is none.
+    const { fileReads } = this;
+    for (const segment of segments) this.#released.add(replica.segments.files.pathOf(segment));
+    this.fileReads = fileReads;
+  }
+
+  /** Not `vi.spyOn`, which is undone after each test, while a node may serve a whole file. */
+  #wrap<Key extends string, Owner extends Record<Key, (...args: never[]) => unknown>>(
+    owner: Owner,
+    key: Key,
+    wrapper: (original: Owner[Key], ...args: Parameters<Owner[Key]>) => ReturnType<Owner[Key]>,
+  ): void {
+    const original = owner[key];
+    owner[key] = function (this: Owner, ...args: Parameters<Owner[Key]>) {
+      return wrapper(original.bind(this) as Owner[Key], ...args);
+    } as Owner[Key];
+    this.#restores.push(() => (owner[key] = original));
+  }
+}
