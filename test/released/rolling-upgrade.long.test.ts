@@ -1,6 +1,7 @@
 /** Three nodes of a release are upgraded to today's build one after another, while the release's client appends. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { hasReleased, segmentFiles, smallSegments } from '../integration/support/sealed-history.js';
 import { smallSettings } from '../integration/support/small-settings.js';
 import { StreamChecker } from '../integration/support/stream-checker.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
@@ -9,7 +10,7 @@ import type { WriterKind } from '../integration/support/writers.js';
 import { rounds } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
-import { streamPartitions, withRepository } from './support/contents.js';
+import { lineOf, recordsOf, streamPartitions, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
 import { builtReleases } from './support/releases.js';
 
@@ -26,7 +27,7 @@ describe.each(builtReleases)('release $version', ({ commit }) => {
     release = await buildOf(commit);
   }, buildTimeoutMs);
 
-  test('a rolling upgrade under load loses and repeats nothing', async () => {
+  test('a rolling upgrade under load loses and repeats nothing, and seals only when all nodes are upgraded', async () => {
     const cluster = await ClusterHosts.make({
       ...smallSettings,
       ...withRepository(temporaryDirectory()),
@@ -79,20 +80,33 @@ describe.each(builtReleases)('release $version', ({ commit }) => {
 
     await everyWriterGetsOn();
     await takeSnapshots();
+    const readAll = (): Promise<string[][]> =>
+      Promise.all(streams.map(async (stream) => (await recordsOf(client, stream)).map(lineOf)));
+    const released = await readAll();
     for (const id of nodes) {
       const host = cluster.node(id);
       expectNoErrorIn(id);
+      expect(cluster.hosts.flatMap(segmentFiles)).toEqual([]);
       // The second node is killed, so that today's build also replays a log that the release did not close.
       if (id === 2) await host.process.kill();
       else expect((await host.process.stop()).code).toBe(0);
       await everyWriterGetsOn();
       host.program = today.server;
+      // Segments are due in every stream from the start.
+      host.settings = {
+        ...host.settings,
+        ...smallSegments,
+        sealing: { ...smallSegments.sealing, segmentBytes: '8KiB' },
+      };
       await cluster.start();
       // In the short case the first new node leads, then the last old one, then a new one again.
       await leadInTurn(rounds([id === 2 ? 3 : 1], nodes));
     }
 
     await Promise.all(writers.map((writer) => writer.stop()));
+    // A batch has a record at least, and streams take turns, so this is about all that the release had stored by then.
+    await hasReleased(cluster.hosts, released.flat().length);
+    expect((await readAll()).map((lines, at) => lines.slice(0, released[at]!.length))).toEqual(released);
     for (const stream of streams) {
       for (const reader of [releasedClient, client]) await new StreamChecker(stream, writers).check(reader);
     }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { fixtureSettings, readContents } from './support/contents.js';
 import { releases } from './support/releases.js';
-import { expectOpenedWhole, expectToGoOn, extract, recordedIn } from './support/stored.js';
+import { expectOpenedWhole, expectToGoOn, extract, recordedIn, sealEverything, sealedWhole } from './support/stored.js';
 
 describe.each(releases)('what $version stored', (release) => {
   test('the data directory of a node that was killed opens whole, takes appends, and opens again', async () => {
@@ -22,5 +22,17 @@ describe.each(releases)('what $version stored', (release) => {
     expect((await node.process.stop()).code).toBe(0);
     await node.start();
     expect(await readContents(node.client())).toEqual(contents);
+  });
+
+  test('the data directory of a node is sealed, gives the same answers from its segments, and takes appends', async () => {
+    const recorded = recordedIn(release, 'node');
+    const cluster = await ClusterHosts.alone({ ...fixtureSettings, ...sealEverything });
+    const node = cluster.node(1);
+    extract(release, 'node', node.dataDirectory);
+
+    await node.start();
+    await sealedWhole(node);
+    await expectOpenedWhole(cluster, node.client(), recorded);
+    await expectToGoOn(node.client(), recorded);
   });
 });

@@ -27,6 +27,7 @@ import {
   textsOf,
 } from './support/services.js';
 import type { RecordedServices } from './support/services.js';
+import { sealedWhole, sealEverything } from './support/stored.js';
 
 beforeEach(({ skip }) => skip(process.platform !== 'linux', `the fixtures need ${fixedDirectory} on Linux`));
 
@@ -62,6 +63,19 @@ describe.each(releases.filter(hasServices))('what the services of $version store
     const expected = [...(await textsOf(client, 'jobs')), ...writeAndRotate('jobs.log')];
     await runAppend(today, node);
     expect(await textsOf(client, 'jobs')).toEqual(expected);
+  });
+
+  test('on a node is sealed, and all of them go on from its segments', async () => {
+    const node = await servicesNode();
+    const recorded = extract('services-node');
+    await node.start(sealEverything);
+    await sealedWhole(node);
+
+    const client = node.client();
+    expect(await readServices(client, await kafkaOf(node))).toMatchObject(recorded.state);
+    const { hits } = await client.search.page('{} |= "a needle in round"', { topics: ['traces'] });
+    expect(hits).toHaveLength(recorded.rounds);
+    await expectToGoOn(node, recorded);
   });
 
   test('in a snapshot repository is restored whole, and all of them go on', async () => {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { SeededRandom, testSeed } from '../support/random.js';
+import { hasReleased, segmentFiles } from '../support/sealed-history.js';
 import { originOf, valueOf, Writer } from '../support/writers.js';
 import { rounds } from '../../support/rounds.js';
 import { needsLinux } from '../../support/linux.js';
@@ -92,6 +93,7 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
     wal: { segmentBytes: '32MiB', cacheBytes: '8MiB' },
     stateStore: { flushBytes: '4MiB', dirtyBudgetBytes: '16MiB' },
     disk: { lowWaterMarkBytes: 0 },
+    retention: { checkIntervalMs: 1000 },
   });
   await host.start();
   const client = host.client({ codec: 'none' });
@@ -111,8 +113,9 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
     }
     await appender.flush();
   };
-  // What the node takes for itself is there before it counts.
-  await append(40 * mib);
+  // What the node takes for itself is there before it counts, including the threads that build segments.
+  await append(90 * mib);
+  await expect.poll(() => segmentFiles(host).length).toBeGreaterThanOrEqual(3);
   const tail = slowClient.tailPages('slow', { fromSeq: 0 })[Symbol.asyncIterator]();
   const first = await tail.next();
   const beforeBytes = host.process.anonymousBytes;
@@ -121,6 +124,7 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
   await append(appendBytes);
   clearInterval(sampling);
   peakBytes = Math.max(peakBytes, host.process.anonymousBytes);
+  await hasReleased([host]);
 
   let next = 0;
   for (let result = first; !result.done; result = await tail.next()) {

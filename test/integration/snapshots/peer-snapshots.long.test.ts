@@ -1,11 +1,13 @@
 /**
- * A node that has lost its disk, and a repository that is gone: what was trimmed is in the stores of the others alone, and the
+ * A node that has lost its disk, and a repository that is gone: what was trimmed is in the stores and segments of the others alone, and the
  * node gets it from them, at real processes that are killed in the middle of it.
  */
 import { renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { pause } from '../support/cluster-hosts.js';
 import { SeededRandom, testSeed } from '../support/random.js';
+import { hasReleased, smallSegments } from '../support/sealed-history.js';
 import type { ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, WrittenCluster } from '../support/written-cluster.js';
@@ -26,6 +28,7 @@ async function firstToLog(hosts: readonly ServerHost[], message: string): Promis
 async function wipe(running: WrittenCluster, id: number, repository: string): Promise<ServerHost> {
   const { cluster, client } = running;
   await running.progress(400);
+  if (isSoak) await running.during(hasReleased(cluster.hosts));
   await running.snapshotAndTrim();
   expect((await client.cluster.createSnapshot(0)).archivedLsn).toBeGreaterThan(0);
   renameSync(repository, `${repository}.gone`);
@@ -37,8 +40,10 @@ async function wipe(running: WrittenCluster, id: number, repository: string): Pr
 test('a node that was wiped gets from another node what the repository has lost, whoever is killed when', async () => {
   const random = new SeededRandom(testSeed());
   const repository = `${temporaryDirectory()}/repository`;
+  // Building many small segments makes it too slow for every change.
+  const settings = { ...settingsWith(repository, slow), ...rounds<object>({}, smallSegments) };
   // Less than what a node may fetch at: otherwise it would never have everything.
-  const running = await WrittenCluster.start(settingsWith(repository, slow), random.seed, { pauseTimes: 10 });
+  const running = await WrittenCluster.start(settings, random.seed, { pauseTimes: 10 });
   const { cluster } = running;
   const away = await running.follower();
   const others = cluster.hosts.filter((_, at) => at + 1 !== away);

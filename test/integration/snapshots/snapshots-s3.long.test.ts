@@ -1,9 +1,12 @@
 /** Snapshots of real processes in an S3 store that goes away: under load, while a replica fetches one; and two clusters in one place. */
+import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { LogboomClient, PartitionInfo } from '../../../src/client/index.js';
-import { runHere } from '../../cli/command-runner.js';
+import { runHere, runProcess } from '../../cli/command-runner.js';
+import { lineOf, recordsOf } from '../../released/support/contents.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
+import { hasReleased, segmentFiles, smallSegments } from '../support/sealed-history.js';
 import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { patienceMs } from '../../support/patience.js';
@@ -26,6 +29,7 @@ const settingsWith = (repository: string): Settings => ({
   disk: { lowWaterMarkBytes: 0 },
   snapshots: { repository, logBytes: '128KiB' },
   trim: { delayMs: 0 },
+  ...smallSegments,
 });
 
 async function until(
@@ -43,7 +47,7 @@ async function until(
 const archivedOf = ({ replicas }: PartitionInfo): number => Math.max(...replicas.map((each) => each.archivedLsn ?? 0));
 
 test.skipIf(s3ServerBinary === undefined)(
-  'an S3 store that is away keeps nobody from appending, nor a replica from coming back; snapshots and trimming go on when it is back',
+  'an S3 store that is away keeps nobody from appending, nor a replica from coming back; snapshots and trimming go on when it is back, and it restores the whole cluster',
   { timeout: 5 * patienceMs + 2 * awayMs },
   async () => {
     const server = await S3Server.start();
@@ -57,6 +61,7 @@ test.skipIf(s3ServerBinary === undefined)(
         await client.append('a', [`${next++} ${seeded.bytes(4000).toString('hex')}`]);
     };
     await append(20);
+    await hasReleased(cluster.hosts);
     /** For as long as the store is away; answers how many records. */
     const appendMeanwhile = async (): Promise<number> => {
       const first = next;
@@ -100,8 +105,31 @@ test.skipIf(s3ServerBinary === undefined)(
 
     await server.run();
     await until(client, 'a snapshot of what came since', (partition) => archivedOf(partition) > archivedLsn);
+    await expectRestored(cluster, client);
   },
 );
+
+/** All nodes lose their disks, and a new cluster has every record, the sealed ones in the same files. */
+async function expectRestored(cluster: ClusterHosts, client: LogboomClient): Promise<void> {
+  const records = (await recordsOf(client, 'a')).map(lineOf);
+  for (const id of [0, 1]) await client.cluster.createSnapshot(id);
+  await cluster.killAll();
+  const [oldest] = segmentFiles(cluster.node(1));
+  let join: string[] = [];
+  for (const [at, host] of cluster.hosts.entries()) {
+    cluster.wipe(at + 1);
+    const config = path.join(host.directory, `server-${host.port}.json`);
+    const restored = await runProcess(['snapshot', 'restore', '--config', config, '--output', 'json', ...join]);
+    expect(restored.code, restored.errors).toBe(0);
+    join = ['--join', (JSON.parse(restored.text.split('\n')[0]!) as { cluster_id: string }).cluster_id];
+    expect(segmentFiles(host).map((file) => path.basename(file))).toContain(path.basename(oldest!));
+  }
+  await cluster.start();
+  const { appliedLsn: minLsn } = await cluster.client(patient).readPage('a', { limit: 1 });
+  for (const host of cluster.hosts) {
+    expect((await recordsOf(host.client(patient), 'a', { minLsn })).map(lineOf)).toEqual(records);
+  }
+}
 
 test.runIf(isSoak && s3ServerBinary !== undefined)('two clusters on one bucket and prefix do not meet', async () => {
   const repository = (await S3Server.start()).repositoryUrl('logs');

@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import type { ClusterHosts } from '../../integration/support/cluster-hosts.js';
+import { hasReleased } from '../../integration/support/sealed-history.js';
+import type { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { extractArchive } from './archive.js';
 import { lineOf, readContents, recordsOf, streamPartitions, type Recorded } from './contents.js';
@@ -14,6 +16,20 @@ export const recordedIn = (release: Release, name: string): Recorded =>
 export function extract(release: Release, name: string, directory = temporaryDirectory()): string {
   extractArchive(pinnedFile(release, `${name}.bin`), directory);
   return directory;
+}
+
+export const sealEverything = {
+  sealing: { tailBatches: 0, segmentBatches: 7, intervalMs: 20 },
+  stateStore: { flushAgeMs: 100 },
+} as const;
+
+/** Resolves when a node with `sealEverything` has deleted as many batches from its stores as its streams have. */
+export async function sealedWhole(node: ServerHost): Promise<void> {
+  const client = node.client();
+  let batches = 0;
+  for await (const { name } of client.streams.list())
+    batches += new Set((await recordsOf(client, name)).map(({ lsn }) => lsn)).size;
+  await hasReleased([node], batches);
 }
 
 export async function expectOpenedWhole(
