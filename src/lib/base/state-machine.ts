@@ -92,6 +92,8 @@ export interface LogicalView {
   recordsBytes(key: Uint8Array, value: Uint8Array): number;
   /** The sealed segment that a live entry names: whoever is to have the state needs that file too. */
   segmentOf(key: Uint8Array, value: Uint8Array): SegmentRef | undefined;
+  /** For an entry that names a segment, the index key that a replica deletes first once it has the file. Until then it has all the records. */
+  firstReleasedKey?(key: Uint8Array, value: Uint8Array): Uint8Array;
   /**
    * The index key of the entry that points to a records value when it is alive: the value is alive when that entry is there,
    * is live, and points to it.

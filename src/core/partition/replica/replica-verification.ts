@@ -1,42 +1,40 @@
 /** Reads all that a replica has stored: its state store, and the files of the segments that the state names. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { LogicalView, StateMachine, StateScan } from '../../../lib/base/state-machine.js';
+import type { LogicalView, StateMachine } from '../../../lib/base/state-machine.js';
 import { isLiveEntry } from '../../snapshot/index.js';
-import type { StateStore } from '../../state-store/index.js';
+import type { StateSnapshot, StateStore } from '../../state-store/index.js';
 import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
 import type { SegmentFiles } from '../segments/segment-files.js';
 
 export interface VerifiedParts {
-  readonly clock: Clock;
   readonly store: StateStore;
   readonly machine: Pick<StateMachine<unknown>, 'logicalView'>;
   readonly files: SegmentFiles;
 }
 
-/** A segment is sealed once a quorum has it, so this replica's copy may still be on its way. */
-const arrival = { waitMs: 5000, lookEveryMs: 100 };
+interface NamedSegment extends SegmentRef {
+  /** A segment is sealed once a quorum has it, so this replica's file may still be on its way. Until then it keeps the batches. */
+  readonly isInStore: boolean;
+}
 
 export async function verifyReplica(
   parts: VerifiedParts,
   onProgress: (progress: VerificationProgress) => void = () => {},
   signal: AbortSignal = new AbortController().signal,
 ): Promise<ReplicaVerification> {
-  const { clock, store, machine, files } = parts;
-  const segments: SegmentRef[] = [];
+  const { store, machine, files } = parts;
+  const segments: NamedSegment[] = [];
   const unpin = files.pin(store.appliedLsn);
   try {
     const outcome = await store.verify(onProgress, signal, (state) => notingView(machine, state, segments));
     const totalBytes = segments.reduce((sum, { fileBytes }) => sum + fileBytes, outcome.bytes);
     const damaged: ReplicaVerification['damaged'][number][] = [...outcome.damaged];
-    const untilMs = clock.monotonicMs() + arrival.waitMs;
     let { bytes } = outcome;
     for (const segment of segments) {
-      while (!signal.aborted && !files.has(segment) && !files.problemOf(segment) && clock.monotonicMs() < untilMs)
-        await sleep(clock, arrival.lookEveryMs, signal);
       signal.throwIfAborted();
-      if ((await files.readChecked(segment)) === undefined) {
+      const isAwaited = segment.isInStore && !files.has(segment) && files.problemOf(segment) === undefined;
+      if (!isAwaited && (await files.readChecked(segment)) === undefined) {
         const problem = `${files.pathOf(segment)}: ${files.problemOf(segment) ?? 'the file is missing'}`;
         damaged.push({ database: 'segments', keyHex: segment.id.toString(16).padStart(16, '0'), problem });
       }
@@ -55,20 +53,34 @@ export async function verifyReplica(
  */
 async function notingView(
   machine: VerifiedParts['machine'],
-  state: StateScan,
-  segments: SegmentRef[],
+  state: StateSnapshot,
+  segments: NamedSegment[],
 ): Promise<LogicalView | undefined> {
   try {
     const view = await machine.logicalView(state);
     const isLive = (key: Uint8Array, value: Uint8Array): boolean => {
       if (!isLiveEntry(view, { key, value })) return false;
       const segment = view.segmentOf(key, value);
-      if (segment !== undefined) segments.push(segment);
+      if (segment === undefined) return true;
+      const released = view.firstReleasedKey?.(key, value);
+      segments.push({ ...segment, isInStore: released !== undefined && hasSound(state, released) });
       return true;
     };
     return { ...view, isLive };
   } catch (error) {
-    if (!isLogboomError(error, 'DATA_CORRUPT') && !isLogboomError(error, 'STATE_STORE_CORRUPT')) throw error;
+    if (!isDamage(error)) throw error;
     return undefined;
   }
 }
+
+function hasSound(state: StateSnapshot, key: Uint8Array): boolean {
+  try {
+    return state.getIndex(key) !== undefined;
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return false;
+  }
+}
+
+const isDamage = (error: unknown): boolean =>
+  isLogboomError(error, 'DATA_CORRUPT') || isLogboomError(error, 'STATE_STORE_CORRUPT');

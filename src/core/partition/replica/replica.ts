@@ -407,8 +407,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     signal?: AbortSignal,
   ): Promise<ReplicaVerification> {
     this.#throwIfStopped();
-    const parts = { clock: this.#environment.clock, store: this.#processor.store, machine: this.#machine };
-    return verifyReplica({ ...parts, files: this.segments.files }, onProgress, signal);
+    const parts = { store: this.#processor.store, machine: this.#machine, files: this.segments.files };
+    return verifyReplica(parts, onProgress, signal);
   }
 
   /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */

@@ -58,6 +58,10 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
       return key[0] === Keyspace.batch ? storedRecordsBytes(decodeBatchValue(value).storedBytes) : 0;
     },
     segmentOf: (key, value) => (key[0] === Keyspace.segment ? decodeSegmentValue(value) : undefined),
+    firstReleasedKey(key, value) {
+      const { streamId, fromSeq } = decodeSegmentValue(value);
+      return batchKey(streamId, Math.max(fromSeq, firstSeqOf(key) ?? 0));
+    },
     ownerOf(_lsn, records) {
       const { streamId, firstSeq } = decodeStoredRecords(records);
       return batchKey(streamId, firstSeq);
