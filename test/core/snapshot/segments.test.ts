@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { segmentTarget, SegmentFiles } from '../../../src/core/partition/index.js';
+import { verifyReplica } from '../../../src/core/partition/replica/replica-verification.js';
 import {
   CollectionMemory,
   removeDamaged,
@@ -79,13 +80,15 @@ class History {
   }
 }
 
-async function restore(archive: PartitionArchive, manifest: Manifest, host = new TestHost(2)) {
-  const environment = { disk: host.disk, sha256: nodeEnvironmentParts.sha256, logger: noLogger };
-  const files = await SegmentFiles.open(environment, '/data/target.segments');
+const filesOn = ({ disk }: TestHost): Promise<SegmentFiles> =>
+  SegmentFiles.open({ disk, sha256: nodeEnvironmentParts.sha256, logger: noLogger }, '/data/target.segments');
+
+async function restore(archive: PartitionArchive, manifest: Manifest, host = new TestHost(2), reserveBytes = 0) {
+  const files = await filesOn(host);
   if (!(await host.disk.exists('/data'))) await host.disk.makeDirectory('/data');
   await host.disk.syncDirectory('/');
   const segments = segmentTarget(files, (segment, signal) => archive.readSegment(segment, signal));
-  await restoreSnapshot({ ...restoreParts(host, archive, manifest, '/data/target'), segments });
+  await restoreSnapshot({ ...restoreParts(host, archive, manifest, '/data/target'), segments, reserveBytes });
   for (const segment of manifest.segments) expect(await files.readChecked(segment)).toEqual(fileOf(segment.id));
   return StoredPartition.on(await host.openState('/data/target'));
 }
@@ -228,10 +231,42 @@ describe('a restore of sealed history', () => {
     expect(history.log.view('a')).toMatchObject({ firstSeq: 0, nextSeq: 10 });
   });
 
-  test('has the digest of a replica that has not released its batches', async () => {
+  test('is verified with the digest of replicas that have released their batches, or still wait for the files', async () => {
     const history = await History.of(3);
     const archive = await history.repository.archive();
-    const copy = await restore(archive, (await history.write(archive)).manifest);
+    const host = new TestHost(2);
+    const copy = await restore(archive, (await history.write(archive)).manifest, host);
+    const [files, none] = [await filesOn(host), await filesOn(new TestHost(3))];
+    const { digest } = await verifyReplica({ ...copy, files });
+    const sound = { digest, segments: 3, damaged: [] };
+    const waiting = await verifyReplica({ ...history.stored, files: none });
+    expect(waiting).toMatchObject(sound);
+    await history.stored.clear();
+    const released = await verifyReplica({ ...history.stored, files });
+    expect(released).toMatchObject(sound);
+    expect(released.values).toBeLessThan(waiting.values);
+    for (const replica of [copy, history.stored])
+      expect((await verifyReplica({ ...replica, files: none })).damaged).toHaveLength(3);
+  });
+
+  test('leaves the reserve free although it has older files, but finishes what it was allowed to begin', async () => {
+    const history = await History.of(1);
+    const archive = await history.repository.archive();
+    const host = new TestHost(2);
+    const reserveBytes = 1_000_000;
+    const leave = (bytes: number): void =>
+      void (host.simulatedDisk.capacityBytes = host.simulatedDisk.usedBytes + bytes);
+    await (await restore(archive, (await history.write(archive)).manifest, host)).store.close();
+    await history.seal(2);
+    const { manifest } = await history.write(archive);
+    leave(reserveBytes);
+    expect(await reasonOf(restore(archive, manifest, host, reserveBytes))).toBe('DISK_FULL');
+    leave(2 * reserveBytes);
+    history.store.intercept = ({ name }) => (name.endsWith(manifest.segments[2]!.name) ? 'fail' : undefined);
+    expect(await reasonOf(restore(archive, manifest, host, reserveBytes))).toBe('REPOSITORY_UNAVAILABLE');
+    history.store.intercept = undefined;
+    leave(reserveBytes / 2);
+    const copy = await restore(archive, manifest, host, reserveBytes);
     expect(await copy.digest()).toBe(await history.stored.digest());
   });
 

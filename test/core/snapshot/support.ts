@@ -132,7 +132,7 @@ export class StoredPartition {
   async clear(): Promise<void> {
     await this.store.flush();
     for (;;) {
-      const budget = { persistedLsn: this.store.persistedLsn, batchesMax: 7 };
+      const budget = { persistedLsn: this.store.persistedLsn, batchesMax: 7, hasFile: () => true };
       const step = await nextPhysicalDeletion(this.machine, this.store, budget);
       if (step === undefined) break;
       await this.store.deletePhysically(step.deletion);

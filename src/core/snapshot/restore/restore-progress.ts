@@ -50,6 +50,11 @@ export async function removeProgress(disk: Disk, directory: string): Promise<voi
   await disk.syncDirectory(directory);
 }
 
+/** Deletes all else in the directory. */
+export async function keepOnlyProgress(disk: Disk, directory: string): Promise<void> {
+  for (const name of await disk.list(directory)) if (name !== fileName) await disk.removeTree(`${directory}/${name}`);
+}
+
 export function encodeProgress(progress: RestoreProgress, crc32: Crc32): Uint8Array {
   const { manifestSha256, lsn, indexChunksDone, recordsChunksDone, records, lastRecordsLsn } = progress;
   const fields = { formatVersion, manifestSha256, lsn, indexChunksDone, recordsChunksDone, records, lastRecordsLsn };

@@ -25,7 +25,13 @@ import { readAhead } from '../common/in-flight.js';
 import { isOfMachine } from '../common/liveness.js';
 import { fileBytesOf, indexChunksOf, manifestChecksum, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
 import { segmentPrefix } from '../format/names.js';
-import { readProgress, removeProgress, type RestoreProgress, writeProgress } from './restore-progress.js';
+import {
+  keepOnlyProgress,
+  readProgress,
+  removeProgress,
+  type RestoreProgress,
+  writeProgress,
+} from './restore-progress.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
@@ -145,10 +151,12 @@ class Restore {
 
   async run(): Promise<void> {
     const { manifest, directory, disk } = this.#parts;
-    await this.#prepareDirectory();
+    const isResumed = await this.#prepareDirectory();
     const missing = manifest.segments.filter((segment) => this.#parts.segments?.has(segment) !== true);
     this.#bytesDone += fileBytesOf(manifest.segments) - fileBytesOf(missing);
-    await this.#requireSpace();
+    await this.#requireSpace(isResumed);
+    // The files may be most of the snapshot, and the next attempt must know that this one was admitted.
+    if (missing.length > 0) await writeProgress(disk, directory, this.#progress, this.#parts.crc32);
     await this.#fetchSegments(missing);
     try {
       const { lastRecordsLsn } = this.#progress;
@@ -179,17 +187,20 @@ class Restore {
     if (this.#parts.keepsProgress !== true) await removeProgress(disk, directory);
   }
 
-  /** Resumes from an earlier call for the same manifest, or starts with an empty directory. */
-  async #prepareDirectory(): Promise<void> {
+  /** Resumes from an earlier call for the same manifest, and then answers true, or starts with an empty directory. */
+  async #prepareDirectory(): Promise<boolean> {
     const { directory, disk, crc32 } = this.#parts;
     const found = (await disk.exists(directory)) ? await readProgress(disk, directory, crc32) : undefined;
     if (found !== undefined && this.#fits(found)) {
       this.#progress = found;
       this.#bytesDone = this.#doneChunks().reduce((sum, { bytes }) => sum + bytes, 0);
-      return;
+      // Before the first checkpoint, the databases may be half created.
+      if (this.#bytesDone === 0) await keepOnlyProgress(disk, directory);
+      return true;
     }
     await disk.removeTree(directory);
     await disk.makeDirectory(directory);
+    return false;
   }
 
   #fits({ manifestSha256, indexChunksDone, recordsChunksDone }: RestoreProgress): boolean {
@@ -206,7 +217,7 @@ class Restore {
   }
 
   /** Requires space for the remaining content, a second copy of the index for compaction, and the write buffers. */
-  async #requireSpace(): Promise<void> {
+  async #requireSpace(isResumed: boolean): Promise<void> {
     const { directory, disk, manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
     const chunkBytes = this.#bytesTotal - fileBytesOf(manifest.segments);
@@ -214,7 +225,7 @@ class Restore {
     const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
     // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,
     // only finishing frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
-    const reserveBytes = this.#bytesDone > 0 ? 0 : (this.#parts.reserveBytes ?? 0);
+    const reserveBytes = isResumed ? 0 : (this.#parts.reserveBytes ?? 0);
     const freeBytes = await disk.freeBytes(directory);
     if (freeBytes >= neededBytes + reserveBytes) return;
     const kept =
