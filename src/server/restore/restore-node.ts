@@ -308,7 +308,11 @@ class NodeRestore {
           storeProvider,
           crc32,
           ...sizes,
-          segments: segmentTarget(files, (segment, fetching) => archive.readSegment(segment, fetching)),
+          segments: segmentTarget(files, (segment, fetching) =>
+            archive.readSegment(segment, fetching).catch((error: unknown) => {
+              throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? withSpareFile(error, files.pathOf(segment)) : error;
+            }),
+          ),
           reserveBytes: importReserveBytes?.(partitionId) ?? 0,
           logicalView: (state) => new StreamsStateMachine().logicalView(state),
           signal,
@@ -423,6 +427,15 @@ function isDamaged(error: LogboomError, { manifest }: PlannedSnapshot, { nodes }
       ? `Empty the directory, and restore again from an older snapshot: --without ${manifest}`
       : `Empty the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
         'others to it';
+  return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
+}
+
+/** Snapshots share their segments, so an older one seldom helps. The old nodes and their backups have the same bytes. */
+function withSpareFile(error: LogboomError, file: string): LogboomError {
+  const { reason, message, facts } = error;
+  const advice =
+    `If an old node or a backup has ${path.basename(path.dirname(file))}/${path.basename(file)}, copy that file over the ` +
+    'object and run the restore again. Otherwise only a snapshot from before that segment can be restored';
   return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
 }
 

@@ -12,6 +12,8 @@ const namesIn = (directory: string): Promise<string[]> =>
     (names) => names.sort(),
     () => [],
   );
+const clustersIn = async (repository: string): Promise<string[]> =>
+  (await namesIn(repository)).filter((name) => /^[0-9a-f]+$/.test(name));
 const command = ({ node }: TestNode, ...args: string[]): Promise<CommandResult> =>
   runHere(args, { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
 const linesOf = async (node: TestNode): Promise<string[]> =>
@@ -31,25 +33,30 @@ test('a restored node has the sealed records, archives them as its own, and repa
     '--sealing-interval-ms=20',
     '--sealing-scrub-interval-ms=200',
   ];
-  const original = await startTestNode({ flags: flagsFor(repository) });
+  const original = await startTestNode({ flags: flagsFor(repository), directory: `${directory}/old` });
   await original.call('createStream', { name: 's' });
   for (const line of lines) await original.append('s', [line]);
   await expect.poll(async () => (await verified(original)).segments, patience).toBe(4);
   expect(await command(original, 'snapshot', 'create', '--all')).toMatchObject({ code: 0 });
   await original.stop();
-  const [source] = (await namesIn(repository)).filter((name) => name !== 'repository.json');
+  const [source] = await clustersIn(repository);
   const objects = await namesIn(`${repository}/${source}/1/segments`);
   expect(objects).toHaveLength(4);
   expect((await runHere(['snapshot', 'verify', '--repository', repository])).text).toContain(', 4 segments, ');
 
-  expect(await runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${data}`])).toMatchObject({
-    code: 0,
-  });
+  const restore = (): Promise<CommandResult> =>
+    runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${data}`]);
+  const object = `${repository}/${source}/1/segments/${objects[2]}`;
+  await writeFile(object, (await readFile(object)).reverse());
+  const { code, errors } = await restore();
+  expect([code, errors]).toEqual([1, expect.stringContaining(objects[2]!)]);
+  await cp(`${directory}/old/partitions/${/1\.segments\/\S+\.seg/.exec(errors)?.[0]}`, object);
+  expect(await restore()).toMatchObject({ code: 0 });
   const restored = await startTestNode({ flags: flagsFor(repository), directory: data });
   expect(await linesOf(restored)).toEqual(lines);
   expect(await command(restored, 'snapshot', 'create', '--all')).toMatchObject({ code: 0 });
   await restored.stop();
-  const own = (await namesIn(repository)).find((name) => ![source, 'repository.json'].includes(name));
+  const own = (await clustersIn(repository)).find((name) => name !== source);
   expect(await namesIn(`${repository}/${own}/1/segments`)).toHaveLength(4);
   expect(await namesIn(`${repository}/${source}/1/segments`)).toEqual(objects);
 
