@@ -24,6 +24,7 @@ const leading: readonly DeadlyStep[] = [
     'core/partition/archive/archiver.js',
     'const { state, lsn, term, confState } = checkpoint;',
   ),
+  step('a segment is uploaded', 'core/snapshot/write/writer.js', 'this.#fresh.segments.add(segment.name);'),
   step('a chunk or the manifest is stored', 'core/snapshot/write/writer.js', 'this.#uploadedBytes += bytes.length;'),
   step('the manifest is stored', 'core/partition/archive/archiver.js', 'name = written.name;'),
   step(
@@ -62,11 +63,9 @@ const collecting: readonly DeadlyStep[] = [
 /** Of a replica that fetches, each on the way on which the one before has died. */
 const fetching: readonly DeadlyStep[] = [
   step('a snapshot is found', 'core/partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
-  step(
-    'a chunk is fetched',
-    'core/snapshot/read/archived-objects.js',
-    'return await onObject(store, object, () => store.get(object, { bytesMax: chunk',
-  ),
+  step('a segment is fetched', 'core/partition/install/segment-target.js', 'await files.store(segment,'),
+  step('a segment is on the disk', 'core/snapshot/restore/restorer.js', 'this.#bytesDone += item.fileBytes;'),
+  step('a chunk is fetched', 'core/snapshot/read/archived-objects.js', 'return this.#getNamed(this.objectOf(chunk),'),
   step(
     'the store is built',
     'core/partition/replica/replica-snapshots.js',
@@ -90,6 +89,7 @@ const fetching: readonly DeadlyStep[] = [
 
 /** A snapshot may take half of it. */
 const graceMs = rounds(15_000, 30_000);
+const sealing = { segmentBatches: 50, intervalMs: 200 };
 const random = new SeededRandom(testSeed());
 
 const namesOf = (steps: readonly DeadlyStep[]): string[] => steps.map(({ name }) => name);
@@ -110,10 +110,24 @@ async function death(running: WrittenCluster, name: string): Promise<ServerHost>
   return host;
 }
 
+/** Archives segments that the stopped node cannot have. It may have copied one of each partition that was not sealed yet. */
+async function sealWithout(running: WrittenCluster, away: number): Promise<void> {
+  const node = (away % 3) + 1;
+  const sealed = async (): Promise<number> => {
+    const found = await Promise.all([1, 2].map((id) => running.client.cluster.verifyPartition(id, { node })));
+    return found.reduce((sum, { segments }) => sum + segments, 0);
+  };
+  const before = await sealed();
+  await expect
+    .poll(() => running.during(sealed()), { interval: 1000, timeout: patienceMs })
+    .toBeGreaterThan(before + 2);
+  await running.snapshotAndTrim(away);
+}
+
 /** Leaders die at the steps `names`, then a replica at the steps `importNames`. */
 async function dying(repository: string, names: readonly string[], importNames: readonly string[]): Promise<void> {
   const steps = new DeadlySteps([...leading, ...collecting, ...fetching], collectingAfter(graceMs));
-  const running = await WrittenCluster.start(settingsWith(repository), random.seed, {
+  const running = await WrittenCluster.start({ ...settingsWith(repository), sealing }, random.seed, {
     programOf: () => steps.program,
     pauseTimes: 5,
   });
@@ -128,6 +142,7 @@ async function dying(repository: string, names: readonly string[], importNames: 
 
   const away = await running.follower();
   await running.trimPast(away);
+  if (importNames.some((name) => name.includes('segment'))) await sealWithout(running, away);
   const host = cluster.node(away);
   for (const name of importNames) {
     steps.arm(name);
