@@ -10,10 +10,10 @@ import { readRows } from '../../../src/services/query/scan/segment-rows.js';
 import type { Part } from '../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../src/services/query/segment/segment-file.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
-import { rounds } from '../../support/rounds.js';
+import { rounds, sampled } from '../../support/rounds.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { indexCaughtUp } from '../query/naive/comparison.js';
-import { ask, clientOf, metricOf, rowsIn, rowsOf } from './support.js';
+import { ask, clientOf, failureOf, metricOf, rowsIn, rowsOf } from './support.js';
 
 const second = 1_000_000_000n;
 const [batches, batchRecords] = [120, 25];
@@ -146,6 +146,45 @@ test('answers are the same with segments absent, present, partial and damaged', 
     for (const segment of await indexed()) if (random.below(3) === 0) harms[round % harms.length]?.(segment);
     await check([random.pick(statements), 'FROM web']);
   }
+});
+
+test('answers are the same from sealed files, also once retention has cut into one', { timeout: 120_000 }, async () => {
+  let node = await startTestNode({ flags: [never, '--sealing-enabled=false'] });
+  await fill(node, new SeededRandom(testSeed()));
+  const expected = new Map<string, string>();
+  for (const at of sampled(statements.length, 7))
+    expected.set(statements[at]!, (await ask(node, statements[at]!, { noPushdown: true })).text);
+  const places = 'SELECT shard, seq, epoch_us(time), append_time, line, attributes FROM web';
+  const rows = await rowsOf(node, places);
+  await node.stop();
+
+  const sealing = ['--sealing-segment-batches=25', '--sealing-interval-ms=10'];
+  const release = ['--retention-check-interval-ms=100', '--state-store-flush-age-ms=100'];
+  node = await startTestNode({ flags: [blocks, often, ...sealing, ...release], directory: node.directory });
+  // The last 20 batches of each shard may stay in the store.
+  const released = (): Promise<number> => metricOf(node, 'logboom_retention_deleted_batches_total');
+  await expect.poll(released).toBeGreaterThanOrEqual(200);
+  for (const [text, answer] of expected) expect((await ask(node, text)).text, text).toBe(answer);
+  expect(await rowsOf(node, places, { noPushdown: true })).toEqual(rows);
+  const few = await ask(node, "SELECT count(*) FROM web WHERE seq < 2500 AND line LIKE '%/orders/7 %'");
+  expect(rowsIn(few)).toEqual([[few.stats.recordsScanned]]);
+
+  const client = clientOf(node);
+  const shards = () => Promise.all([0, 1].map((shard) => client.streams.get(shardName('web', shard))));
+  const retentionBytes = Math.round(0.52 * Math.min(...(await shards()).map(({ storedBytes }) => storedBytes)));
+  await client.topics.update('web', { retentionBytes });
+  await expect.poll(async () => (await shards()).every(({ storedBytes }) => storedBytes <= retentionBytes)).toBe(true);
+  const firstSeqs = (await shards()).map(({ firstSeq }) => firstSeq);
+  expect(firstSeqs.map((seq) => Math.ceil(seq / (25 * batchRecords)) - Math.floor(seq / (25 * batchRecords)))).toEqual([
+    1, 1,
+  ]);
+  const kept = rows.filter(([shard, seq]) => Number(seq) >= firstSeqs[Number(shard)]!);
+  expect(await rowsOf(node, places)).toEqual(kept);
+  expect(await rowsOf(node, 'SELECT count(*) FROM web')).toEqual([[kept.length]]);
+
+  for (const file of readdirSync(node.directory, { recursive: true, encoding: 'utf8' }))
+    if (/\.segments\/.*\.seg$/.test(file)) rmSync(path.join(node.directory, file), { force: true });
+  expect(await failureOf(ask(node, places))).toMatchObject({ reason: 'DATA_CORRUPT' });
 });
 
 async function readsLittle(node: TestNode): Promise<void> {

@@ -229,9 +229,12 @@ const changes = {
   trim(bench, at) {
     const { id: streamId, firstSeq, nextSeq } = bench.stream;
     const before = bench.sealed;
-    // Inside a segment, the entry would need the bytes before the batch.
-    const seq = pick(before, at / 2)?.toSeq ?? firstSeq + 2 * Math.floor((at * (nextSeq - firstSeq)) / 4);
-    bench.partition.run({ type: 'set-first-seq', streamId, firstSeq: seq });
+    const anywhere = firstSeq + 2 * Math.floor((at * (nextSeq - firstSeq)) / 4);
+    const seq = Math.round(100 * at) % 2 === 0 ? anywhere : (pick(before, at / 2)?.toSeq ?? anywhere);
+    // All batches have the same size.
+    const bytesBefore = (bench.stream.bytesThrough * seq) / nextSeq;
+    const result = bench.partition.run({ type: 'set-first-seq', streamId, firstSeq: seq, bytesBefore });
+    expect(result).toMatchObject({ firstSeq: seq });
     for (const each of before.slice(0, before.length - bench.sealed.length))
       rmSync(bench.files.pathOf(each), { force: true });
   },
