@@ -5,6 +5,7 @@
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
+import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import {
   batchHolding,
@@ -333,9 +334,12 @@ export class RetentionTask {
   }
 
   async #propose(command: StreamsCommand): Promise<StreamsResult> {
+    // A log with segments has that level, also if this node has not heard of it yet.
+    const isSealed = command.type === 'set-first-seq' && command.bytesBefore !== undefined;
+    const level = this.#options.featureLevel?.();
     const stamp = {
       timeMs: Math.floor(this.#environment.clock.wallMs()),
-      featureLevel: this.#options.featureLevel?.(),
+      featureLevel: isSealed ? Math.max(level ?? 0, thirdFeatureLevel) : level,
     };
     return (await this.#replica.propose(encodeCommand(command, stamp))).result;
   }

@@ -16,10 +16,11 @@ export class Backlog {
   segments = 0;
   /**
    * By how many bytes appends have outrun sealing since the backlog was at its lowest. What was there before, as after an upgrade,
-   * does not count.
+   * does not count. Nor does what comes on top of the limit while sealing does not work: appends would have to wait for all of it later.
    */
   growthBytes = 0;
   readonly #parts: ReplicaSealingParts;
+  readonly #isFailing: () => boolean;
   /** By stream id: `bytesThrough` at the last look. */
   #seen = new Map<number, number>();
   /** Streams whose appends add nothing to seal. */
@@ -27,14 +28,14 @@ export class Backlog {
   #sealedAtMs = Number.NEGATIVE_INFINITY;
   #loggedAtMs: number | undefined;
 
-  constructor(parts: ReplicaSealingParts) {
+  constructor(parts: ReplicaSealingParts, isFailing: () => boolean) {
     this.#parts = parts;
+    this.#isFailing = isFailing;
   }
 
-  get isBehind(): boolean {
-    const { environment, options } = this.#parts;
-    if (options.backlogGrowthBytes === 0 || this.growthBytes <= options.backlogGrowthBytes) return false;
-    return environment.clock.monotonicMs() - this.#sealedAtMs < stuckAfterMs;
+  /** Sealing that fails or is stuck holds up no append. */
+  get slowsAppends(): boolean {
+    return this.#isAboveLimit && this.#isWorking;
   }
 
   /** Whether the tail's next segment would shrink an old backlog, and not only make up for new appends. */
@@ -65,6 +66,7 @@ export class Backlog {
       this.growthBytes += this.#appendedTo(stream);
     }
     this.#seen = seen;
+    if (this.#isAboveLimit && !this.#isWorking) this.growthBytes = this.#parts.options.backlogGrowthBytes;
   }
 
   begun(storedBytes: number): void {
@@ -73,6 +75,15 @@ export class Backlog {
 
   sealed(): void {
     this.#sealedAtMs = this.#parts.environment.clock.monotonicMs();
+  }
+
+  get #isAboveLimit(): boolean {
+    const { backlogGrowthBytes } = this.#parts.options;
+    return backlogGrowthBytes > 0 && this.growthBytes > backlogGrowthBytes;
+  }
+
+  get #isWorking(): boolean {
+    return this.#parts.environment.clock.monotonicMs() - this.#sealedAtMs < stuckAfterMs && !this.#isFailing();
   }
 
   #appendedTo({ id, name, bytesThrough }: StreamView): number {

@@ -41,22 +41,28 @@ export class Keeper {
   /** Copies a file that the leader is about to seal. @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ... */
   async copy(descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal): Promise<void> {
     const segment = decodeSegmentValue(descriptor);
-    // The entry that began it follows all of its batches.
-    await withAnySignal([signal, this.#parts.signal], (either) =>
-      this.#parts.replica.awaitApplied(asLsn(segment.id), either),
-    );
-    await this.#store(segment, () => this.#parts.replica.segments.fetch(segment, this.#parts.signal, holder));
+    const { replica } = this.#parts;
+    await withAnySignal([signal, this.#parts.signal], async (either) => {
+      // The entry that began it follows all of its batches.
+      await replica.awaitApplied(asLsn(segment.id), either);
+      await this.#store(segment, () => replica.segments.fetch(segment, this.#parts.signal, holder), either);
+    });
   }
 
-  /** One call at a time. @throws LogboomError while the replica cannot be read; DiskError */
-  async round(): Promise<void> {
-    const { replica, environment, signal } = this.#parts;
+  /** Notes the files that are missing, and deletes those that are not needed. @throws LogboomError while the replica cannot be read; DiskError */
+  async sweep(): Promise<void> {
+    const { replica } = this.#parts;
     this.#takeNews();
     await replica.segments.files.sweep(() => {
       const { segments } = replica.machine;
       const { applied: appliedLsn, persisted: persistedLsn } = replica.lsns;
       return { appliedLsn, persistedLsn, sealed: (id) => segments.byId(id), isBegun: (id) => segments.begun.has(id) };
     });
+  }
+
+  /** One call at a time. It may take hours. @throws LogboomError while the replica cannot be read */
+  async getMissing(): Promise<void> {
+    const { environment, signal } = this.#parts;
     for (const missing of this.missing) {
       if (signal.aborted) return;
       if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing);
@@ -83,7 +89,7 @@ export class Keeper {
     const { replica, environment, options, signal } = this.#parts;
     if (replica.machine.segments.byId(segment.id) === undefined) return;
     try {
-      await this.#store(segment, () => this.#fetchOrRebuild(segment));
+      await this.#store(segment, () => this.#fetchOrRebuild(segment), signal);
       this.#missing.delete(segment.id);
     } catch (error) {
       if (error instanceof InvariantViolation) throw error;
@@ -102,17 +108,20 @@ export class Keeper {
     }
   }
 
-  /** @param bytesOf checks them against the hash */
-  async #store(segment: SealedSegment, bytesOf: () => Promise<Uint8Array>): Promise<void> {
+  /**
+   * @param bytesOf checks them against the hash
+   * @param waiting ends the wait for a turn, but not a fetch that has begun
+   */
+  async #store(segment: SealedSegment, bytesOf: () => Promise<Uint8Array>, waiting: AbortSignal): Promise<void> {
     const { replica, fetches, room, metrics, signal } = this.#parts;
     const { files, codec } = replica.segments;
     if (files.has(segment)) return;
-    const release = await fetches.acquire(1, signal);
+    const release = await fetches.acquire(1, waiting);
     try {
       await room.require(segment.fileBytes);
       const check = async (path: string): Promise<void> =>
         requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
-      const isRepair = files.damaged.some((damage) => damage.segment.id === segment.id);
+      const isRepair = files.problemOf(segment) !== undefined;
       await files.store(segment, { bytes: bytesOf, check });
       metrics.count('copies');
       if (isRepair) metrics.count('repairs');
@@ -129,7 +138,7 @@ export class Keeper {
   async #fetchOrRebuild(segment: SealedSegment): Promise<Uint8Array> {
     const { replica, signal } = this.#parts;
     try {
-      return await replica.segments.fetch(segment, signal);
+      return (await replica.segments.files.readAgain(segment)) ?? (await replica.segments.fetch(segment, signal));
     } catch (error) {
       const rebuilt = isLogboomError(error, 'SEGMENT_UNAVAILABLE') ? await this.#rebuild(segment) : undefined;
       if (rebuilt === undefined) throw error;

@@ -3,12 +3,15 @@ import { nextInteger } from '../../lib/base/ports/random.js';
 import type { SealedSegment } from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
 
+/** Shares of the interval: between two looks for new and for lost files, and for checking all. Together they leave some of it over. */
+const shares = { look: 1 / 16, checks: 7 / 8 };
+
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
-  /** What is left of this pass. */
-  #left: SealedSegment[] = [];
-  #pauseMs = 0;
-  #nextAtMs = 0;
+  /** The ids of the segments, that which has waited longest first. */
+  readonly #queue = new Set<number>();
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
@@ -16,26 +19,42 @@ export class Scrub {
 
   /** Checks one file, if that is due. @throws LogboomError while the replica cannot be read; DiskError */
   async step(): Promise<void> {
-    const { replica, environment } = this.#parts;
-    const { segments } = replica.machine;
-    const { files } = replica.segments;
+    const { replica, environment, options } = this.#parts;
+    const { count } = replica.machine.segments;
+    if (count === 0) return this.#queue.clear();
     const nowMs = environment.clock.monotonicMs();
-    if (segments.count === 0 || nowMs < this.#nextAtMs) return;
-    const segment = this.#left.pop();
-    if (segment === undefined) this.#beginPass();
-    this.#nextAtMs = nowMs + this.#pauseMs;
-    const isSound = segment && (!files.has(segment) || (await files.readChecked(segment)) !== undefined);
-    if (segment && isSound) this.#parts.metrics.count('scrubbedBytes', segment.fileBytes);
+    if (nowMs >= this.#lookedAtMs + shares.look * options.scrubIntervalMs) await this.#look();
+    const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / count;
+    const segment = nowMs < dueMs ? undefined : this.#next();
+    if (segment === undefined) return;
+    // What a step is late by is made up for, or the wait for the next round would be added to every pause.
+    this.#checkedAtMs = Math.max(dueMs, nowMs - options.intervalMs);
+    const { files } = replica.segments;
+    if (!files.has(segment)) return;
+    if ((await files.readChecked(segment)) !== undefined) this.#parts.metrics.count('scrubbedBytes', segment.fileBytes);
     // Where one file is gone, others may be.
-    if (isSound !== true) await files.noteMissing(segments.all());
+    else await this.#look();
   }
 
-  /** It begins at any file, so that a node which is often restarted gets to all of them. */
-  #beginPass(): void {
-    const { replica, environment, options } = this.#parts;
+  async #look(): Promise<void> {
+    const { replica, environment } = this.#parts;
+    this.#lookedAtMs = environment.clock.monotonicMs();
     const all = [...replica.machine.segments.all()];
-    const start = nextInteger(environment.random, all.length);
-    this.#left = [...all.slice(start), ...all.slice(0, start)];
-    this.#pauseMs = options.scrubIntervalMs / (all.length + 1);
+    // The first pass begins at any file, so that a node which is often restarted gets to all of them.
+    const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;
+    for (const { id } of [...all.slice(start), ...all.slice(0, start)]) this.#queue.add(id);
+    await replica.segments.files.noteMissing(all);
+  }
+
+  #next(): SealedSegment | undefined {
+    const { segments } = this.#parts.replica.machine;
+    for (const id of this.#queue) {
+      this.#queue.delete(id);
+      const segment = segments.byId(id);
+      if (segment === undefined) continue;
+      this.#queue.add(id);
+      return segment;
+    }
+    return undefined;
   }
 }

@@ -8,6 +8,8 @@ import type { SealingOptions } from './types.js';
 export interface SizedTail {
   readonly tail: Tail;
   readonly size: TailSize;
+  /** The segments that its stream has. */
+  readonly segmentCount: number;
   /** Its records expire too soon for a segment to pay. */
   readonly isShortLived: boolean;
 }
@@ -21,6 +23,11 @@ export interface DueTail extends SizedTail {
 const compressionMax = 32;
 /** A file for fewer batches would cost more than their keys do. */
 const forcedBatchesMin = 128;
+/**
+ * Nor is a file made for fewer batches than this many for each that its stream has. Every segment stays in memory and in each snapshot,
+ * so the files of a slow stream among many must not grow in proportion to its appends. They and its tail grow with the square root.
+ */
+const forcedBatchesPerSegment = 16;
 const shortLivedMs = 10 * 60_000;
 
 /** Undefined if there is nothing to seal. @param reserved the last segment of the stream, sealed or on its way */
@@ -38,7 +45,7 @@ export function tailOf(
 /** The tails that may be due, by what is known without reading: a batch has a record at least. The largest come first. */
 export function worthMeasuring(tails: readonly Tail[], options: SealingOptions): Tail[] {
   const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;
-  const recordsMin = mayBeForced ? forcedMin(options) : options.segmentBatches;
+  const recordsMin = mayBeForced ? forcedMin(0, options) : options.segmentBatches;
   const recordWeight = weightOf({ uncompressedBytes: 0, recordCount: 1 });
   const mayBeWhole = ({ storedBytes, records }: Tail): boolean =>
     compressionMax * storedBytes + recordWeight * records >= options.segmentBytes;
@@ -68,12 +75,13 @@ export function dueTails(tails: readonly SizedTail[], options: SealingOptions): 
   const others = tails.filter((tail) => !isWhole(tail)).sort((a, b) => b.size.batches - a.size.batches);
   let batches = others.reduce((sum, { size }) => sum + size.batches, 0);
   for (const tail of others) {
-    if (batches <= options.tailBatches || tail.size.batches < forcedMin(options)) break;
+    if (batches <= options.tailBatches) break;
+    if (tail.size.batches < forcedMin(tail.segmentCount, options)) continue;
     due.push({ ...tail, isForced: true });
     batches -= tail.size.batches;
   }
   return due;
 }
 
-const forcedMin = ({ segmentBatches, tailBatches }: SealingOptions): number =>
-  tailBatches === 0 ? 0 : Math.min(forcedBatchesMin, segmentBatches);
+const forcedMin = (segmentCount: number, { segmentBatches, tailBatches }: SealingOptions): number =>
+  tailBatches === 0 ? 0 : Math.min(Math.max(forcedBatchesMin, forcedBatchesPerSegment * segmentCount), segmentBatches);

@@ -1,4 +1,5 @@
 /** The leader's part of sealing: finds the streams that are due, and seals their oldest batches, several segments at a time. */
+import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../lib/async/abort.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
@@ -7,7 +8,7 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import type { StreamView } from '../streams/index.js';
+import type { SealedSegment, StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadPiece, type Piece, type PieceFacts } from './piece.js';
 import {
@@ -64,13 +65,13 @@ export class Sealer {
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
-    this.backlog = new Backlog(parts);
+    this.backlog = this.#newBacklog();
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
   /** Why some stream could not be sealed; empty if all could. */
   get problem(): string {
-    return [...this.#failures.values()].at(-1)?.problem ?? '';
+    return [...this.#failures.values()].findLast(({ problem }) => problem !== '')?.problem ?? '';
   }
 
   /** What is under way is given up: the next leader aborts it, also if it is this one. */
@@ -81,7 +82,7 @@ export class Sealer {
     this.#leading = undefined;
     this.#settledLsn = undefined;
     this.#failures.clear();
-    this.backlog = new Backlog(this.#parts);
+    this.backlog = this.#newBacklog();
   }
 
   async ended(): Promise<void> {
@@ -96,7 +97,7 @@ export class Sealer {
     while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
       await this.#abortOthers();
       if (!options.isEnabled) return;
-      const due = await this.#survey();
+      const due = await this.#survey(signal);
       let hasBegun = false;
       // Streams take turns, one segment each.
       for (const tail of due) hasBegun = (await this.#beginInTurn(tail, signal)) || hasBegun;
@@ -104,9 +105,14 @@ export class Sealer {
     }
   }
 
+  #newBacklog(): Backlog {
+    return new Backlog(this.#parts, () => this.problem !== '');
+  }
+
   #leadingSignal(): AbortSignal {
     if (this.#leading === undefined) {
       const stop = new AbortController();
+      setMaxListeners(0, stop.signal);
       this.#leading = { stop, unlink: linkAbort(stop, this.#parts.signal) };
     }
     return this.#leading.stop.signal;
@@ -131,7 +137,7 @@ export class Sealer {
     return tailOf(stream, underWay ?? this.#parts.replica.machine.segments.of(stream.id).at(-1));
   }
 
-  async #survey(): Promise<DueTail[]> {
+  async #survey(signal: AbortSignal): Promise<DueTail[]> {
     const { replica, options } = this.#parts;
     const lsn = replica.lsns.applied;
     const { machine } = replica;
@@ -146,12 +152,16 @@ export class Sealer {
     let measures = 0;
     for (const tail of tails) {
       const mayMeasure = (): boolean => !this.#waits(tail.streamId) && measures++ < measuresMax;
-      const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail) : undefined);
+      const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail, signal) : undefined);
       const stream = machine.streamById(tail.streamId);
       if (size === undefined) unmeasured.add(tail.streamId);
-      else if (stream !== undefined)
-        sized.push({ tail, size, isShortLived: isShortLived(stream, size, tail, options) });
+      else if (stream !== undefined) {
+        const segmentCount = machine.segments.of(stream.id).length;
+        sized.push({ tail, size, segmentCount, isShortLived: isShortLived(stream, size, tail, options) });
+      }
     }
+    // No later survey would correct what a follower reports.
+    if (signal.aborted) return [];
     const due = dueTails(sized, options);
     const open = new Set([...unmeasured, ...due.map(({ tail }) => tail.streamId)]);
     for (const { facts } of this.#underWay) open.add(facts.streamId);
@@ -161,11 +171,11 @@ export class Sealer {
     return due;
   }
 
-  async #measure(tail: Tail): Promise<SizedTail['size'] | undefined> {
+  async #measure(tail: Tail, signal: AbortSignal): Promise<SizedTail['size'] | undefined> {
     try {
       return await this.#sizes.measure(this.#parts.replica.reader, tail);
     } catch (error) {
-      this.#failed(tail.streamId, error);
+      if (!signal.aborted) this.#failed(tail.streamId, error);
       return undefined;
     }
   }
@@ -223,7 +233,10 @@ export class Sealer {
       outcome: Promise.resolve(false),
     };
     this.#underWay.add(underWay);
-    underWay.outcome = this.#seal(underWay, loaded.draft, { before, release, signal })
+    // Only the build holds the draft, so a segment that waits for followers takes no memory.
+    underWay.outcome = this.#build(underWay, loaded.draft, signal)
+      .finally(release)
+      .then((segment) => this.#seal(segment, before?.outcome, signal))
       .catch((error: unknown) => {
         if (!signal.aborted) this.#failed(streamId, error);
         return false;
@@ -266,25 +279,22 @@ export class Sealer {
     return false;
   }
 
-  async #seal(
-    underWay: UnderWay,
-    draft: SegmentDraft,
-    { before, release, signal }: { before: UnderWay | undefined; release: () => void; signal: AbortSignal },
-  ): Promise<boolean> {
-    const parts = this.#parts;
+  async #build(underWay: UnderWay, draft: SegmentDraft, signal: AbortSignal): Promise<SealedSegment> {
     const { facts } = underWay;
-    const build = async (): ReturnType<typeof buildSegment> => {
-      underWay.id = await beginSegment(parts, facts.streamId);
-      return buildSegment(parts, underWay.id, { draft, facts }, signal);
-    };
-    const segment = await build().finally(release);
+    underWay.id = await beginSegment(this.#parts, facts.streamId);
+    return buildSegment(this.#parts, underWay.id, { draft, facts }, signal);
+  }
+
+  /** @param before the outcome of the stream's previous segment, if that is under way */
+  async #seal(segment: SealedSegment, before: Promise<boolean> | undefined, signal: AbortSignal): Promise<boolean> {
+    const parts = this.#parts;
     await copyToQuorum(parts, segment, signal);
-    if ((await before?.outcome) === false || signal.aborted) return false;
+    if ((await before) === false || signal.aborted) return false;
     await commitSegment(parts, segment);
-    this.#failures.delete(facts.streamId);
+    this.#failures.delete(segment.streamId);
     this.backlog.sealed();
     parts.metrics.count('segments');
-    parts.metrics.count('bytes', facts.bytesThrough - facts.bytesBefore);
+    parts.metrics.count('bytes', segment.bytesThrough - segment.bytesBefore);
     return true;
   }
 

@@ -8,6 +8,7 @@
  *
  * So every replica can at all times read every retained record from its own disk.
  */
+import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../lib/async/abort.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
@@ -120,6 +121,7 @@ class ReplicaSealing {
   constructor(nodeParts: SealingParts, replica: SealedReplica, release: ReplicaSealingParts['releaseNow']) {
     this.#replica = replica;
     const { signal } = this.#stopping;
+    setMaxListeners(0, signal);
     const metrics = new SealingMetrics(nodeParts.environment.metrics, replica.partitionId);
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
@@ -127,7 +129,8 @@ class ReplicaSealing {
     [this.#sealer, this.#keeper] = [sealer, keeper];
     const rounds = [
       () => sealer.round(),
-      () => keeper.round(),
+      () => keeper.sweep(),
+      () => keeper.getMissing(),
       () => scrub.step(),
       () => this.#report(),
       () => this.#releaseIfShort(),
@@ -141,9 +144,8 @@ class ReplicaSealing {
     };
   }
 
-  /** Sealing that is stuck on a fault holds up no append. */
   get slowsAppends(): boolean {
-    return this.#sealer.backlog.isBehind && this.#sealer.problem === '';
+    return this.#sealer.backlog.slowsAppends;
   }
 
   /** Undefined while the replica cannot be read. */

@@ -13,6 +13,7 @@ import { getProducer } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
 import { TestPartition } from '../streams/support/partition.js';
+import { SealedPartition } from '../streams/support/sealed-partition.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 let partition: TestPartition;
@@ -62,6 +63,7 @@ function makeTask(producerIdleMs = 1000, more: Partial<RetentionOptions> = {}): 
       getRecords: (lsns) => store.getRecords(lsns),
       deletePhysically: async (deletion) => store.deletePhysically(deletion),
     },
+    segments: { reads: (partition as SealedPartition).history?.sealed?.files, files: { has: () => true } } as never,
     propose: async (command) => {
       if (failNext) throw failNext;
       const [result] = partition.applyEntries([command]);
@@ -296,4 +298,18 @@ test('it goes on by itself, over errors that pass and over those that are told',
   await fill('s', 1);
   await rounds(2);
   expect(partition.view('s').firstSeq).toBe(2);
+});
+
+test('records are deleted inside of a segment by a leader that has not heard of the feature level', async () => {
+  const sealed = new SealedPartition();
+  partition = sealed;
+  partition.create('app', { retentionAgeMs: 1500 });
+  for (const text of ['a', 'b', 'c']) {
+    partition.timeMs = clock.nowMs += 1000;
+    await partition.mustAppend('app', [text]);
+  }
+  await sealed.seal('app');
+  await sealed.release();
+  await round(makeTask(1000, { featureLevel: () => 2 }));
+  expect(partition.view('app').firstSeq).toBe(1);
 });

@@ -103,7 +103,16 @@ export class SegmentFiles {
 
   /** At most so many bytes, unchecked. Undefined as for `readChecked`. */
   async read(segment: SegmentRef, offset: number, length: number): Promise<Uint8Array | undefined> {
-    if (!this.has(segment)) return undefined;
+    return this.has(segment) ? this.#read(segment, offset, length) : undefined;
+  }
+
+  /** A file that counts as damaged or gone, if it is sound after all: the error has passed, or somebody has put it back. */
+  async readAgain(segment: SegmentRef): Promise<Uint8Array | undefined> {
+    const bytes = await this.#read(segment, 0, segment.fileBytes + 1).catch(() => undefined);
+    return bytes !== undefined && (await this.matches(segment, bytes)) ? bytes : undefined;
+  }
+
+  async #read(segment: SegmentRef, offset: number, length: number): Promise<Uint8Array | undefined> {
     try {
       const file = await this.#environment.disk.open(this.pathOf(segment), 'read');
       try {
@@ -156,7 +165,7 @@ export class SegmentFiles {
   /** The state may not name the segment any more. */
   doubt(segment: SegmentRef): void {
     const name = nameOf(segment);
-    if (this.#names.has(name)) this.#doubted.set(name, undefined);
+    if (this.#names.has(name) || this.#storing.has(name)) this.#doubted.set(name, undefined);
   }
 
   doubtAll(): void {

@@ -1,0 +1,97 @@
+/** The care of a replica's files: repair, deletion and the scrub. */
+import { expect, test, vi } from 'vitest';
+import { encodeSegmentValue } from '../../../src/core/streams/index.js';
+import { asReplicaId } from '../../../src/lib/base/ids.js';
+import { never, SealingNode } from './support/sealing-node.js';
+
+async function withSegments(counts: Record<string, number>, options = {}): Promise<SealingNode> {
+  const node = await SealingNode.start(options);
+  for (const [name, count] of Object.entries(counts)) {
+    node.partition.create(name);
+    await node.append(name, 2 * count);
+  }
+  await node.tick(20);
+  await node.partition.release();
+  return node;
+}
+
+test('the only copy of a file is sound again after an error that has passed', async () => {
+  const node = await withSegments({ app: 1 });
+  const segment = node.sealed[0]!;
+  node.simulated.intercept = ({ kind }) => (kind === 'read' ? { kind: 'fail', code: 'EIO' } : undefined);
+  expect(await node.segments.files.readChecked(segment)).toBeUndefined();
+  await node.tick(2);
+  expect(node.status.missing).toHaveLength(1);
+
+  node.simulated.intercept = undefined;
+  await node.tick(30);
+  expect(node.status.missing).toEqual([]);
+  expect(await node.segments.load(segment, new AbortController().signal)).toHaveLength(segment.fileBytes);
+});
+
+test('the files of a deleted stream go while the repair of another waits for a peer', async () => {
+  const node = await withSegments({ kept: 1, deleted: 2 });
+  const streamId = node.partition.view('deleted').id;
+  const lost = node.sealed.find((segment) => segment.streamId !== streamId)!;
+  node.voters = [1, 2];
+  node.ask = vi.fn(never);
+  await node.disk.removeFile(node.segments.files.pathOf(lost));
+  await node.segments.files.noteMissing([lost]);
+  await node.tick();
+  expect(node.ask).toHaveBeenCalled();
+
+  node.partition.run({ type: 'delete-stream', streamId, expectedEpoch: undefined });
+  await node.tick(2);
+  expect(await node.fileNames()).toEqual([]);
+});
+
+test('a file goes if its segment was retired while its name was synced', async () => {
+  const node = await withSegments({ app: 1 });
+  const segment = node.sealed[0]!;
+  const { files } = node.segments;
+  const other = { ...segment, sha256: 'f'.repeat(64) };
+  vi.spyOn(node.disk, 'syncDirectory').mockImplementationOnce(async () => {
+    await files.sweep(() => ({ appliedLsn: 0, persistedLsn: 0, sealed: () => other, isBegun: () => false }));
+    files.doubt(other);
+  });
+  await files.store(other, { bytes: async () => Uint8Array.of(1) });
+  expect(await node.fileNames()).toHaveLength(2);
+  await node.tick(2);
+  expect(await node.fileNames()).toHaveLength(1);
+});
+
+test('a copy for which the leader waits no more gives up its place in the queue', async () => {
+  const node = await withSegments({ app: 1 });
+  const leader = new AbortController();
+  const warnings = vi.spyOn(process, 'emitWarning');
+  const givenUp: number[] = [];
+  for (let id = 100; id < 106; id++) {
+    const descriptor = encodeSegmentValue({ ...node.sealed[0]!, id });
+    node.segments.onCopy!(descriptor, asReplicaId(2), leader.signal).catch(() => givenUp.push(id));
+  }
+  await node.tick();
+  leader.abort();
+  await node.tick();
+  // Four are being fetched, and may still be of use.
+  expect(givenUp).toEqual([104, 105]);
+  expect(warnings).not.toHaveBeenCalled();
+});
+
+test('each file is checked within the interval of the scrub, also one that was sealed later', async () => {
+  const node = await SealingNode.start({ scrubIntervalMs: 100_000 });
+  node.partition.create('app');
+  const checks = vi.spyOn(node.segments.files, 'readChecked');
+  const soundAt = new Map<number, number>();
+  let [longest, checked] = [0, 0];
+  for (let second = 0; second < 500; second++) {
+    if (second < 200 && second % 10 === 0) await node.append('app', 2);
+    await node.tick();
+    for (const [{ id }] of checks.mock.calls.slice(checked)) soundAt.set(id, second);
+    checked = checks.mock.calls.length;
+    for (const { id } of node.sealed) if (!soundAt.has(id)) soundAt.set(id, second);
+    longest = Math.max(longest, second - Math.min(...soundAt.values()));
+  }
+  expect(soundAt.size).toBe(20);
+  expect(longest).toBeLessThanOrEqual(100);
+  expect(checked).toBeLessThan(1.2 * 5 * 20);
+});

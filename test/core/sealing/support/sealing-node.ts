@@ -1,0 +1,153 @@
+/** The sealing of one node, on a partition and a disk in memory. All that a tick sets off has ended when it returns. */
+import { createHash } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { onTestFinished } from 'vitest';
+import { SimulatedDisk } from '../../../../cluster-sim/simulated-disk.js';
+import { ReplicaSegments } from '../../../../src/core/partition/segments/replica-segments.js';
+import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
+import { SegmentCache } from '../../../../src/core/partition/segments/segment-reads.js';
+import { Sealing } from '../../../../src/core/sealing/sealing.js';
+import type { SealedReplica, SealingOptions } from '../../../../src/core/sealing/types.js';
+import { asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
+import type { Compressor } from '../../../../src/lib/base/ports/compressor.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
+import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { crc } from '../../streams/support/records.js';
+import { SealedPartition } from '../../streams/support/sealed-partition.js';
+
+const defaults: SealingOptions = {
+  isEnabled: true,
+  segmentBytes: 2 ** 20,
+  segmentBatches: 2,
+  tailBatches: 100_000,
+  blockBytes: 2 ** 16,
+  builds: 2,
+  intervalMs: 1000,
+  scrubIntervalMs: 3_600_000,
+  reserveBytes: 0,
+  shortBelowBytes: 0,
+  backlogGrowthBytes: 0,
+};
+
+const random = { nextUint32: () => 0 };
+/** No batch here is compressed. */
+const compressor: Compressor = { compress: async (_codec, bytes) => bytes, decompress: async (_codec, bytes) => bytes };
+const hastyClock = {
+  wallMs: () => 0,
+  monotonicMs: () => 0,
+  setTimer: (_delayMs: number, callback: () => void) => {
+    queueMicrotask(callback);
+    return { cancel: () => {} };
+  },
+};
+
+export const never = (signal: AbortSignal): Promise<never> =>
+  new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
+
+export class SealingNode {
+  readonly partition = new SealedPartition();
+  readonly clock = new ManualClock();
+  readonly simulated = new SimulatedDisk(hastyClock, random);
+  readonly disk = this.simulated.mount();
+  readonly codec = inProcessSegmentCodec({ disk: this.disk, compressor });
+  readonly environment = {
+    clock: this.clock,
+    random,
+    disk: this.disk,
+    compressor,
+    crc32: crc,
+    sha256: async (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex'),
+    logger: noLogger,
+    metrics: noMetrics,
+  };
+  /** This node has replica 1. */
+  voters = [1];
+  /** What the other replicas answer. */
+  ask: (signal: AbortSignal) => Promise<Uint8Array> = never;
+  sealing!: Sealing;
+  segments!: ReplicaSegments;
+  #isLeader = true;
+  #onLeadership = (): void => {};
+
+  static async start(options: Partial<SealingOptions> = {}): Promise<SealingNode> {
+    const node = new SealingNode();
+    await node.#start({ ...defaults, ...options });
+    return node;
+  }
+
+  get status() {
+    return this.sealing.statusOf(1)!;
+  }
+
+  get sealed() {
+    return [...this.partition.machine.segments.all()];
+  }
+
+  fileNames(): Promise<string[]> {
+    return this.disk.list('/data/1.segments');
+  }
+
+  stepDown(): void {
+    this.#isLeader = false;
+    this.#onLeadership();
+  }
+
+  async append(name: string, batches: number): Promise<void> {
+    for (let batch = 0; batch < batches; batch++) await this.partition.mustAppend(name, ['x'.repeat(100)]);
+  }
+
+  /** A second each. */
+  async tick(ticks = 1): Promise<void> {
+    for (let tick = 0; tick < ticks; tick++) {
+      await this.clock.advance(1000);
+      await nextTurn();
+    }
+  }
+
+  async #start(options: SealingOptions): Promise<void> {
+    const { environment } = this;
+    await this.disk.makeDirectory('/data');
+    this.segments = new ReplicaSegments({
+      partitionId: asPartitionId(1),
+      replicaId: asReplicaId(1),
+      files: await SegmentFiles.open(environment, '/data/1.segments'),
+      cache: new SegmentCache(this.clock, this.codec),
+      ask: (_partition, _to, _request, { signal }) => this.ask(signal),
+      peers: () => this.voters.slice(1).map(asReplicaId),
+      fromRepository: undefined,
+    });
+    this.sealing = new Sealing({ environment, options, featureLevel: () => 3, dataDirectory: '/data' });
+    const end = this.sealing.add(this.#replica(), async () => {});
+    this.sealing.run();
+    // A build may be waiting for the clock.
+    onTestFinished(async () => void (await Promise.all([end(), this.sealing.stop(), this.tick(5)])));
+  }
+
+  #replica(): SealedReplica {
+    const { partition, segments } = this;
+    const replica = {
+      partitionId: 1,
+      replicaId: 1,
+      movedBytes: 0,
+      machine: partition.machine,
+      reader: partition.store,
+      segments,
+      propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
+      awaitApplied: async () => {},
+      watchLeadership: (watcher: () => void) => {
+        this.#onLeadership = watcher;
+        return () => {};
+      },
+      fail: (error: Error) => {
+        throw error;
+      },
+    };
+    return Object.defineProperties(replica, {
+      isLeader: { get: () => this.#isLeader },
+      lsns: { get: () => ({ applied: partition.log.length, persisted: partition.log.length }) },
+      confState: { get: () => ({ voters: this.voters, votersOutgoing: [], learners: [], learnersNext: [] }) },
+    }) as unknown as SealedReplica;
+  }
+}
