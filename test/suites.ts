@@ -89,6 +89,8 @@ export const againSealed = {
     'cli/{read-topics,stream-reset-time}',
     'services/export/exporter',
     'services/groups/lag-metrics',
+    'services/protocols/http/reading',
+    'services/sql/tables',
     'services/protocols/kafka/{administration,records/fetch,records/produce}',
   ],
   others: [
@@ -98,10 +100,10 @@ export const againSealed = {
     'server/api/{streams/checkpoints,topic-reads/large-records,topics/topics}',
     'server/restore/after-restore',
     'services/export/{archive/earlier-records,archive/pagination,archive/trimmed,methods}',
-    'services/groups/{expiry,node}',
-    'services/protocols/{http/reading,http/search,kafka/leader-epochs,postgres/queries}',
+    'services/groups/node',
+    'services/protocols/{http/search,kafka/leader-epochs,postgres/queries}',
     'services/query/{against-naive,follow/filtered-tail,follow/source-context}',
-    'services/sql/{against-duckdb,archive,segments,tables}',
+    'services/sql/{against-duckdb,archive,segments}',
   ],
 };
 

@@ -112,14 +112,14 @@ export function pageBytes(maxBytes: number | undefined, recordBytesMax: number):
 
 /**
  * Whether sealed batches are worth compressing for this reader. One in this node decompresses them at once. But a batch that is
- * larger than its page would be cut on the main thread, and a small page would hold far fewer records than before sealing.
+ * larger than its page would be cut on the main thread, and a page of a stated size would hold far fewer records than before sealing.
  */
 export function wantsCompact(
   request: { acceptCodecs: readonly number[]; wholeBatches?: boolean | undefined; maxBytes: number | undefined },
   { isLocal }: Pick<CallContext, 'isLocal'>,
 ): boolean {
   if (request.acceptCodecs.every((codec) => codec === Codec.none)) return false;
-  const hasRoom = request.wholeBatches === true || (request.maxBytes ?? Infinity) >= readLimits.bytesDefault;
+  const hasRoom = request.wholeBatches === true || request.maxBytes === undefined;
   return !(isLocal === true && hasRoom);
 }
 
