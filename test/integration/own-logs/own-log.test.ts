@@ -86,7 +86,8 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
 test('a failed WAL write, and then a refused start, are the last lines of the file', async ({ skip }) => {
   if (spawnSync('prlimit', ['--version']).status !== 0) skip('needs Linux, for prlimit');
   const file = path.join(temporaryDirectory(), 'node.log');
-  const host = await ServerHost.make({ ...settings, log: { file } });
+  // If a flush failed first, the partition would refuse the append, and the node would rightly go on without a write to its WAL.
+  const host = await ServerHost.make({ ...settings, stateStore: { flushAgeMs: '1h' }, log: { file } });
   await host.start();
   const client = host.client();
   await client.streams.create('web');
