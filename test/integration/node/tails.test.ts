@@ -1,5 +1,5 @@
 /** Tails of a real server: across kill -9, and read too slowly. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { hasReleased, segmentFiles } from '../support/sealed-history.js';
@@ -88,6 +88,9 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
   needsLinux(context, 'the memory of a process in /proc');
   const appendBytes = 200 * mib;
   const recordBytes = 60_000;
+  // Otherwise glibc keeps buffers that were freed, some hundred MiB under this load, with or without a reader.
+  vi.stubEnv('MALLOC_MMAP_THRESHOLD_', '32768');
+  onTestFinished(() => void vi.unstubAllEnvs());
   const host = await ServerHost.make({
     partitions: 2,
     wal: { segmentBytes: '32MiB', cacheBytes: '8MiB' },
@@ -113,9 +116,11 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
     }
     await appender.flush();
   };
-  // What the node takes for itself is there before it counts, including the threads that build segments.
+  // What the node takes for itself is there before it counts, including the threads that build and read segments.
   await append(90 * mib);
   await expect.poll(() => segmentFiles(host).length).toBeGreaterThanOrEqual(3);
+  await append(30 * mib);
+  await hasReleased([host]);
   const tail = slowClient.tailPages('slow', { fromSeq: 0 })[Symbol.asyncIterator]();
   const first = await tail.next();
   const beforeBytes = host.process.anonymousBytes;
@@ -124,7 +129,6 @@ test('a reader that has stopped reading costs bounded memory, and then gets ever
   await append(appendBytes);
   clearInterval(sampling);
   peakBytes = Math.max(peakBytes, host.process.anonymousBytes);
-  await hasReleased([host]);
 
   let next = 0;
   for (let result = first; !result.done; result = await tail.next()) {
