@@ -10,6 +10,7 @@ import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { patienceMs } from '../../support/patience.js';
 import { isSoak } from '../../support/rounds.js';
 
 const streams = ['a', 'b', 'c', 'd', 'e'];
@@ -77,13 +78,23 @@ async function refusal(work: Promise<unknown>): Promise<{ reason: string; facts:
   return { reason: error.reason, facts: error.facts };
 }
 
+async function segmentCount(client: LogboomClient): Promise<number> {
+  const found = await Promise.all([1, 2].map((id) => client.cluster.verifyPartition(id)));
+  return found.reduce((sum, { segments }) => sum + segments, 0);
+}
+
 test('all nodes are lost: a new cluster comes back as of the newest snapshots, and says so', async () => {
   const repository = temporaryDirectory();
-  const cluster = await ClusterHosts.make(settingsWith(repository));
+  // Each stream has a segment in the snapshot, and gets no second one before the replicas are compared.
+  const cluster = await ClusterHosts.make({
+    ...settingsWith(repository),
+    sealing: { segmentBatches: 7, intervalMs: 100 },
+  });
   await cluster.start();
   const client = cluster.client(patient);
   for (const name of streams) await client.streams.create(name, { ifNotExists: true });
   await appendMany(client, 0, 50);
+  await expect.poll(() => segmentCount(client), { timeout: patienceMs }).toBe(streams.length);
   // The metadata too: it says how many partitions there were.
   const archived = new Map<number, number>();
   for (const id of [0, 1, 2]) archived.set(id, (await client.cluster.createSnapshot(id)).archivedLsn);
@@ -200,6 +211,16 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   expect(ambiguous['message']).toContain(clusterId);
   await cluster.ready([first, second]);
   await appendMany(after, 60, 65);
+  await cluster.killAll();
+
+  // The same snapshots make a single node, too.
+  const single = await ServerHost.make(settingsWith(repository));
+  writeFileSync(configOf(single), JSON.stringify({ ...single.settings, dataDir: single.dataDirectory }));
+  expect(await restore(single, '--cluster', clusterId)).toMatchObject({ code: 0 });
+  await single.start();
+  const alone = single.client(patient);
+  for (const name of streams) expect(await contents(alone, name)).toEqual(before.get(name)!.expected);
+  expect(await segmentCount(alone)).toBe(streams.length);
 });
 
 test.runIf(isSoak)('a node alone comes back, without what is damaged, and again from what came of it', async () => {
