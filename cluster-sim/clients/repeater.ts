@@ -24,7 +24,9 @@ export class Repeater extends OwnStreamClient {
     if (this.random.chance(0.2)) await this.callLeader(this.stream, (node) => node.resetTime(this.stream));
     const earlier = Math.max(0, this.#stored - this.random.integer(1, 30));
     if (this.random.chance(0.3)) this.#epoch += 1;
-    await this.#send(earlier, this.random.chance(0.8) ? this.#epoch : this.#epoch - 1);
+    await this.#send(earlier, this.#epoch);
+    // The predecessor comes before the next new batch, which would fence it whatever the repeat has done.
+    if (this.random.chance(0.6)) await this.#send(this.random.pick([earlier, this.#stored - 1]), this.#epoch - 1);
   }
 
   async #send(index: number, epoch: number): Promise<void> {

@@ -8,13 +8,14 @@ import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { SealingPlan, SealingStep } from '../plan.js';
 import type { DiskFault } from '../simulated-disk.js';
 
-type Blow = 'crash' | 'depose' | 'full' | 'error' | 'stall';
+type Blow = 'crash' | 'depose' | 'full' | 'stays full' | 'error' | 'stall';
 
+const noSpace: DiskFault = { kind: 'fail', code: 'ENOSPC' };
 const ofFiles: readonly Blow[] = ['crash', 'crash', 'full', 'error', 'stall'];
 const blowsAt: Readonly<Record<SealingStep, readonly Blow[]>> = {
   begin: ['crash', 'depose'],
   write: [...ofFiles, 'depose'],
-  copy: ofFiles,
+  copy: [...ofFiles, 'stays full', 'stays full', 'stays full'],
   rename: ['crash', 'crash', 'error', 'stall'],
   seal: ['crash', 'depose'],
   release: ['crash'],
@@ -32,6 +33,8 @@ interface Moment {
 export class SealingStrikes {
   readonly #cluster: Cluster;
   readonly #random: RandomStream;
+  /** Until then a node has room for its log and its store, but for no copy. So it applies seals without having their files. */
+  readonly #fullUntilMs = new Map<SimulatedNode, number>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -45,7 +48,9 @@ export class SealingStrikes {
       world.nowMs + this.#random.exponential(strikeEveryMs / (step === 'install' ? 10 : 1));
     const dueMs = new Map(struckSteps.map((step) => [step, nextMs(step)]));
     segments.onStep = (step, node, partitionId) => {
-      if (!this.#cluster.faultsOn || world.nowMs < (dueMs.get(step) ?? Infinity)) return undefined;
+      if (!this.#cluster.faultsOn) return undefined;
+      if (step === 'copy' && world.nowMs < (this.#fullUntilMs.get(node) ?? 0)) return noSpace;
+      if (world.nowMs < (dueMs.get(step) ?? Infinity)) return undefined;
       dueMs.set(step, nextMs(step));
       return this.#strike(this.#random.pick(blowsAt[step]), { step, node, partitionId });
     };
@@ -57,7 +62,11 @@ export class SealingStrikes {
     switch (blow) {
       case 'full':
         cluster.count('segments that met a full disk');
-        return { kind: 'fail', code: 'ENOSPC' };
+        return noSpace;
+      case 'stays full':
+        cluster.count('followers that had no room for segments');
+        this.#fullUntilMs.set(moment.node, cluster.world.nowMs + this.#random.between(5000, 30_000));
+        return noSpace;
       case 'error':
         cluster.count('segments that met a disk error');
         return { kind: 'fail', code: 'EIO' };

@@ -245,6 +245,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
       `objects of segments ${harm}`,
     ]),
     'first seqs set inside of a segment',
+    'followers that had no room for segments',
     'full disks',
     'kills while sealing',
     'late uploads of segments',

@@ -25,7 +25,7 @@ describe('a seed takes the same course each time', () => {
     ['quiet', 8],
     ['cluster', 5],
     ['groups', 3],
-    ['sealing', 1],
+    ['sealing', 2],
   ])('%s %i', async (profile, seed) => {
     const first = await run(makePlan(seed, profile, 15_000));
     const second = await run(makePlan(seed, profile, 15_000));
