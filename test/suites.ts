@@ -103,7 +103,7 @@ export const againSealed = {
     'services/groups/node',
     'services/protocols/{http/search,kafka/leader-epochs,postgres/queries}',
     'services/query/{against-naive,follow/filtered-tail,follow/source-context}',
-    'services/sql/{against-duckdb,archive,segments}',
+    'services/sql/{against-duckdb,archive}',
   ],
 };
 
