@@ -114,7 +114,6 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   const name = replicaOn(members[0] as SimulatedNode, partitionId)?.machine.streamById(segment.streamId)?.name;
   if (name === undefined || !members.every((node) => segments.hasSoundFile(node, segment))) return impossible;
   cluster.note(0, `END: all copies of ${segmentPath(segment)} are gone`);
-  for (const object of segments.objects.objectsOf(segment)) segments.objects.damage(object, undefined);
   // A crash would undo a release that is not flushed yet, and the store would have the batches again.
   let flushing = members.length;
   for (const node of members)
@@ -127,6 +126,8 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
     node.damaged = true;
     node.disk.removeNow(segmentPath(segment));
   }
+  // A node that still ran would store a missing object again from its file.
+  for (const object of segments.objects.objectsOf(segment)) segments.objects.damage(object, undefined);
   const isServed = (): boolean => members.every(({ isUp }) => isUp) && cluster.leaderOf(partitionId) !== undefined;
   let readBack: ReadBack | undefined;
   const read = (): string | undefined => {
