@@ -112,11 +112,11 @@ function refsOf(entries: readonly (BatchEntry & Partial<SealedEntry>)[], { seale
 /** Batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
 export class ForwardCursor extends BatchCursor {
   readonly #reader: HistoryReader;
-  readonly #stream: StreamView;
+  readonly #stream: Pick<StreamView, 'id' | 'nextSeq'>;
   #position: number;
   #isInside = true;
 
-  constructor(reader: HistoryReader, stream: StreamView, from: number) {
+  constructor(reader: HistoryReader, stream: Pick<StreamView, 'id' | 'nextSeq'>, from: number) {
     super();
     this.#reader = reader;
     this.#stream = stream;

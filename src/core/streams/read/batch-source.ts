@@ -138,3 +138,13 @@ export function tableOf(reader: HistoryReader, segment: SealedSegment): ReturnTy
 /** Whether the error says that a segment's file cannot be read, for now or for good. */
 export const isUnreadable = (error: unknown): boolean =>
   error instanceof LogboomError && error.facts['segment'] !== undefined;
+
+/** The stream's segment of which the error says so, if there is one. */
+export function unreadableSegmentOf(
+  reader: HistoryReader,
+  streamId: number,
+  error: unknown,
+): SealedSegment | undefined {
+  if (!(error instanceof LogboomError)) return undefined;
+  return reader.sealed?.segmentsOf(streamId).find(({ id }) => id === error.facts['segment']);
+}

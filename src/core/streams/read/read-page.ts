@@ -9,6 +9,7 @@ import type { HistoryReader } from './history.js';
 import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchCursor } from './batch-cursor.js';
 import { goneError, loadBatches } from './batch-loader.js';
+import { unreadableSegmentOf } from './batch-source.js';
 import { readContext } from './context.js';
 import { beyondEnd, encodePageToken, requireReadable, trimmed } from './page-token.js';
 import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
@@ -26,6 +27,7 @@ import type {
   PageSlice,
   ReadPosition,
   ReadStart,
+  SealedSegment,
   StreamView,
 } from '../common/types.js';
 
@@ -105,7 +107,7 @@ export class PageReader {
     const cutter = new SliceCutter(this.#compressor, acceptedCodecs(options.acceptCodecs));
     const page = new PageInProgress(stream, position, limit, bytesMax);
     try {
-      await this.#fill(page, reader, cutter, options);
+      await this.#fillUpToDamage(page, reader, cutter, options);
     } catch (error) {
       if (!(error instanceof RecordsGone)) throw error;
       // The slices read so far are valid, so return them. The next page hits the gap again.
@@ -145,11 +147,31 @@ export class PageReader {
     }
   }
 
+  /** A page ends before a segment that cannot be read, so that only a reader who has come to its records fails. */
+  async #fillUpToDamage(
+    page: PageInProgress,
+    reader: HistoryReader,
+    cutter: SliceCutter,
+    options: PageOptions,
+  ): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#fill(page, reader, cutter, options);
+      } catch (error) {
+        const segment = unreadableSegmentOf(reader, page.stream.id, error);
+        if (segment === undefined) throw error;
+        if (page.stopBefore(segment)) continue;
+        if (page.slices.length === 0) throw error;
+        return;
+      }
+    }
+  }
+
   /** Takes batches until the page is full or the stream is read. */
   async #fill(page: PageInProgress, reader: HistoryReader, cutter: SliceCutter, options: PageOptions): Promise<void> {
     const cursor = page.cursor(reader);
     const acceptsAll = acceptedCodecs(options.acceptCodecs).includes(Codec.zstd);
-    while (page.recordsLeft > 0 && page.bytesLeft > 0 && !page.isAtEnd) {
+    while (page.recordsLeft > 0 && page.bytesLeft > 0 && !page.isAtStop) {
       const refs = await cursor.take(
         page.recordsLeft,
         acceptsAll ? page.bytesLeft : Math.min(page.bytesLeft, decompressedReadBytes),
@@ -178,6 +200,8 @@ class PageInProgress {
   readonly #isBackward: boolean;
   /** Backward: the last record that belongs to the read. */
   readonly #lowest: number;
+  /** The position beyond which the page takes nothing. */
+  #stop: number;
 
   constructor(stream: StreamView, position: ReadPosition, limit: number, bytesMax: number) {
     this.stream = stream;
@@ -187,6 +211,20 @@ class PageInProgress {
     this.#bytesMax = bytesMax;
     this.#isBackward = position.direction === 'backward';
     this.#lowest = Math.max(position.boundSeq, stream.firstSeq);
+    this.#stop = this.#isBackward ? this.#lowest : stream.nextSeq;
+  }
+
+  get isAtStop(): boolean {
+    return this.#isBackward ? this.seq <= this.#stop : this.seq >= this.#stop;
+  }
+
+  /** Answers false, and changes nothing, unless the segment begins between the position and the present stop. */
+  stopBefore({ fromSeq, toSeq }: SealedSegment): boolean {
+    const isAhead = this.#isBackward
+      ? this.#stop < toSeq && toSeq < this.seq
+      : this.seq < fromSeq && fromSeq < this.#stop;
+    if (isAhead) this.#stop = this.#isBackward ? toSeq : fromSeq;
+    return isAhead;
   }
 
   get isAtEnd(): boolean {
@@ -199,8 +237,8 @@ class PageInProgress {
 
   cursor(reader: HistoryReader): BatchCursor {
     return this.#isBackward
-      ? new BackwardCursor(reader, this.stream, this.seq, this.#lowest)
-      : new ForwardCursor(reader, this.stream, this.seq);
+      ? new BackwardCursor(reader, this.stream, this.seq, this.#stop)
+      : new ForwardCursor(reader, { id: this.stream.id, nextSeq: asSeq(this.#stop) }, this.seq);
   }
 
   /** The records of a batch that the page may still take. */
