@@ -319,12 +319,14 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         await onPlan(options.join === undefined ? { ...plan, clusterId: '' } : plan, false);
         for (const partition of plan.partitions) await onRestored({ ...partition, streams: undefined });
         await showNotices();
+        if (skipsForSegment(plan)) context.note(spareSegmentAdvice);
         context.note('nothing was written: this was a dry run');
         return;
       }
       const plan = await restoreNode(environment, repository, configuration, request);
       await showNotices();
       context.note(nextSteps(plan, target, options));
+      if (skipsForSegment(plan)) context.note(spareSegmentAdvice);
     }),
   );
   await work.catch((error: unknown) => {
@@ -384,6 +386,14 @@ function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): s
   for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
   return `${lines.join('\n')}\n`;
 }
+
+const skipsForSegment = ({ partitions }: RestorePlan): boolean =>
+  partitions.some(({ skipped }) => skipped.some(({ problem }) => problem.includes('/segments/')));
+
+/** All snapshots since a segment was sealed share it, so one object can cost hours that one file would bring back. */
+const spareSegmentAdvice =
+  'Newer snapshots were skipped because a segment is missing or cut short. An old node or a backup may have its file, which ' +
+  'brings their records back. Before you start any node, see "If a restore fails" in docs/operate/recovery.md.';
 
 const noticesShownMax = 10;
 

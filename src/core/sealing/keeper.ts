@@ -103,7 +103,8 @@ export class Keeper {
       this.#missing.set(segment.id, { segment, failures: failures + 1, retryAtMs: nowMs + waitMs, problem });
       const heldBack = failures > 0 ? this.#logRate.take(nowMs) : undefined;
       if (heldBack === undefined) return;
-      const facts = { partition: replica.partitionId, segment: segment.id, problem, heldBack };
+      const path = replica.segments.files.pathOf(segment);
+      const facts = { partition: replica.partitionId, segment: segment.id, path, problem, heldBack };
       environment.logger.warn('a sealed segment cannot be fetched; this node keeps trying', facts);
     }
   }

@@ -1,5 +1,5 @@
 /** The care of a replica's files: repair, deletion and the scrub. */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeSegmentValue } from '../../../src/core/streams/index.js';
 import { asReplicaId } from '../../../src/lib/base/ids.js';
 import { never, SealingNode } from './support/sealing-node.js';
@@ -27,6 +27,17 @@ test('the only copy of a file is sound again after an error that has passed', as
   await node.tick(30);
   expect(node.status.missing).toEqual([]);
   expect(await node.segments.load(segment, new AbortController().signal)).toHaveLength(segment.fileBytes);
+});
+
+test('the log has the path at which a file that cannot be fetched belongs', async () => {
+  const node = await withSegments({ app: 1 });
+  const warn = vi.spyOn(node.environment.logger, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const path = node.segments.files.pathOf(node.sealed[0]!);
+  await node.disk.removeFile(path);
+  await node.segments.files.noteMissing(node.sealed);
+  await node.tick(5);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('cannot be fetched'), expect.objectContaining({ path }));
 });
 
 test('the files of a deleted stream go while the repair of another waits for a peer', async () => {

@@ -35,6 +35,7 @@ test('a restored node has the sealed records, archives them as its own, and repa
   ];
   const original = await startTestNode({ flags: flagsFor(repository), directory: `${directory}/old` });
   await original.call('createStream', { name: 's' });
+  expect(await command(original, 'snapshot', 'create', '--all')).toMatchObject({ code: 0 });
   for (const line of lines) await original.append('s', [line]);
   await expect.poll(async () => (await verified(original)).segments, patience).toBe(4);
   expect(await command(original, 'snapshot', 'create', '--all')).toMatchObject({ code: 0 });
@@ -47,7 +48,13 @@ test('a restored node has the sealed records, archives them as its own, and repa
   const restore = (): Promise<CommandResult> =>
     runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${data}`]);
   const object = `${repository}/${source}/1/segments/${objects[2]}`;
-  await writeFile(object, (await readFile(object)).reverse());
+  const sound = await readFile(object);
+  await rm(object);
+  const older = await restore();
+  expect([older.code, older.errors]).toEqual([0, expect.stringContaining('skipped because a segment is missing')]);
+  await rm(data, { recursive: true });
+  const earlier = await clustersIn(repository);
+  await writeFile(object, sound.reverse());
   const { code, errors } = await restore();
   expect([code, errors]).toEqual([1, expect.stringContaining(objects[2]!)]);
   await cp(`${directory}/old/partitions/${/1\.segments\/\S+\.seg/.exec(errors)?.[0]}`, object);
@@ -56,7 +63,7 @@ test('a restored node has the sealed records, archives them as its own, and repa
   expect(await linesOf(restored)).toEqual(lines);
   expect(await command(restored, 'snapshot', 'create', '--all')).toMatchObject({ code: 0 });
   await restored.stop();
-  const own = (await clustersIn(repository)).find((name) => name !== source);
+  const own = (await clustersIn(repository)).find((name) => !earlier.includes(name));
   expect(await namesIn(`${repository}/${own}/1/segments`)).toHaveLength(4);
   expect(await namesIn(`${repository}/${source}/1/segments`)).toEqual(objects);
 

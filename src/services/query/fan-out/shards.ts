@@ -64,9 +64,10 @@ export function gapOf({ topic, index }: ShardName, { reason, message }: Pick<Gap
 /** It has no hint of a leader, which a client would follow: no other node is better to ask. */
 export function failureOf({ topic, shard, reason, message }: Gap): LogboomError {
   const what = topic === '' ? 'Some topics' : `Shard ${shard} of topic ${JSON.stringify(topic)}`;
+  const advice = reason === 'DATA_CORRUPT' ? 'Search another time range, or allow' : 'Try again later, or allow';
   return new LogboomError(
     reason as Reason,
-    `${what} cannot be searched: ${message.replace(/\.$/, '')}. Try again later, or allow partial results.`,
+    `${what} cannot be searched: ${message.replace(/\.$/, '')}. ${advice} partial results.`,
     { facts: topic === '' ? {} : { topic, shard } },
   );
 }

@@ -28,7 +28,8 @@ export class PartFile {
     if (bytes.size < trailerBytes) throw unreadable('it is cut short');
     const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedRoom);
     const word = (index: number): number => trailer.readUInt32BE(4 * index);
-    if (word(3) !== magic || word(2) !== formatVersion) throw unreadable('it is no segment of this version');
+    if (word(3) !== magic) throw unreadable('it is cut short, or its end is damaged');
+    if (word(2) !== formatVersion) throw unreadable('it is no segment of this version');
     const [length, crc] = [word(0), word(1)];
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
   }

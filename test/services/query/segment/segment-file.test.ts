@@ -127,6 +127,12 @@ describe('a segment file', () => {
     await expect(`${basename(path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v3.txt');
   });
 
+  it('is not said to be of another version when it is cut', () => {
+    const segment = writeSample();
+    writeFileSync(segment.path, readFileSync(segment.path).subarray(0, 100));
+    expect(() => withSegmentFile(segment, decodeBatches)).toThrow(/cut short/);
+  });
+
   it('says nothing wrong, wherever it is damaged or cut', () => {
     const segment = writeSample();
     const good = readFileSync(segment.path);
