@@ -2,15 +2,19 @@
 import { batchKey } from '../../src/core/streams/format/keys.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { MachineWatcher } from '../clients/observed-machine.js';
-import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
-import type { Manager } from '../nodes/surroundings.js';
+import type { Manager, Surroundings } from '../nodes/surroundings.js';
 import type { SealingStep } from '../plan.js';
 import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import { HistoryBook, type KnownSegment } from './history-book.js';
 import { describeConfiguration, isQuorum } from './quorums.js';
 import { SegmentObjects } from './segment-objects.js';
 import { isSegment, segmentPath, segmentPaths } from './segment-places.js';
+
+interface Cluster extends Surroundings {
+  node(id: number): SimulatedNode | undefined;
+  leaderOf(partitionId: number): SimulatedNode | undefined;
+}
 
 export class SegmentChecker {
   readonly history: HistoryBook;

@@ -1,5 +1,5 @@
 /** The segments in the shared repository, compared with the manifests that name them and with what the log has sealed. */
-import type { Cluster } from '../nodes/cluster.js';
+import type { Surroundings } from '../nodes/surroundings.js';
 import type { HistoryBook, KnownSegment } from './history-book.js';
 import { isSegment } from './segment-places.js';
 
@@ -17,7 +17,7 @@ const placeOf = (name: string): { partitionId: number; id: number } | undefined 
 };
 
 export class SegmentObjects {
-  readonly #cluster: Cluster;
+  readonly #cluster: Surroundings;
   readonly #history: HistoryBook;
   /** By partition, ascending. Those whose manifests a server has deleted are left out. */
   readonly #archived = new Map<number, Archived[]>();
@@ -28,7 +28,7 @@ export class SegmentObjects {
   /** The stored objects whose hash is right. */
   readonly #sound = new WeakSet<object>();
 
-  constructor(cluster: Cluster, history: HistoryBook) {
+  constructor(cluster: Surroundings, history: HistoryBook) {
     this.#cluster = cluster;
     this.#history = history;
     cluster.objects.onChange = (name, change) => (change === 'put' ? this.#stored(name) : this.#deleted(name));

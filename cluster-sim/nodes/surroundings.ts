@@ -9,7 +9,6 @@ import type {
 import type { WireMessage } from '../../src/core/raft/types.js';
 import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
-import type { SegmentChecker } from '../checkers/segment-checker.js';
 import type { TableChecker } from '../checkers/table-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
@@ -21,6 +20,7 @@ import type { LinkFabric } from '../network/simulated-links.js';
 import type { Sockets } from '../network/sockets.js';
 import type { StaleMessages } from '../network/stale-messages.js';
 import type { NodeSettings, OperationCrash, Plan } from '../plan.js';
+import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import type { NodeClock } from './node-clock.js';
 import type { ExportWorld } from '../exports/export-world.js';
@@ -29,6 +29,13 @@ import type { SharedObjects } from './shared-objects.js';
 
 /** The server's partitions, as one process runs them. */
 export type Manager = PartitionManager<StreamsResult, ObservedMachine>;
+
+/** Sees what nodes do to the files and objects of segments. */
+interface SegmentWatcher {
+  /** It may answer a fault of the operation. */
+  diskOperation(node: Machine, operation: DiskOperation): DiskFault | undefined;
+  request(nodeId: number, kind: string, name: string): void;
+}
 
 /** A machine, as the server's process on it and those who send it messages see it. */
 export interface Machine {
@@ -71,7 +78,7 @@ export interface Surroundings {
   readonly sockets: Sockets;
   readonly tables: TableChecker;
   /** Undefined in a run without sealing. */
-  readonly segments: SegmentChecker | undefined;
+  readonly segments: SegmentWatcher | undefined;
   /** What the snapshot repository holds. */
   readonly objects: SharedObjects;
   /** Undefined in a run without an export. */

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { pause } from '../support/cluster-hosts.js';
 import { SeededRandom, testSeed } from '../support/random.js';
-import { hasReleased, smallSegments } from '../support/sealed-history.js';
+import { hasReleased, segmentFiles, smallSegments } from '../support/sealed-history.js';
 import type { ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, WrittenCluster } from '../support/written-cluster.js';
@@ -42,8 +42,8 @@ test('a node that was wiped gets from another node what the repository has lost,
   const repository = `${temporaryDirectory()}/repository`;
   // Building many small segments makes it too slow for every change.
   const settings = { ...settingsWith(repository, slow), ...rounds<object>({}, smallSegments) };
-  // Less than what a node may fetch at: otherwise it would never have everything.
-  const running = await WrittenCluster.start(settings, random.seed, { pauseTimes: 10 });
+  // Less than what a node may fetch at: otherwise it would never have everything. The state also grows while segments are awaited.
+  const running = await WrittenCluster.start(settings, random.seed, { pauseTimes: rounds(10, 60) });
   const { cluster } = running;
   const away = await running.follower();
   const others = cluster.hosts.filter((_, at) => at + 1 !== away);
@@ -65,6 +65,7 @@ test('a node that was wiped gets from another node what the repository has lost,
 
   await running.settled();
   expect(await host.process.logged(importedOne)).toMatchObject({ level: 'info' });
+  if (isSoak) expect(segmentFiles(host)).not.toEqual([]);
   await running.check();
   for (const each of cluster.hosts) expect(await each.process.stop()).toEqual({ code: 0, signal: null });
 });
