@@ -41,6 +41,8 @@ const intervals = {
 };
 /** A sealer that keeps up is no more than so many segments behind. */
 const reachSegments = 16;
+/** Sizes are estimated from samples, so the leader may take a tail of fewer segments than this for less than one. */
+const sureSegments = 1.5;
 
 export class SealForecast {
   readonly #parts: ForecastParts;
@@ -52,6 +54,7 @@ export class SealForecast {
   /** Since when the stream has been due without getting a segment. */
   #dueSinceMs: number | undefined;
   #seen: { readonly nextSeq: number; readonly atMs: number } | undefined;
+  #found: { readonly nextSeq: number; readonly lastId: number | undefined } | undefined;
   #isGrowing = false;
   #fastUntilMs = -Infinity;
 
@@ -76,6 +79,7 @@ export class SealForecast {
     if (!this.#parts.isOn()) return noForecast;
     const { machine } = this.#replica;
     const last = machine.segments.of(stream.id).at(-1);
+    const isAsFound = this.#isAsFound(stream, last);
     const tail = await this.#tailOf(stream, last);
     if (tail === undefined || tail.segments < 1 || last?.id !== this.#lastSealedId) this.#dueSinceMs = undefined;
     this.#lastSealedId = last?.id;
@@ -83,12 +87,20 @@ export class SealForecast {
     const { fromSeq, records, segments } = tail;
     const inTime = { left: [{ fromSeq, toSeq: stream.nextSeq }], isSealedInTime: true, isBacklog: false };
     if (segments < 1) return this.#isGrowing && nowMs < this.#fastUntilMs ? inTime : { ...inTime, left: [] };
+    // The leader has had time for a tail that is as it was found, so a new replica does not wait for it.
+    if (isAsFound && segments < sureSegments && machine.segments.begun.size === 0) return { ...inTime, left: [] };
     this.#dueSinceMs ??= nowMs;
     if (nowMs - this.#dueSinceMs >= intervals.patience * this.#parts.intervalMs)
       return { ...noForecast, isBacklog: machine.segments.begun.size > 0 };
     if (segments <= reachSegments) return inTime;
     const toSeq = fromSeq + Math.ceil((records * reachSegments) / segments);
     return { left: [{ fromSeq, toSeq }], isSealedInTime: false, isBacklog: true };
+  }
+
+  /** Whether the stream has neither grown nor got a segment since the first look at it. */
+  #isAsFound({ nextSeq }: StreamView, last: SealedSegment | undefined): boolean {
+    const found = (this.#found ??= { nextSeq, lastId: last?.id });
+    return found.nextSeq === nextSeq && found.lastId === last?.id;
   }
 
   /** Undefined if the sealer skips the stream, or has nothing of it to seal. */

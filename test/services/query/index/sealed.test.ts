@@ -189,6 +189,13 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.passes).toBeGreaterThan(0);
   });
 
+  it('builds at once a tail that it finds barely due, which the leader may judge otherwise', async () => {
+    const bench = await benchWith(60);
+    await bench.seal(27);
+    await bench.pass(2);
+    expect([bench.builds.length, bench.gauges.get('unindexed_records')]).toEqual([2, 0]);
+  });
+
   it('builds the newest records of a long backlog, one file at a time', async () => {
     const bench = await benchWith(540);
     await bench.pass();
