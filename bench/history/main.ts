@@ -9,7 +9,7 @@ import { releases } from '../../test/released/support/releases.js';
 import { readPieces } from '../corpus/corpus.js';
 import { printTable } from '../fleet/report.js';
 import { findProgram } from '../ingest/servers.js';
-import { ingest } from './ingest.js';
+import { append, ingest } from './ingest.js';
 import { measureReads } from './read.js';
 import { measureReplicas } from './replica.js';
 import { say, withNodes, type Side } from './sides.js';
@@ -19,8 +19,8 @@ const usage = `usage: npm run bench:history -- [FLAGS]
   --parts LIST        some of snapshot,replica,read (all)
   --sides LIST        some of checkout,0.2.0 (both)
   --appends LIST      the sizes at which a snapshot is measured (100000,400000,1600000)
-  --lines N           the fleet's lines, for replica and read (1000000); a segment takes about 200000
-  --batches LIST      what is read: some of small,bulk (both)
+  --lines N           the fleet's lines, for replica and read (2000000); a segment takes about 150000
+  --batches LIST      what is read: some of small,bulk,appends (all)
   --rounds N          how often each read is timed (3)
   --directory DIR     where the data goes
   --profile DIR       write profiles of the checkout's threads to DIR
@@ -34,7 +34,7 @@ const { values } = parseArgs({
     parts: text,
     sides: text,
     appends: { ...text, default: '100000,400000,1600000' },
-    lines: { ...text, default: '1000000' },
+    lines: { ...text, default: '2000000' },
     batches: text,
     rounds: { ...text, default: '3' },
     directory: { ...text, default: tmpdir() },
@@ -65,7 +65,7 @@ if (values.help) refuse('');
 const release = releases.find(({ version }) => version === '0.2.0')!;
 const parts = chosen('parts', ['snapshot', 'replica', 'read']);
 const sideNames = chosen('sides', ['checkout', release.version]);
-const shapes = parts.has('read') ? chosen('batches', ['small', 'bulk']) : new Set();
+const shapes = parts.has('read') ? chosen('batches', ['small', 'bulk', 'appends']) : new Set();
 const [lines, rounds] = [countOf('lines', values.lines), countOf('rounds', values.rounds)];
 const sizes = values.appends.split(',').map((size) => countOf('appends', size));
 sizes.sort((one, other) => one - other);
@@ -101,13 +101,20 @@ const run = (work: Parameters<typeof withNodes>[2]): Promise<void> =>
 if (parts.has('replica') || shapes.has('small'))
   await run(async (nodes) => {
     const sent = await ingest(nodes, pieces, { lines, linesPerRequest: 10 });
-    if (shapes.has('small')) await measureReads(nodes, sent, { shape: 'small batches', rounds, kcat });
+    if (shapes.has('small')) await measureReads(nodes, sent, { shape: 'small pushes', rounds, kcat });
     if (parts.has('replica')) await measureReplicas(nodes, sent);
   });
+/** So many seal all that a read times. */
+const linesToRead = Math.min(lines, 750_000);
 if (shapes.has('bulk'))
   await run(async (nodes) => {
-    const sent = await ingest(nodes, pieces, { lines, linesPerRequest: 1000 });
-    await measureReads(nodes, sent, { shape: 'bulk batches', rounds, kcat });
+    const sent = await ingest(nodes, pieces, { lines: linesToRead, linesPerRequest: 1000 });
+    await measureReads(nodes, sent, { shape: 'bulk pushes', rounds, kcat });
+  });
+if (shapes.has('appends'))
+  await run(async (nodes) => {
+    const sent = await append(nodes, pieces, { lines: linesToRead, linesPerRequest: 10 });
+    await measureReads(nodes, sent, { shape: 'small appends', rounds, kcat });
   });
 if (parts.has('snapshot')) await run((nodes) => measureSnapshots(nodes, pieces, sizes));
 

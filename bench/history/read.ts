@@ -6,7 +6,7 @@ import type { Bounds } from '../fleet/report.js';
 import { apiPortOf, topic } from '../ingest/servers.js';
 import { usageOfTree } from '../support/proc.js';
 import { spreadOf } from '../support/statistics.js';
-import type { Sent } from './ingest.js';
+import type { SentLines } from './ingest.js';
 import { expectEqual, note, releasedBatches, say, type Node } from './sides.js';
 
 export interface ReadPlan {
@@ -30,7 +30,7 @@ const rateBounds: Bounds = [0.8, 2];
 const timedRecordsMax = 500_000;
 const newline = Buffer.from('\n');
 
-export async function measureReads(nodes: readonly Node[], sent: Sent, plan: ReadPlan): Promise<void> {
+export async function measureReads(nodes: readonly Node[], sent: SentLines, plan: ReadPlan): Promise<void> {
   const ranges: Range[] = [];
   // This checkout comes first, and the release then reads as many records.
   for (const node of nodes) ranges.push(await checkAll(node, sent, ranges[0]?.records ?? timedRecordsMax));
@@ -41,7 +41,7 @@ export async function measureReads(nodes: readonly Node[], sent: Sent, plan: Rea
 }
 
 /** Compares all records with what was sent, which also warms the node up. Returns those that are to be timed. */
-async function checkAll(node: Node, sent: Sent, recordsMax: number): Promise<Range> {
+async function checkAll(node: Node, sent: SentLines, recordsMax: number): Promise<Range> {
   const batchesMax = node.side.seals ? await releasedBatches(node) : Infinity;
   if (batchesMax === 0) throw new Error('no segment was sealed and released: give more --lines');
   const range = { node, records: 0, valueBytes: 0, checksum: 0 };
