@@ -6,7 +6,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import {
   SegmentUnreadable,
   type BatchTable,
-  type PayloadsWanted,
+  type PayloadsRead,
   type SegmentCodec,
   type SegmentReader,
   type SegmentRef,
@@ -85,8 +85,9 @@ export class SegmentReads implements SegmentReader {
     return this.#read(segment, (path) => orAborted(this.#cache.producerSpans(path), signal));
   }
 
-  payloads(segment: SegmentRef, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]> {
-    return this.#read(segment, (path) => this.#cache.codec.payloads(path, wanted, signal));
+  payloads(segment: SegmentRef, wanted: PayloadsRead<SegmentRef>, signal?: AbortSignal): Promise<Uint8Array[]> {
+    const next = wanted.next && this.#files.pathOf(wanted.next);
+    return this.#read(segment, (path) => this.#cache.codec.payloads(path, { ...wanted, next }, signal));
   }
 
   async #read<Value>(segment: SegmentRef, read: (path: string) => Promise<Value>): Promise<Value> {

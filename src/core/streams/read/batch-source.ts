@@ -107,7 +107,8 @@ async function getSealed(
   for (const [segment, seqs] of seqsBySegment) {
     const table = await tableOf(reader, segment);
     const indexes = seqs.map((seq) => indexFrom(table, seq));
-    const payloads = await files.payloads(segment, { indexes, isCompact }, signal);
+    const next = segment.toSeq < storeSeq ? segments[indexAbove(segments, segment.toSeq)] : undefined;
+    const payloads = await files.payloads(segment, { indexes, isCompact, next }, signal);
     indexes.forEach((index, at) => {
       const { codec, recordCount, uncompressedBytes, contentCrc, firstSeq, appendTimeMs, producer } = headerAt(
         table,

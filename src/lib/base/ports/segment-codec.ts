@@ -108,6 +108,11 @@ export interface PayloadsWanted {
   readonly isCompact: boolean;
 }
 
+export interface PayloadsRead<File> extends PayloadsWanted {
+  /** Where the stream goes on. It may be read ahead for a reader that nears the end of this file, and need not be readable. */
+  readonly next?: File | undefined;
+}
+
 /** The methods that read a file throw {@link SegmentUnreadable}, LogboomError WORKER_FAILED, and the signal's reason. */
 export interface SegmentCodec {
   draft(layout: SegmentLayout): SegmentDraft;
@@ -115,7 +120,7 @@ export interface SegmentCodec {
   /** Three numbers for each producer that has batches in the file: its LSN, its first record number there, and one above its last. */
   producerSpans(path: string, signal?: AbortSignal): Promise<Float64Array>;
   /** Each is in its batch's codec and has the RecordSet that was sent, byte for byte. Its compressed bytes may be others. */
-  payloads(path: string, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]>;
+  payloads(path: string, wanted: PayloadsRead<string>, signal?: AbortSignal): Promise<Uint8Array[]>;
 }
 
 /** The file is gone, is another's, or is not as it was written. */
@@ -127,5 +132,5 @@ export class SegmentUnreadable extends Error {
 export interface SegmentReader {
   table(segment: SegmentRef, signal?: AbortSignal): Promise<BatchTable>;
   producerSpans(segment: SegmentRef, signal?: AbortSignal): Promise<Float64Array>;
-  payloads(segment: SegmentRef, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]>;
+  payloads(segment: SegmentRef, wanted: PayloadsRead<SegmentRef>, signal?: AbortSignal): Promise<Uint8Array[]>;
 }

@@ -14,6 +14,8 @@ export interface PackedPayloads {
   readonly bytes: Uint8Array;
   /** One more than there are payloads. */
   readonly bounds: Uint32Array;
+  /** The last payload is that of the file's last batch. */
+  readonly endsFile: boolean;
 }
 
 /** The batches from one on, up or down, whose payloads have about so many bytes. */
@@ -74,7 +76,8 @@ export function payloadsOf(
     else end = writeStoredFrame(frames, end, piece);
     bounds[at + 1] = end;
   });
-  return { bytes: shrinks ? new Uint8Array(frames.subarray(0, end)) : frames.subarray(0, end), bounds };
+  const bytes = shrinks ? new Uint8Array(frames.subarray(0, end)) : frames.subarray(0, end);
+  return { bytes, bounds, endsFile: indexes.at(-1) === table.lsns.length - 1 };
 }
 
 /** Level -1 takes little more than half the time of level 1, for payloads that are a fifth larger. */

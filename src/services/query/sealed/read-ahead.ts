@@ -4,7 +4,7 @@
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import type { PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
+import type { PayloadsRead, PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
 import type { PackedPayloads, Stretch } from './payloads.js';
 
 export type LoadPayloads = (
@@ -19,6 +19,8 @@ export interface AheadBounds {
   readonly readers: number;
   /** A reader that has not come back for so long is forgotten. */
   readonly idleMs: number;
+  /** A reader that has had less may well stop before the next file, so that is not opened for it. */
+  readonly nextFileBytes: number;
 }
 
 /** A position is the index of a batch, negated for a reader that goes backward. So positions always rise. */
@@ -68,7 +70,7 @@ export class ReadAhead {
     this.#bounds = bounds;
   }
 
-  async payloads(path: string, wanted: PayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]> {
+  async payloads(path: string, wanted: PayloadsRead<string>, signal?: AbortSignal): Promise<Uint8Array[]> {
     const { indexes, isCompact } = wanted;
     signal?.throwIfAborted();
     const reader = this.#readerOf(path, wanted);
@@ -88,7 +90,7 @@ export class ReadAhead {
     const payloads = found as Buffer[];
     if (reader !== undefined) {
       for (const { length } of payloads) reader.readBytes += length;
-      this.#goAhead(reader);
+      this.#goAhead(reader, wanted.next);
     }
     return payloads;
   }
@@ -113,7 +115,7 @@ export class ReadAhead {
     return reader;
   }
 
-  #goAhead(reader: Reader): void {
+  #goAhead(reader: Reader, next?: string): void {
     const { path, isCompact, step, ready } = reader;
     if (step === undefined || reader.calls < callsMin || !this.#readers.has(reader)) return;
     const [from, to] = step === 1 ? [reader.low, reader.high + 1] : [-reader.high, 1 - reader.low];
@@ -123,16 +125,36 @@ export class ReadAhead {
     const sharing = [...this.#readers].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
     const share = this.#bounds.bytes / stretchesPerReader / sharing;
     const stretch = { first: step * first, step, bytes: Math.min(stretchBytesMax, share, growth * reader.readBytes) };
-    const keep = ({ bytes, bounds }: PackedPayloads): void => {
+    const keep = ({ bytes, bounds, endsFile }: PackedPayloads): void => {
       reader.isExhausted = bounds.length === 1;
       if (reader.isExhausted || !this.#readers.has(reader)) return;
       ready.push({ from: first, to: first + bounds.length - 1, bytes: asBuffer(bytes), bounds });
       this.bytes += bytes.length;
       this.#evict();
+      const goesFar = reader.readBytes + bytes.length >= this.#bounds.nextFileBytes;
+      if (endsFile && goesFar && step === 1 && next !== undefined) this.#goOnIn(next, reader);
     };
     reader.loading = this.#load(path, { ...stretch, isCompact })
       .then(keep, () => void (reader.isExhausted = true))
       .finally(() => (reader.loading = undefined));
+  }
+
+  /** Opening a file and decompressing its blocks takes as long as several pages do, and the reader would wait for all of that. */
+  #goOnIn(path: string, { isCompact, step, calls, readBytes }: Reader): void {
+    const reader = {
+      ...beginning(),
+      path,
+      isCompact,
+      low: 0,
+      high: -1,
+      step,
+      calls,
+      readBytes,
+      usedMs: performance.now(),
+    };
+    this.#readers.add(reader);
+    this.#evict();
+    this.#goAhead(reader);
   }
 
   #evict(): void {

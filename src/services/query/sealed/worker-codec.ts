@@ -29,7 +29,7 @@ interface CodecWorkers {
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
   const ahead = new ReadAhead(
     async (path, wanted, signal) => valueOf(await readers.run(payloadsTask, { path, wanted }, [], signal)),
-    { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000 },
+    { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
   return {
     draft: (layout) => draftOf(layout, builders),

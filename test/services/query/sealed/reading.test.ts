@@ -91,7 +91,8 @@ describe("the node's codec", () => {
 
 /** The fleet's file under any path, through both caches. */
 function cached(bounds: Partial<AheadBounds & ConstructorParameters<typeof FileCache>[0]> = {}) {
-  const all = { columnBytes: 2 ** 30, textBytes: 2 ** 30, bytes: 2 ** 30, readers: 99, idleMs: 60_000, ...bounds };
+  const sizes = { columnBytes: 2 ** 30, textBytes: 2 ** 30, bytes: 2 ** 30, nextFileBytes: 50_000 };
+  const all = { ...sizes, readers: 99, idleMs: 60_000, ...bounds };
   const counts = { loads: 0, batches: 0, blocks: 0 };
   const file = new PartFile({
     size: fleetFile.length,
@@ -110,8 +111,8 @@ function cached(bounds: Partial<AheadBounds & ConstructorParameters<typeof FileC
       return payloadsOf(file, opened, { indexes, isCompact: wanted.isCompact }, textsFor);
     });
   }, all);
-  const read = async (indexes: number[], folder = 0): Promise<void> => {
-    const payloads = await ahead.payloads(`/${folder}/${sealedName}`, { indexes, isCompact: false });
+  const read = async (indexes: number[], folder = 0, next?: string): Promise<void> => {
+    const payloads = await ahead.payloads(`/${folder}/${sealedName}`, { indexes, isCompact: false, next });
     const wanted = indexes.map((index) => fleet[index]!);
     expect(essenceOf(wanted.map(({ facts }, at) => ({ facts, payload: payloads[at]! })))).toEqual(essenceOf(wanted));
   };
@@ -135,6 +136,26 @@ describe('reading', () => {
     expect(counts.batches).toBeLessThan(405);
     expect(counts.blocks).toBeLessThan(blocks.length + 3);
     expect(cache.textBytes).toBe(0);
+  });
+
+  it('has the beginning of the next file ready for a reader that reaches the end of one', async () => {
+    const { counts, read } = cached();
+    for (const page of range(0, 100)) await read(range(4 * page, 4), 0, `/1/${sealedName}`);
+    expect(counts.batches).toBeGreaterThan(400);
+    for (const page of range(0, 100)) await read(range(4 * page, 4), 1);
+    expect(counts.batches).toBe(800);
+  });
+
+  it('reads a file to its end although the next cannot be read', async () => {
+    const { counts, read } = cached();
+    for (const page of range(0, 100)) await read(range(4 * page, 4), 0, '/1/of-another-name.seg');
+    expect(counts.batches).toBe(400);
+  });
+
+  it('leaves the next file alone for a short read at the end of one', async () => {
+    const { counts, read } = cached();
+    for (const index of range(390, 10)) await read([index], 0, `/1/${sealedName}`);
+    expect(counts.batches).toBe(10);
   });
 
   it('keeps to its bounds with many readers, and still reads ahead', async () => {
