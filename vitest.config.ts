@@ -35,7 +35,7 @@ const options: Readonly<Record<string, object>> = {
   sealed: {
     ...shared,
     env: { LOGBOOM_TEST_SEALED: '1' },
-    setupFiles: [...common.setupFiles, 'test/support/seal-before-reads.ts'],
+    setupFiles: [...common.setupFiles, 'test/support/sealing/seal-before-reads.ts'],
   },
   upgrade: { globalSetup: ['test/released/support/build-releases.ts'] },
 };

@@ -101,10 +101,9 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
   node = await startNodeProcess({ parentDirectory: values.directory, dataDirectory: node.dataDirectory, nodeFlags });
   const indexBytes = await awaitIndex(node);
   const client = new LogboomClient({ address: node.address });
-  const storedBytes = (await client.topics.get(topic)).shards.reduce((sum, shard) => sum + shard.storedBytes, 0);
+  const diskBytes = (await client.topics.get(topic)).shards.reduce((sum, shard) => sum + shard.diskBytes!, indexBytes);
   await client.close();
-  const share = (indexBytes / storedBytes).toFixed(2);
-  console.log(`${stored} x the corpus: ${megabytes(storedBytes)} stored, ${megabytes(indexBytes)} of index (${share})`);
+  console.log(`${stored} x the corpus: ${megabytes(diskBytes)} on disk, with the search index`);
   let anonymousBytes = 0;
   const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, node.anonymousBytes())), 50);
   await timeWorkloads(stored, peer).finally(() => clearInterval(sampler));

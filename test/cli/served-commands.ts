@@ -7,7 +7,7 @@ import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
-import { sealedRunFlags } from '../support/sealed-run.js';
+import { sealedRunFlags } from '../support/sealing/sealed-run.js';
 import { runHere } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 

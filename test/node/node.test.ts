@@ -9,7 +9,7 @@ import { startNode, loadConfiguration } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
 import type { AppendResponseMessage, ClusterResponses, StreamResponses } from '../support/messages.js';
 import { healthClient, reflectionClient } from '../support/standard-clients.js';
-import { sealedRunFlags } from '../support/sealed-run.js';
+import { sealedRunFlags } from '../support/sealing/sealed-run.js';
 import {
   batchOf,
   clusterClient,

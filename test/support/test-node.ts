@@ -16,7 +16,7 @@ import type {
   VerifyMessage,
 } from './messages.js';
 import { decodeStatusDetails, packageDefinition } from './proto-codecs.js';
-import { sealedRunFlags } from './sealed-run.js';
+import { sealedRunFlags } from './sealing/sealed-run.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 export type ServerStream<Message> = ClientReadableStream<Message>;

@@ -18,7 +18,7 @@ const steps = {
   unnamed: { file: 'core/partition/segments/segment-files.js', before: 'await disk.rename(part, path);' },
   built: { file: sealer, before: 'await copyToQuorum(parts, segment, signal);' },
   copied: { file: sealer, before: 'await commitSegment(parts, segment);' },
-  sealed: { file: sealer, before: 'this.#failures.delete(facts.streamId);' },
+  sealed: { file: sealer, before: 'this.backlog.sealed();' },
   released: { file: 'core/retention/retention-task.js', before: 'step.done();' },
 } satisfies Record<string, Omit<DeadlyStep, 'name'>>;
 type Step = keyof typeof steps;

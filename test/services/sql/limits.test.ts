@@ -53,17 +53,20 @@ test('rows are made as they are taken; others wait or are refused; leaving ends 
   expect((await stopped).reason).toBe('SHUTTING_DOWN');
 });
 
-test('a statement sees the records of its start, and reports those that retention takes from it', async () => {
+const [batches, batchRecords] = [24, 1000];
+
+/** Retention deletes most of a topic while a statement that reads it waits for its caller. */
+async function outrunByRetention(isIndexed: boolean) {
   const node = await startTestNode();
   const client = clientOf(node);
   const random = new SeededRandom(testSeed());
-  await client.topics.create('web');
+  await client.topics.create('web', { indexDisabled: !isIndexed });
   // More than all buffers between the store and the caller hold.
-  const [batches, batchRecords] = [24, 1000];
   for (let batch = 0; batch < batches; batch++) {
     const lines = Array.from({ length: batchRecords }, () => random.bytes(750).toString('base64'));
     await client.append('web', lines, { codec: 'none' });
   }
+  if (isIndexed) await expect.poll(() => metricOf(node, 'logboom_index_bytes')).toBeGreaterThan(0);
   const events = node.node.sql.execute({ text: 'SELECT line FROM web', ...json }, {});
   await events.next();
   await client.append('web', ['late']);
@@ -73,9 +76,20 @@ test('a statement sees the records of its start, and reports those that retentio
   let last: SqlEvent | undefined;
   for await (const event of events) last = event;
   if (last?.type !== 'done') throw new Error('the answer has no end');
-  expect(last.gaps).toMatchObject([{ topic: 'web', reason: 'RECORD_TRIMMED', toSeq: await firstSeq() }]);
-  expect(last.stats.rows).toBe((last.gaps[0]?.fromSeq ?? 0) + batches * batchRecords - (await firstSeq()));
   expect(await rowsOf(node, 'SELECT count(*) FROM web')).toEqual([[batches * batchRecords + 1 - (await firstSeq())]]);
+  return { gaps: last.gaps, rows: last.stats.rows, firstSeq: await firstSeq() };
+}
+
+test('a statement sees the records of its start, and reports those that retention takes from it', async () => {
+  const { gaps, rows, firstSeq } = await outrunByRetention(false);
+  expect(gaps).toMatchObject([{ topic: 'web', reason: 'RECORD_TRIMMED', toSeq: firstSeq }]);
+  expect(rows).toBe((gaps[0]?.fromSeq ?? 0) + batches * batchRecords - firstSeq);
+});
+
+// A segment is read whole, so the statement may have all of it before retention comes.
+test('with segments, each record of its start is a row or in a gap', async () => {
+  const { gaps, rows } = await outrunByRetention(true);
+  expect(gaps.reduce((sum, { fromSeq, toSeq }) => sum + toSeq - fromSeq, rows)).toBe(batches * batchRecords);
 });
 
 test('the scans that a statement leaves unfinished may keep only so many bytes in the node', async () => {

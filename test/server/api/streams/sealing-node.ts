@@ -2,8 +2,8 @@
 import { expect, onTestFinished, vi } from 'vitest';
 import { LogboomClient, type AppendBatchResult } from '../../../../src/client/index.js';
 import { nodeClock } from '../../../../src/lib/platform/node-clock.js';
-import { tinySegmentFlags } from '../../../support/sealed-run.js';
-import { SealingControl } from '../../../support/sealing-control.js';
+import { tinySegmentFlags } from '../../../support/sealing/sealed-run.js';
+import { SealingControl } from '../../../support/sealing/sealing-control.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
 

@@ -1,14 +1,14 @@
 /** Lets a test say when the nodes of its process seal. They need `tinySegmentFlags`, and seal nothing in between. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { SegmentFiles } from '../../src/core/partition/segments/segment-files.js';
-import { RetentionSchedule } from '../../src/core/retention/retention-schedule.js';
-import type { RetentionTask } from '../../src/core/retention/retention-task.js';
-import { Sealer } from '../../src/core/sealing/sealer.js';
-import { Sealing } from '../../src/core/sealing/sealing.js';
-import { isSystemStream } from '../../src/lib/base/shards.js';
-import type { OwnStreamsReplica } from '../../src/server/cluster/common/replicas.js';
-import { Indexer } from '../../src/services/query/index/indexer.js';
-import { patienceMs } from './patience.js';
+import { SegmentFiles } from '../../../src/core/partition/segments/segment-files.js';
+import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
+import type { RetentionTask } from '../../../src/core/retention/retention-task.js';
+import { Sealer } from '../../../src/core/sealing/sealer.js';
+import { Sealing } from '../../../src/core/sealing/sealing.js';
+import { isSystemStream } from '../../../src/lib/base/shards.js';
+import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
+import { Indexer } from '../../../src/services/query/index/indexer.js';
+import { patienceMs } from '../patience.js';
 
 export class SealingControl {
   /** Those that run. */

@@ -1,7 +1,7 @@
 /** Setup of the project `sealed`: a read waits until the records of its partition are in segment files, and nowhere else. */
 import { afterAll, expect } from 'vitest';
-import type { StreamsResult } from '../../src/core/streams/index.js';
-import { orAborted } from '../../src/lib/async/abort.js';
+import type { StreamsResult } from '../../../src/core/streams/index.js';
+import { orAborted } from '../../../src/lib/async/abort.js';
 import { SealingControl } from './sealing-control.js';
 
 const control = new SealingControl((replica) => {
