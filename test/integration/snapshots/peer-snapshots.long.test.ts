@@ -4,6 +4,7 @@
  */
 import { renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { patienceMs } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { pause } from '../support/cluster-hosts.js';
 import { SeededRandom, testSeed } from '../support/random.js';
@@ -18,10 +19,12 @@ const importedOne = 'state imported from another replica';
 
 /** Slow enough for somebody to die in the middle. */
 const slow = { bytesPerSecond: '1MiB' };
+/** The state is read twice at that rate, and it is the larger the longer a busy machine has taken to get here. */
+const fetchMs = 5 * patienceMs;
 
 /** The first of these to say so. */
 async function firstToLog(hosts: readonly ServerHost[], message: string): Promise<ServerHost> {
-  return Promise.any(hosts.map(async (host) => (await host.process.logged(message), host)));
+  return Promise.any(hosts.map(async (host) => (await host.process.logged(message, fetchMs), host)));
 }
 
 /** Its disk is new, and what the repository held is nowhere any more. */
@@ -37,35 +40,39 @@ async function wipe(running: WrittenCluster, id: number, repository: string): Pr
   return running.during(cluster.beginAnew(id, client));
 }
 
-test('a node that was wiped gets from another node what the repository has lost, whoever is killed when', async () => {
-  const random = new SeededRandom(testSeed());
-  const repository = `${temporaryDirectory()}/repository`;
-  // Building many small segments makes it too slow for every change.
-  const settings = { ...settingsWith(repository, slow), ...rounds<object>({}, smallSegments) };
-  // Less than what a node may fetch at: otherwise it would never have everything. The state also grows while segments are awaited.
-  const running = await WrittenCluster.start(settings, random.seed, { pauseTimes: rounds(10, 60) });
-  const { cluster } = running;
-  const away = await running.follower();
-  const others = cluster.hosts.filter((_, at) => at + 1 !== away);
-  const host = await wipe(running, away, repository);
+test(
+  'a node that was wiped gets from another node what the repository has lost, whoever is killed when',
+  async () => {
+    const random = new SeededRandom(testSeed());
+    const repository = `${temporaryDirectory()}/repository`;
+    // Building many small segments makes it too slow for every change.
+    const settings = { ...settingsWith(repository, slow), ...rounds<object>({}, smallSegments) };
+    // Less than what a node may fetch at: otherwise it would never have everything. The state also grows while segments are awaited.
+    const running = await WrittenCluster.start(settings, random.seed, { pauseTimes: rounds(14, 60) });
+    const { cluster } = running;
+    const away = await running.follower();
+    const others = cluster.hosts.filter((_, at) => at + 1 !== away);
+    const host = await wipe(running, away, repository);
 
-  // Who fetches dies, twice.
-  for (let times = 0; times < 2; times++) {
-    await host.process.logged(needsOne);
-    await pause(random.below(1500));
-    await host.process.kill();
-    host.spawn();
-  }
-  // Who offers dies, and another one leads by the time it is back.
-  const supplier = await running.during(firstToLog(others, offersOne));
-  await pause(random.below(500));
-  await supplier.process.kill();
-  await pause(random.below(2000));
-  supplier.spawn();
+    // Who fetches dies, twice.
+    for (let times = 0; times < 2; times++) {
+      await host.process.logged(needsOne);
+      await pause(random.below(1500));
+      await host.process.kill();
+      host.spawn();
+    }
+    // Who offers dies, and another one leads by the time it is back.
+    const supplier = await running.during(firstToLog(others, offersOne));
+    await pause(random.below(500));
+    await supplier.process.kill();
+    await pause(random.below(2000));
+    supplier.spawn();
 
-  await running.settled();
-  expect(await host.process.logged(importedOne)).toMatchObject({ level: 'info' });
-  if (isSoak) expect(segmentFiles(host)).not.toEqual([]);
-  await running.check();
-  for (const each of cluster.hosts) expect(await each.process.stop()).toEqual({ code: 0, signal: null });
-});
+    await running.settled(fetchMs);
+    expect(await host.process.logged(importedOne)).toMatchObject({ level: 'info' });
+    if (isSoak) expect(segmentFiles(host)).not.toEqual([]);
+    await running.check();
+    for (const each of cluster.hosts) expect(await each.process.stop()).toEqual({ code: 0, signal: null });
+  },
+  2 * fetchMs,
+);
