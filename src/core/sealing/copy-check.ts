@@ -1,7 +1,7 @@
 /** Compares the batches that a segment file lists with this replica's own, before it trusts the file with them. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import type { BatchHeader, BatchTable } from '../../lib/base/ports/segment-codec.js';
-import { batchCountOf, headerAt, type SealedSegment } from '../streams/index.js';
+import { headerAt, type BatchHeader, type BatchTable } from '../../lib/base/ports/segment-codec.js';
+import { batchCountOf, type SealedSegment } from '../streams/index.js';
 import { storedBatches } from './piece.js';
 import type { ReplicaSealingParts } from './types.js';
 

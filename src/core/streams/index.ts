@@ -60,7 +60,7 @@ export { batchHolding, seqAtTime } from './read/batch-search.js';
 export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
 export { findSealedRepeat } from './read/producer-batches.js';
-export { batchCountOf, headerAt } from './read/sealed-batches.js';
+export { batchCountOf } from './read/sealed-batches.js';
 export { readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
 export type { BatchEntry } from './state/batch-index.js';

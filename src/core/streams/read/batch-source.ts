@@ -1,4 +1,5 @@
 /** The one source of a stream's batches, over its tail in the store and its sealed segments. Append times are as they were stored. */
+import { headerAt } from '../../../lib/base/ports/segment-codec.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { SealedSegment } from '../common/types.js';
@@ -6,7 +7,7 @@ import { decodeStoredRecords, type StoredRecords } from '../format/stored-record
 import { scanStoredBatches, scanStoredBatchesBackward, type BatchEntry } from '../state/batch-index.js';
 import { indexAbove } from '../state/segment-table.js';
 import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
-import { entryAt, headerAt, indexFrom } from './sealed-batches.js';
+import { entryAt, indexFrom } from './sealed-batches.js';
 
 /** At most `limit` batches whose first seq is in `[from, to)`, ascending. */
 export function scanBatches(

@@ -1,12 +1,12 @@
 /** The batches of one producer, by its own numbering, in the store and in the sealed segments. */
-import type { BatchHeader } from '../../../lib/base/ports/segment-codec.js';
+import { headerAt, type BatchHeader } from '../../../lib/base/ports/segment-codec.js';
 import type { SealedRepeat } from '../commands/commands.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
 import { tableOf } from './batch-source.js';
 import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
-import { batchCountOf, headerAt } from './sealed-batches.js';
+import { batchCountOf } from './sealed-batches.js';
 
 export interface ProducerBatch extends Pick<BatchHeader, 'lsn' | 'firstSeq' | 'recordCount' | 'uncompressedBytes'> {
   readonly firstNumber: number;

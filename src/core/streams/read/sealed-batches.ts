@@ -1,6 +1,5 @@
 /** The batches of one sealed segment, in the shapes that the store gives them. */
-import type { Codec } from '../../../lib/base/ports/compressor.js';
-import type { BatchHeader, BatchTable } from '../../../lib/base/ports/segment-codec.js';
+import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import type { SealedSegment } from '../common/types.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import { firstIndexWhere } from '../state/segment-table.js';
@@ -16,27 +15,6 @@ export const batchCountOf = (table: BatchTable): number => table.lsns.length;
 /** The index of the first batch that begins at or above `seq`; their number if there is none. */
 export function indexFrom(table: BatchTable, seq: number): number {
   return firstIndexWhere(batchCountOf(table), (index) => (table.firstSeqs[index] as number) >= seq);
-}
-
-export function headerAt(table: BatchTable, index: number): BatchHeader {
-  const firstSeq = table.firstSeqs[index] as number;
-  const producer = table.producers[(table.producerNumbers[index] as number) - 1];
-  return {
-    lsn: table.lsns[index] as number,
-    firstSeq,
-    recordCount: (table.firstSeqs[index + 1] as number) - firstSeq,
-    appendTimeMs: table.appendTimesMs[index] as number,
-    codec: table.codecs[index] as Codec,
-    uncompressedBytes: table.uncompressedBytes[index] as number,
-    contentCrc: table.contentCrcs[index] as number,
-    storedBytes: (table.bytesBefore[index + 1] as number) - (table.bytesBefore[index] as number),
-    producer: producer && {
-      id: producer.id,
-      epoch: producer.epoch,
-      lsn: producer.lsn,
-      firstRecordNumber: table.firstRecordNumbers[index] as number,
-    },
-  };
 }
 
 export function entryAt(segment: SealedSegment, table: BatchTable, index: number): SealedEntry {

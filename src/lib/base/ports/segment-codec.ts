@@ -101,6 +101,27 @@ export interface BatchTable {
   readonly producers: readonly SegmentProducer[];
 }
 
+export function headerAt(table: BatchTable, index: number): BatchHeader {
+  const firstSeq = table.firstSeqs[index] as number;
+  const producer = table.producers[(table.producerNumbers[index] as number) - 1];
+  return {
+    lsn: table.lsns[index] as number,
+    firstSeq,
+    recordCount: (table.firstSeqs[index + 1] as number) - firstSeq,
+    appendTimeMs: table.appendTimesMs[index] as number,
+    codec: table.codecs[index] as Codec,
+    uncompressedBytes: table.uncompressedBytes[index] as number,
+    contentCrc: table.contentCrcs[index] as number,
+    storedBytes: (table.bytesBefore[index + 1] as number) - (table.bytesBefore[index] as number),
+    producer: producer && {
+      id: producer.id,
+      epoch: producer.epoch,
+      lsn: producer.lsn,
+      firstRecordNumber: table.firstRecordNumbers[index] as number,
+    },
+  };
+}
+
 export interface PayloadsWanted {
   /** Of batches in the table; in any order. */
   readonly indexes: readonly number[];

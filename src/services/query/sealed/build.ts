@@ -2,6 +2,7 @@
 import { crc32 } from '@node-rs/crc32';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import {
+  headerAt,
   SegmentUnreadable,
   type BatchHeader,
   type BuiltSegment,
@@ -10,7 +11,6 @@ import {
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
-import { headerOf } from '../segment/batch-table.js';
 import { derivedVersion } from '../segment/directory.js';
 import { encodeSegment, looksMostlyRandom } from '../segment/encode.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
@@ -79,7 +79,7 @@ function withColumns(
 function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string): void {
   const file = new PartFile(bytesInMemory(bytes));
   const { table, decoder } = openSealed(file, name);
-  if (table.lsns.length !== batches.length || !batches.every(({ facts }, at) => isSame(headerOf(table, at), facts)))
+  if (table.lsns.length !== batches.length || !batches.every(({ facts }, at) => isSame(headerAt(table, at), facts)))
     throw unreadable('it has other headers');
   const indexes = batches.map((_, index) => index);
   // This decoder checks each batch against the checksum in its header.

@@ -1,5 +1,5 @@
 /** The parts of a segment file with the headers of its batches, and with the record numbers of their producers. */
-import { isCodec, type Codec } from '../../../lib/base/ports/compressor.js';
+import { isCodec } from '../../../lib/base/ports/compressor.js';
 import type { BatchHeader, BatchTable, SegmentProducer } from '../../../lib/base/ports/segment-codec.js';
 import type { SeqRange } from '../common/records.js';
 import { partBytesMax, unreadable, type PartReader, type PartWriter } from './part.js';
@@ -82,22 +82,6 @@ function readProducers(
     nextNumbers[number] = first + ((firstSeqs[at + 1] as number) - (firstSeqs[at] as number));
   }
   return { producerNumbers, firstRecordNumbers, producers };
-}
-
-export function headerOf(table: BatchTable, index: number): BatchHeader {
-  const firstSeq = table.firstSeqs[index] as number;
-  const producer = table.producers[(table.producerNumbers[index] as number) - 1];
-  return {
-    lsn: table.lsns[index] as number,
-    firstSeq,
-    recordCount: (table.firstSeqs[index + 1] as number) - firstSeq,
-    appendTimeMs: table.appendTimesMs[index] as number,
-    codec: table.codecs[index] as Codec,
-    uncompressedBytes: table.uncompressedBytes[index] as number,
-    contentCrc: table.contentCrcs[index] as number,
-    storedBytes: (table.bytesBefore[index + 1] as number) - (table.bytesBefore[index] as number),
-    producer: producer && { ...producer, firstRecordNumber: table.firstRecordNumbers[index] as number },
-  };
 }
 
 export function writeSpans(out: PartWriter, headers: readonly BatchHeader[]): void {

@@ -1,10 +1,10 @@
 /** Gives back the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
 import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
-import type { BatchTable } from '../../../lib/base/ports/segment-codec.js';
+import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
-import { headerOf, readTable } from './batch-table.js';
+import { readTable } from './batch-table.js';
 import type { Contents, StoredBlock, StoredGroup } from './directory.js';
 import { findFrames, readFrame } from './frames.js';
 import type { PartFile } from './part-file.js';
@@ -18,7 +18,7 @@ export function decodeBatches(file: PartFile & { readonly directory: Contents })
   const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes);
   let end = 0;
   return indexes.map((index) => {
-    const facts = headerOf(table, index);
+    const facts = headerAt(table, index);
     return { facts, content: contents.subarray(end, (end += facts.uncompressedBytes)) };
   });
 }

@@ -1,11 +1,10 @@
 import { crc32 } from '@node-rs/crc32';
 import { Codec, type Compressor } from '../../../../src/lib/base/ports/compressor.js';
-import type { BuiltSegment, SegmentCodec } from '../../../../src/lib/base/ports/segment-codec.js';
+import { headerAt, type BuiltSegment, type SegmentCodec } from '../../../../src/lib/base/ports/segment-codec.js';
 import { storedZstdFrame } from '../../../../src/lib/zstd/frame.js';
 import { compressZstd, decompressZstd } from '../../../../src/lib/zstd/sync.js';
 import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
 import type { BatchFacts, StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
-import { headerOf } from '../../../../src/services/query/segment/batch-table.js';
 import { batchOf, contentOf, field, numberField, storedOf } from '../segment/support.js';
 
 const compressor: Compressor = {
@@ -35,7 +34,7 @@ export function seal(
 export async function readAll(codec: SegmentCodec, path = sealedName, isCompact = false): Promise<StoredBatch[]> {
   const table = await codec.table(path);
   const payloads = await codec.payloads(path, { indexes: [...table.lsns.keys()], isCompact });
-  return payloads.map((payload, index) => ({ facts: headerOf(table, index), payload }));
+  return payloads.map((payload, index) => ({ facts: headerAt(table, index), payload }));
 }
 
 /** What must stay the same of batches. */
