@@ -72,6 +72,7 @@ function withOverrides(
   overrides: { readonly verifiedId?: string; readonly archive?: (partitionId: PartitionId) => PartitionArchive },
 ): RepositoryAccess {
   return {
+    location: repository.location,
     get verifiedId() {
       return overrides.verifiedId ?? repository.verifiedId;
     },

@@ -47,6 +47,7 @@ export function connectRepository(
   const writes = new WriteCheck(environment);
   const connection = new RepositoryConnection(environment, {
     clusterId,
+    location: snapshots.repository,
     open: async (signal) => {
       store ??= await onObjectStore(snapshots.repository, () => openObjectStore(location, environment, { signal }));
       const graceMs = snapshots.collectGraceMs;

@@ -63,7 +63,7 @@ export class SnapshotRepository {
   }
 
   partition(clusterId: string, partitionId: PartitionId): PartitionArchive {
-    return new PartitionArchive(this.#tools, clusterId, partitionId);
+    return new PartitionArchive({ ...this.#tools, repositoryId: this.id }, clusterId, partitionId);
   }
 
   /** Ids of the clusters that have any object in the repository. */

@@ -21,6 +21,7 @@
  */
 export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/limits.js';
 export type { StreamsLimits } from './common/limits.js';
+export { isTiered } from './common/types.js';
 export type * from './common/types.js';
 
 export { acceptOwnBatch, parseRecordBatch, verifyBatch } from './format/record-batch.js';

@@ -82,6 +82,11 @@ export interface StateScan {
   scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]>;
 }
 
+export interface NamedSegment extends SegmentRef {
+  /** The LSN that sealed it, if the user has asked that it may leave the disks for the repository. */
+  readonly tieredLsn?: number;
+}
+
 /** Equal on equal replicas, whatever they have deleted physically. */
 export interface LogicalView {
   /** Whether an index entry is part of the state. */
@@ -91,7 +96,7 @@ export interface LogicalView {
   /** About how many bytes that records value has. */
   recordsBytes(key: Uint8Array, value: Uint8Array): number;
   /** The sealed segment that a live entry names: whoever is to have the state needs that file too. */
-  segmentOf(key: Uint8Array, value: Uint8Array): SegmentRef | undefined;
+  segmentOf(key: Uint8Array, value: Uint8Array): NamedSegment | undefined;
   /** For an entry that names a segment, the index key that a replica deletes first once it has the file. Until then it has all the records. */
   firstReleasedKey?(key: Uint8Array, value: Uint8Array): Uint8Array;
   /**

@@ -5,8 +5,9 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
+import { ArchivedNames } from './archived-names.js';
 import { noRepository } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 
@@ -18,7 +19,9 @@ export interface ArchivedSegmentsParts extends ArchivingContext {
 const firstLookMs = 3_600_000;
 
 export class ArchivedSegments {
+  readonly names: ArchivedNames;
   readonly #parts: ArchivedSegmentsParts;
+  readonly #lost = new Map<number, string>();
   /** The ids of the segments that could not be read. */
   readonly #suspects = new Set<number>();
   /** What is left of this pass. */
@@ -30,14 +33,45 @@ export class ArchivedSegments {
 
   constructor(parts: ArchivedSegmentsParts) {
     this.#parts = parts;
-    const { environment, options, jitter } = parts;
+    const { environment, options, jitter, committed, signal } = parts;
+    this.names = new ArchivedNames(committed, signal);
+    committed.onRead = (name, manifest) => this.#onRead(name, manifest);
     this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstLookMs, options.scrubIntervalMs);
+  }
+
+  /** See `RemoteSegments.lost`. */
+  get lost(): ReadonlyMap<number, string> {
+    return this.#lost;
+  }
+
+  /** The object is checked soon, and repaired if any replica has the file. */
+  suspect(id: number): void {
+    this.#suspects.add(id);
+  }
+
+  /** It counts as lost until a check of the suspects finds it sound. */
+  noteLost(id: number, problem: string): void {
+    if (!this.#lost.has(id)) {
+      const facts = { segment: id, problem };
+      this.#parts.environment.logger.error('a segment is lost: neither the repository nor a replica has it', facts);
+    }
+    this.#lost.set(id, problem);
+    this.#suspects.add(id);
+  }
+
+  #onRead(name: string, manifest: Manifest): void {
+    for (const id of this.#lost.keys()) {
+      if (this.names.known(id)?.place === 'missing') this.#lost.delete(id);
+    }
+    this.names.note(name, manifest);
+    for (const { id, name: object, place } of manifest.segments)
+      if (place === 'missing') this.#lost.set(id, `the object ${this.archive.prefixes.segments}${object} is missing`);
   }
 
   /** From any object that holds the segment. @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
   async readAny(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     let failure = new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
-    for (const copy of await this.#archive.copiesOf(segment, { signal })) {
+    for (const copy of await this.archive.copiesOf(segment, { signal })) {
       try {
         return await this.read(copy, signal);
       } catch (error) {
@@ -51,7 +85,7 @@ export class ArchivedSegments {
   /** @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
   async read(segment: ManifestSegment, signal: AbortSignal): Promise<Uint8Array> {
     try {
-      return await this.#archive.readSegment(segment, signal);
+      return await this.archive.readSegment(segment, signal);
     } catch (error) {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#suspects.add(segment.id);
       throw error;
@@ -82,50 +116,51 @@ export class ArchivedSegments {
     await this.#underWay;
   }
 
-  get #archive(): PartitionArchive {
+  /** @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE */
+  get archive(): PartitionArchive {
     const { repository, partitionId } = this.#parts;
     if (repository === undefined) throw noRepository(partitionId);
     return repository.archive(partitionId);
   }
 
-  async #archived(): Promise<readonly ManifestSegment[]> {
-    const { committed, signal } = this.#parts;
-    return (await this.#archive.read(committed.state.manifest, { signal })).segments;
-  }
-
   async #scrub(): Promise<void> {
     const { environment, options, signal } = this.#parts;
     if (this.#left.length === 0) {
-      const all = await this.#archived();
+      const all = [...(await this.names.current(this.archive, signal)).values()];
       const start = all.length === 0 ? 0 : nextInteger(environment.random, all.length);
       this.#left = [...all.slice(start), ...all.slice(0, start)];
       this.#pauseMs = options.scrubIntervalMs / Math.max(1, all.length);
     }
     const segment = this.#left.pop();
     this.#scrubAtMs = environment.clock.monotonicMs() + this.#pauseMs;
-    if (segment !== undefined && !(await this.#archive.isSound(segment, signal))) this.#suspects.add(segment.id);
+    if (segment !== undefined && !(await this.archive.isSound(segment, signal))) this.#suspects.add(segment.id);
   }
 
-  /** A suspect that the archived snapshot does not name has been retired, and no replica has it any more. */
+  /** A suspect that the archived snapshot does not name has been retired, or is in the next snapshot's care. */
   async #repairSuspects(): Promise<void> {
-    const { environment, segments, signal } = this.#parts;
     if (this.#suspects.size === 0) return;
-    const archived = new Map((await this.#archived()).map((segment) => [segment.id, segment]));
+    const archived = await this.names.current(this.archive, this.#parts.signal);
     for (const id of [...this.#suspects]) {
       const segment = archived.get(id);
       this.#suspects.delete(id);
-      if (segment === undefined) continue;
       try {
-        if (await this.#archive.isSound(segment, signal)) continue;
-        await this.#archive.repairSegment(segment, await segments.load(segment, signal), signal);
-        environment.logger.warn('a damaged or missing segment in the snapshot repository was repaired', {
-          object: segment.name,
-        });
+        if (segment !== undefined) await this.#repair(segment);
+        this.#lost.delete(id);
       } catch (error) {
+        if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) this.noteLost(id, error.message);
         // It goes behind the others, so that it does not keep them from being repaired.
         this.#suspects.add(id);
         throw error;
       }
     }
+  }
+
+  async #repair(segment: ManifestSegment): Promise<void> {
+    const { environment, segments, signal } = this.#parts;
+    if (await this.archive.isSound(segment, signal)) return;
+    await this.archive.repairSegment(segment, await segments.load(segment, signal), signal);
+    environment.logger.warn('a damaged or missing segment in the snapshot repository was repaired', {
+      object: segment.name,
+    });
   }
 }

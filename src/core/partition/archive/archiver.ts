@@ -187,6 +187,8 @@ export class Archiver {
           view: await this.#parts.logicalView(state),
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
           loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
+          remoteLsn: committed.remoteLsn,
+          isFirst: committed.state.archivedLsn === 0,
           signal,
           bytesPerSecondMax: options.bytesPerSecondMax,
           share: () => throttle.share,
@@ -212,6 +214,7 @@ export class Archiver {
       signal.throwIfAborted();
       await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
       repository.noteArchived(this.#parts.partitionId, true);
+      committed.onRead?.(name, manifest);
       // Ask the other replicas now whether they can read the snapshot, so that the next trim check has their reports.
       this.#parts.agreement.ask(lsn, undefined);
       return committed.state;

@@ -2,7 +2,14 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import { archiveKey, decodeArchive, type ArchiveState } from '../common/archive-state.js';
+import type { Manifest } from '../../snapshot/index.js';
+import {
+  archiveKey,
+  decodeArchive,
+  decodeRestoredLsn,
+  restoredKey,
+  type ArchiveState,
+} from '../common/archive-state.js';
 import type { RepositoryAccess } from './repository-access.js';
 
 export interface CommittedArchiveParts {
@@ -14,9 +21,12 @@ export interface CommittedArchiveParts {
 
 export class CommittedArchive {
   readonly propose: CommittedArchiveParts['propose'];
+  /** Is told of each archived snapshot that this replica has read back. */
+  onRead: ((name: string, manifest: Manifest) => void) | undefined;
   readonly #parts: CommittedArchiveParts;
   readonly #watchers: ((archivedLsn: Lsn) => void)[] = [];
   #state: ArchiveState;
+  #restoredLsn: Lsn;
   /** The archived LSN of a snapshot that was found to be missing or damaged in the repository. */
   #lostLsn: Lsn | undefined;
 
@@ -24,11 +34,17 @@ export class CommittedArchive {
     this.#parts = parts;
     this.propose = parts.propose;
     this.#state = decodeArchive(reader.getIndex(archiveKey));
+    this.#restoredLsn = decodeRestoredLsn(reader.getIndex(restoredKey));
   }
 
   /** As applied on this replica. Every update creates a new object. */
   get state(): ArchiveState {
     return this.#state;
+  }
+
+  /** The segments that were sealed up to this LSN were put into the repository: by a snapshot, or before the first by a restore. */
+  get remoteLsn(): number {
+    return Math.max(this.#state.archivedLsn, this.#restoredLsn);
   }
 
   /** Whether `verify` has found the newest archived snapshot missing or damaged. */
@@ -43,6 +59,7 @@ export class CommittedArchive {
 
   /** Rereads the archive state, after an entry was applied or a snapshot replaced the store. */
   update(reader: StateReader): void {
+    this.#restoredLsn = decodeRestoredLsn(reader.getIndex(restoredKey));
     const before = this.#state;
     const after = decodeArchive(reader.getIndex(archiveKey));
     // A reopened store replays older entries. Keep the newer values, which the group has committed.
@@ -62,6 +79,7 @@ export class CommittedArchive {
       await archived.confirm(found, manifest, { signal });
       // No replica asks the leader to probe the repository, so clear here any miss that it recorded as a follower.
       repository.noteArchived(this.#parts.partitionId, true);
+      if (manifest === this.#state.manifest) this.onRead?.(manifest, found);
     } catch (error) {
       const isLost = isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
       if (isLost) {

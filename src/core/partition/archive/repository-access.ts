@@ -8,6 +8,8 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.js';
 
 export interface RepositoryAccess {
+  /** For people; never a secret. Empty if it is not known yet. */
+  readonly location: string;
   /** Id of the repository to which the node has recently verified access; empty if there is none. */
   readonly verifiedId: string;
   /**
@@ -28,6 +30,8 @@ export interface RepositoryAccess {
 
 export interface RepositoryConnectionOptions {
   readonly clusterId: string;
+  /** Names the repository until it has been reached. */
+  readonly location?: string;
   /** Opens the repository again and reads its id. */
   readonly open: (signal: AbortSignal) => Promise<SnapshotRepository>;
   /** How often the repository's id is read. */
@@ -73,6 +77,10 @@ export class RepositoryConnection implements RepositoryAccess {
   /** The first check has neither succeeded nor failed. */
   get isConnecting(): boolean {
     return this.#problem === notReachedYet;
+  }
+
+  get location(): string {
+    return this.#repository?.description ?? this.#options.location ?? '';
   }
 
   get verifiedId(): string {

@@ -10,6 +10,8 @@ import type { StateHash } from '../../state-store/common/types.js';
 /** The newest checkpoints. */
 export const checkpointsKey = Uint8Array.of(0x09);
 export const archiveKey = Uint8Array.of(0x0a);
+/** The LSN of the snapshot from which the group was restored, if that left segments in the repository. */
+export const restoredKey = Uint8Array.of(0x0c);
 
 const version = 1;
 /** Number of checkpoints kept. Later ones may be applied while a leader is still confirming an earlier one. */
@@ -71,4 +73,15 @@ export function decodeArchive(bytes: Uint8Array | undefined): ArchiveState {
   reader.end();
   if (trimPoint > archivedLsn) throw reader.corrupt(`trim point ${trimPoint} above archived LSN ${archivedLsn}`);
   return { archivedLsn, manifest, trimPoint };
+}
+
+export const encodeRestoredLsn = (lsn: Lsn): Uint8Array => new LayoutWriter(version, 9).uint64(lsn).finish();
+
+/** @throws LogboomError DATA_CORRUPT */
+export function decodeRestoredLsn(bytes: Uint8Array | undefined): Lsn {
+  if (bytes === undefined) return asLsn(0);
+  const reader = new LayoutReader('restored LSN', bytes, version);
+  const lsn = asLsn(reader.uint64());
+  reader.end();
+  return lsn;
 }

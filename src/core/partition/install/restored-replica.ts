@@ -20,7 +20,7 @@ import type { ConfState } from '../../raft/types.js';
 import type { Manifest } from '../../snapshot/index.js';
 import { ApplyTransaction, type StateStore } from '../../state-store/index.js';
 import { Wal, type WalOptions } from '../../wal/index.js';
-import { archiveKey, checkpointsKey } from '../common/archive-state.js';
+import { archiveKey, checkpointsKey, encodeRestoredLsn, restoredKey } from '../common/archive-state.js';
 import { confStateKey, encodeConfState, highestReplicaKey } from '../common/conf-state.js';
 import { stagingDirectory, type ImportedStart } from './installation.js';
 
@@ -100,6 +100,8 @@ function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> 
         for (const key of [checkpointsKey, archiveKey, highestReplicaKey]) {
           if (transaction.getIndex(key) !== undefined) transaction.deleteIndex(key);
         }
+        if (manifest.segments.some(({ place }) => place !== undefined))
+          transaction.putIndex(restoredKey, encodeRestoredLsn(manifest.lsn));
       }
       machine.fork(lsn, ids.slice(step * streamsAtOnce, (step + 1) * streamsAtOnce), salt, transaction);
       transaction.end();

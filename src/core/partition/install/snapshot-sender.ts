@@ -31,6 +31,8 @@ export interface SnapshotSenderParts {
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
   /** Keeps the files of the segments that the state names from now on, which receivers fetch. Returns what lets them go. */
   readonly pinSegments: () => () => void;
+  /** See `CommittedArchive.remoteLsn`. */
+  readonly remoteLsn: () => number;
   /** Limits how many states the node offers at once. */
   readonly slots: Semaphore;
   readonly sizes: SnapshotSizes;
@@ -196,6 +198,7 @@ export class SnapshotSender {
         partitionId,
         state,
         logicalView,
+        remoteLsn: this.#parts.remoteLsn(),
         facts: { lsn, term, confState, stateHash: state.stateHash, ...facts },
         sizes,
         signal,

@@ -10,6 +10,7 @@ import { isQuorum } from '../../raft/index.js';
 import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
 import { ArchivedSegments } from '../archive/archived-segments.js';
+import { RemoteReads } from '../archive/remote-reads.js';
 import { Archiver, type PinnedCheckpoint } from '../archive/archiver.js';
 import type { ArchivingContext } from '../archive/archiving-context.js';
 import { BootstrapHolds } from '../archive/bootstrap-holds.js';
@@ -48,6 +49,7 @@ import type { ReplicaStatus } from '../common/types.js';
 import { PendingProposals } from './replica-proposals.js';
 
 export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
+  readonly remoteSegments: RemoteReads;
   readonly #parts: ReplicaParts<Result, Machine>;
   readonly #replica: SnapshotHost;
   readonly #agreement: StateAgreement;
@@ -115,6 +117,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
     this.#archivedSegments = new ArchivedSegments({ ...context, segments });
+    this.remoteSegments = new RemoteReads({ ...context, segments, archived: this.#archivedSegments });
     this.#archiver = new Archiver({
       ...context,
       segments,
@@ -200,6 +203,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       pin: (signal) => this.#pin(signal),
       logicalView: (state) => machine.logicalView(state),
       pinSegments: () => segments.files.pin(replica.raftStatus.applied),
+      remoteLsn: () => this.#committed.remoteLsn,
       slots: parts.offerSlots,
       sizes: parts.snapshotSizes,
       bytesPerSecondMax: options.archiving.bytesPerSecondMax,

@@ -162,6 +162,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       ask: parts.host.ask,
       peers: () => this.#peers,
       fromRepository: parts.repository && ((segment, signal) => this.#snapshots.readSegment(segment, signal)),
+      remote: () => this.#snapshots.remoteSegments,
     });
     const snapshotted = new SnapshotHost({
       replicaId: this.replicaId,

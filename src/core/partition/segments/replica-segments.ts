@@ -4,6 +4,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ReplicaTransport } from '../common/types.js';
+import type { RemoteSegments } from './remote-segments.js';
 import type { SegmentFiles } from './segment-files.js';
 import { decodeSegmentRequest, encodeSegmentRequest, rangeBytes } from './segment-messages.js';
 import { SegmentReads, type SegmentCache } from './segment-reads.js';
@@ -19,6 +20,7 @@ export interface ReplicaSegmentsParts {
   readonly peers: () => readonly ReplicaId[];
   /** The file's bytes, unchecked. Undefined if no repository is configured. */
   readonly fromRepository: ((segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>) | undefined;
+  readonly remote: () => RemoteSegments;
 }
 
 /** Stores the segment that the leader is about to seal, from `holder`. */
@@ -40,6 +42,10 @@ export class ReplicaSegments {
 
   get codec(): SegmentCodec {
     return this.#cache.codec;
+  }
+
+  get remote(): RemoteSegments {
+    return this.#parts.remote();
   }
 
   get reads(): SegmentReader {

@@ -21,6 +21,8 @@ export const defaultGraceMs = 6 * 60 * 60 * 1000;
 /** Dependencies shared by all parts of this package. */
 export interface SnapshotTools {
   readonly store: ObjectStore;
+  /** Undefined until it has been read, and for a snapshot that is not stored. */
+  readonly repositoryId?: string;
   readonly clock: Clock;
   readonly crc32: Crc32;
   readonly sha256: Sha256;

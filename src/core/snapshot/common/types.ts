@@ -45,10 +45,17 @@ export type ManifestChunk = RecordsChunk | IndexChunk;
 export interface ManifestSegment extends SegmentRef {
   /** The last part of the object's name. */
   readonly name: string;
+  /**
+   * A replica that installs the snapshot fetches only the segments without one. `remote`: the repository may be the only copy.
+   * `missing`: it was, and has lost the object.
+   */
+  readonly place?: 'remote' | 'missing';
 }
 
 export interface Manifest extends SnapshotFacts {
   readonly clusterId: string;
+  /** Of the repository to which it was written, if it has segments. It tells a copy that is incomplete from a loss. */
+  readonly repositoryId?: string;
   readonly partitionId: PartitionId;
   /** By the wall clock of the node that wrote it. Informational only. */
   readonly createdUnixMs: number;

@@ -99,6 +99,10 @@ export class Fields {
     });
   }
 
+  has(name: string): boolean {
+    return Object.hasOwn(this.#values, name);
+  }
+
   end(): void {
     for (const name of this.#unread) throw corrupt(this.#object, `has an unknown field ${this.#pathOf(name)}`);
   }

@@ -81,9 +81,10 @@ function plain(manifest: Manifest): { header: Record<string, unknown>; chunks: o
       softwareVersion: manifest.softwareVersion,
       nodeId: manifest.nodeId,
       replicaId: manifest.replicaId,
+      ...(manifest.repositoryId !== undefined && { repositoryId: manifest.repositoryId }),
     },
     chunks: manifest.chunks.map(plainChunk),
-    segments: manifest.segments.map(({ name, fileBytes }) => ({ name, bytes: fileBytes })),
+    segments: manifest.segments.map(({ name, fileBytes, place }) => ({ name, bytes: fileBytes, place })),
   };
 }
 
@@ -115,6 +116,8 @@ export function parseManifest(object: string, bytes: Uint8Array): Manifest {
     softwareVersion: fields.text('softwareVersion', anyText),
     nodeId: asNodeId(fields.integer('nodeId', 1)),
     replicaId: asReplicaId(fields.integer('replicaId', 1)),
+    ...(version === versions.withSegments &&
+      fields.has('repositoryId') && { repositoryId: fields.text('repositoryId', /^[0-9a-f]{32}$/) }),
     chunks: fields.list('chunks', parseChunk),
     segments: version === versions.withSegments ? fields.list('segments', parseSegment) : [],
   };
@@ -163,7 +166,9 @@ function parseSegment(fields: Fields): ManifestSegment {
   const name = fields.text('name', segmentPattern);
   const parsed = parseSegmentName(name);
   assert(parsed !== undefined, () => `${name} is no segment's name`);
-  return { id: parsed.id, sha256: parsed.sha256, fileBytes: fields.integer('bytes', 1), name };
+  const segment = { id: parsed.id, sha256: parsed.sha256, fileBytes: fields.integer('bytes', 1), name };
+  if (!fields.has('place')) return segment;
+  return { ...segment, place: fields.text('place', /^(?:remote|missing)$/) as 'remote' | 'missing' };
 }
 
 function requireSegmentOrder(object: string, { lsn, segments }: Manifest): void {
@@ -213,7 +218,11 @@ export function recordsChunksOf(chunks: readonly ManifestChunk[]): RecordsChunk[
 export const fileBytesOf = (segments: readonly { readonly fileBytes: number }[]): number =>
   segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
 
-/** What a replica stores of a snapshot: the content of its chunks, and its segments. */
+/** Those that a replica must have before it installs the snapshot. */
+export const localSegmentsOf = ({ segments }: Manifest): ManifestSegment[] =>
+  segments.filter(({ place }) => place === undefined);
+
+/** The content of a snapshot's chunks, and its segments. */
 export const snapshotBytes = ({ chunks, segments }: Manifest): number =>
   chunks.reduce((sum, { bytes }) => sum + bytes, fileBytesOf(segments));
 

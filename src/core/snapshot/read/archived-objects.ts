@@ -60,6 +60,20 @@ export class ArchivedObjects implements ChunkSource {
     throw corrupt(object, `is damaged: it has ${bytes.length} bytes with SHA-256 ${hash}`);
   }
 
+  /** Exactly so many bytes of it, unchecked. @throws LogboomError SNAPSHOT_CORRUPT if it is shorter, SNAPSHOT_NOT_FOUND */
+  async readSegmentRange(
+    { name }: ManifestSegment,
+    offset: number,
+    bytesMax: number,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const { store } = this.tools;
+    const object = `${this.prefixes.segments}${name}`;
+    const bytes = await onObject(store, object, () => store.get(object, { offset, bytesMax, signal }));
+    if (bytes.length < bytesMax) throw corrupt(object, `is cut short (${store.description})`);
+    return bytes;
+  }
+
   /** Whether a segment's object is there and sound. It is read twice if not, to rule out a transfer error. */
   async isSound(segment: ManifestSegment, signal: AbortSignal): Promise<boolean> {
     try {
@@ -194,7 +208,7 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Checks that each chunk and segment exists in the repository with the right size.
+   * Checks that each chunk and segment exists in the repository with the right size, unless it is marked as missing.
    *
    * @param owner the manifest that references them, for errors
    * @throws LogboomError SNAPSHOT_CORRUPT
@@ -207,7 +221,8 @@ export class ArchivedObjects implements ChunkSource {
     const chunkSizes = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
     await this.#requireBelow(this.prefixes.chunks, owner, chunkSizes, options);
     if (segments.length === 0) return;
-    const segmentSizes = new Map(segments.map(({ name, fileBytes }) => [name, fileBytes]));
+    const segmentSizes = new Map<string, number>();
+    for (const { name, fileBytes, place } of segments) if (place !== 'missing') segmentSizes.set(name, fileBytes);
     await this.#requireBelow(this.prefixes.segments, owner, segmentSizes, options);
   }
 

@@ -23,7 +23,14 @@ import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
 import { corrupt } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { isOfMachine } from '../common/liveness.js';
-import { fileBytesOf, indexChunksOf, manifestChecksum, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
+import {
+  fileBytesOf,
+  indexChunksOf,
+  localSegmentsOf,
+  manifestChecksum,
+  recordsChunksOf,
+  snapshotBytes,
+} from '../format/manifest.js';
 import { segmentPrefix } from '../format/names.js';
 import {
   keepOnlyProgress,
@@ -138,7 +145,7 @@ class Restore {
     this.#recordsChunks = recordsChunksOf(manifest.chunks);
     this.#bandwidth = new Bandwidth(source.tools.clock, parts.bytesPerSecondMax);
     this.#object = `the manifest of LSN ${manifest.lsn} and term ${manifest.term}`;
-    this.#bytesTotal = snapshotBytes(manifest);
+    this.#bytesTotal = snapshotBytes({ ...manifest, segments: localSegmentsOf(manifest) });
     this.#progress = {
       manifestSha256: manifestChecksum(manifest),
       lsn: manifest.lsn,
@@ -152,8 +159,9 @@ class Restore {
   async run(): Promise<void> {
     const { manifest, directory, disk } = this.#parts;
     const isResumed = await this.#prepareDirectory();
-    const missing = manifest.segments.filter((segment) => this.#parts.segments?.has(segment) !== true);
-    this.#bytesDone += fileBytesOf(manifest.segments) - fileBytesOf(missing);
+    const local = localSegmentsOf(manifest);
+    const missing = local.filter((segment) => this.#parts.segments?.has(segment) !== true);
+    this.#bytesDone += fileBytesOf(local) - fileBytesOf(missing);
     await this.#requireSpace(isResumed);
     // The files may be most of the snapshot, and the next attempt must know that this one was admitted.
     if (missing.length > 0) await writeProgress(disk, directory, this.#progress, this.#parts.crc32);
@@ -220,7 +228,7 @@ class Restore {
   async #requireSpace(isResumed: boolean): Promise<void> {
     const { directory, disk, manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
-    const chunkBytes = this.#bytesTotal - fileBytesOf(manifest.segments);
+    const chunkBytes = this.#bytesTotal - fileBytesOf(localSegmentsOf(manifest));
     const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
     const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
     // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,

@@ -32,6 +32,8 @@ export interface PinSnapshotParts {
   /** Must be exactly at `facts.lsn`. The snapshot takes ownership of it, even if pinning fails. */
   readonly state: StateSnapshot;
   readonly logicalView: (state: StateSnapshot) => Promise<LogicalView>;
+  /** See `SegmentSources`. */
+  readonly remoteLsn?: number;
   readonly facts: SnapshotFacts;
   readonly sizes?: Partial<SnapshotSizes>;
   readonly signal: AbortSignal;
@@ -75,6 +77,7 @@ export class PinnedSnapshot {
         {
           state,
           view,
+          remoteLsn: parts.remoteLsn ?? 0,
           facts,
           signal,
           ...(onProgress === undefined ? {} : { onProgress }),

@@ -1,5 +1,7 @@
 /** Finds the objects that hold a snapshot's segments already, and stores the others. gc/collector.ts says why that is safe. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { NamedSegment } from '../../../lib/base/state-machine.js';
 import { corrupt, onObject } from '../common/failures.js';
 import type { Manifest, ManifestSegment } from '../common/types.js';
 import { newestLsn, parseSegmentName, segmentPrefix } from '../format/names.js';
@@ -8,13 +10,28 @@ import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 /** Maximum number of confirmed manifests that are tried until one can be read. */
 const manifestsMax = 8;
 
-export interface FoundObject {
-  readonly name: string;
+export interface SegmentSources {
+  /** A segment's file, checked against its hash. Without this, the manifest only lists the segments, for a replica that fetches them. */
+  readonly loadSegment?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>;
+  /** The segments that were sealed up to this LSN were put into the repository, so replicas may have given them up. Default: 0. */
+  readonly remoteLsn?: number;
+  /** The group has no archived snapshot yet. */
+  readonly isFirst?: boolean;
+}
+
+interface FoundObject {
+  readonly name: string | undefined;
   /**
    * `sound`: it was read back before. `unchecked`: an interrupted attempt has left it. `lost`: a snapshot names it, but it is missing
-   * or has the wrong size. Storing it again under that name mends the older snapshots too.
+   * or has the wrong size. Storing it again under that name mends the older snapshots too. `none`: there is no name.
    */
-  readonly state: 'sound' | 'unchecked' | 'lost';
+  readonly state: 'sound' | 'unchecked' | 'lost' | 'none';
+  /** The newest snapshot has marked it as missing. */
+  readonly wasMissing: boolean;
+  /** Some object has the segment's id and hash in its name. */
+  readonly hasCopy: boolean;
+  /** The newest snapshot was written to this repository, and not copied from another. */
+  readonly isOwnRepository: boolean;
 }
 
 /**
@@ -28,7 +45,7 @@ export async function findObjects(
   earlier: { readonly name: string; readonly manifest: Manifest } | undefined,
   checked: Set<string>,
   signal: AbortSignal,
-): Promise<(segment: SegmentRef) => FoundObject | undefined> {
+): Promise<(segment: SegmentRef) => FoundObject> {
   const confirmed = await archive.confirmations({ signal });
   // A single listing may omit an object.
   const confirmedLsn = Math.max(newestLsn(confirmed), earlier?.manifest.lsn ?? 0);
@@ -42,23 +59,74 @@ export async function findObjects(
       if (!isUnusable(error)) throw error;
     }
   }
-  const named = new Map(newest?.segments.map((segment) => [segmentPrefix(segment), segment.name]));
+  const named = new Map(newest?.segments.map((segment) => [segmentPrefix(segment), segment]));
   const sizes = await archive.sizesBelow(archive.prefixes.segments, { signal });
   const pending = new Map<string, string>();
+  const copied = new Set<number>();
   for (const name of sizes.keys()) {
     const parsed = parseSegmentName(name);
+    if (parsed !== undefined) copied.add(parsed.id);
     if (parsed === undefined || parsed.snapshotLsn <= confirmedLsn) continue;
     if (checked.has(name) || !pending.has(segmentPrefix(parsed))) pending.set(segmentPrefix(parsed), name);
   }
   const usable = new Set(pending.values());
   for (const name of checked) if (!usable.has(name)) checked.delete(name);
+  const isOwnRepository = newest?.repositoryId !== undefined && newest.repositoryId === archive.tools.repositoryId;
   return (segment) => {
     const [old, left] = [named.get(segmentPrefix(segment)), pending.get(segmentPrefix(segment))];
-    const name = old ?? left;
-    if (name === undefined) return undefined;
-    if (sizes.get(name) !== segment.fileBytes) return { name, state: 'lost' };
-    return { name, state: name === old || checked.has(name) ? 'sound' : 'unchecked' };
+    const name = old?.name ?? left;
+    const facts = { name, wasMissing: old?.place === 'missing', hasCopy: copied.has(segment.id), isOwnRepository };
+    if (name === undefined) return { state: 'none', ...facts };
+    if (sizes.get(name) !== segment.fileBytes) return { state: 'lost', ...facts };
+    const isSound = (old !== undefined && !facts.wasMissing) || checked.has(name);
+    return { state: isSound ? 'sound' : 'unchecked', ...facts };
   };
+}
+
+interface SegmentToKeep {
+  readonly sealed: NamedSegment;
+  readonly segment: ManifestSegment;
+  readonly found: FoundObject;
+  /** Waits for the bandwidth. */
+  readonly admit: () => Promise<void>;
+}
+
+/**
+ * Makes sure that the object of a segment is sound. If the repository was its only copy and has lost it, it is `missing`: a snapshot
+ * that waited for it would only keep the log from being trimmed.
+ *
+ * @throws LogboomError SEGMENT_UNAVAILABLE if no copy is found of any other segment; as `storeSegment` does
+ */
+export async function keepSegment(
+  archive: ArchivedObjects,
+  { sealed, segment, found, admit }: SegmentToKeep,
+  { loadSegment, remoteLsn = 0, isFirst = false }: SegmentSources,
+  signal: AbortSignal,
+): Promise<'found' | 'uploaded' | 'missing'> {
+  const wasGivenUp = (sealed.tieredLsn ?? Infinity) <= remoteLsn;
+  // The replicas have been asked for it before, and there may be thousands of these.
+  if (loadSegment === undefined || (wasGivenUp && found.wasMissing && !found.hasCopy)) return 'missing';
+  await admit();
+  if (found.state === 'unchecked' && (await archive.isSound(segment, signal))) return 'found';
+  let bytes: Uint8Array;
+  try {
+    bytes = await loadSegment(segment, signal);
+  } catch (error) {
+    if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasGivenUp || found.wasMissing)) throw error;
+    if (found.wasMissing || found.isOwnRepository || isFirst) return 'missing';
+    throw notMoved(archive, segment, error);
+  }
+  await storeSegment(archive, segment, bytes, signal);
+  return 'uploaded';
+}
+
+function notMoved({ tools, prefixes }: ArchivedObjects, { id }: SegmentRef, cause: LogboomError): LogboomError {
+  return new LogboomError(
+    'SEGMENT_UNAVAILABLE',
+    `segment ${id} has left the disks, and ${tools.store.description} lacks it. If the cluster had another snapshot repository ` +
+      `before, keep that one and copy its ${prefixes.partition} here: see "Moving the repository" in docs/operate/recovery.md`,
+    { facts: { segment: id, repository: tools.store.description }, cause },
+  );
 }
 
 /**

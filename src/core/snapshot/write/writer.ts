@@ -4,8 +4,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
-import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { IndexEntry, LogicalView } from '../../../lib/base/state-machine.js';
+import type { IndexEntry, LogicalView, NamedSegment } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
@@ -21,7 +20,7 @@ import { contentHashOf, encodeManifest, fileBytesOf, recordsChunksOf, snapshotBy
 import { chunkName, manifestName, segmentName } from '../format/names.js';
 import { Pace } from './pace.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
-import { findObjects, storeSegment, type FoundObject } from './segment-objects.js';
+import { findObjects, keepSegment, type SegmentSources } from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
@@ -34,14 +33,12 @@ import type {
   WrittenSnapshot,
 } from '../common/types.js';
 
-export interface WriteSnapshotParts extends ObjectOptions {
+export interface WriteSnapshotParts extends ObjectOptions, SegmentSources {
   /** Exactly at `facts.lsn`. It stays open. */
   readonly state: StateSnapshot;
   /** The logical view of `state`. */
   readonly view: LogicalView;
   readonly facts: SnapshotFacts;
-  /** A segment's file, checked against its hash. Without this, the manifest only lists the segments, for a replica that fetches them. */
-  readonly loadSegment?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
   /** The fraction of time for which the writer may work, above 0 and at most 1. Polled repeatedly. Default: 1. */
@@ -83,7 +80,7 @@ export class SnapshotWriter {
   readonly #chunks: (ManifestChunk | undefined)[] = [];
   #earlierSnapshot: { readonly name: string; readonly manifest: Manifest } | undefined;
   /** Those that the index names. */
-  readonly #sealed: SegmentRef[] = [];
+  readonly #sealed: NamedSegment[] = [];
   #uploadedBytes = 0;
   #reusedBytes = 0;
   #bytesDone = 0;
@@ -227,46 +224,41 @@ export class SnapshotWriter {
     return digest.digest('hex');
   }
 
-  /** Resolves when the last upload has begun. */
+  /** Resolves when the last upload has begun. The uploads complete the answer. */
   async #writeSegments(): Promise<ManifestSegment[]> {
-    const { facts, loadSegment } = this.#parts;
+    if (this.#sealed.length === 0) return [];
+    const { facts, loadSegment, remoteLsn = 0 } = this.#parts;
     const { signal } = this.#abort;
-    const find =
-      this.#sealed.length === 0
-        ? undefined
-        : await findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
+    const find = await findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
     const segments: ManifestSegment[] = [];
-    for (const sealed of this.#sealed.sort((one, other) => one.id - other.id)) {
-      const { id, sha256, fileBytes } = sealed;
-      const found = find?.(sealed);
-      const name = found?.name ?? segmentName(sealed, facts.lsn, this.#archive.tools.random);
-      const segment = { id, sha256, fileBytes, name };
+    for (const [at, sealed] of this.#sealed.sort((one, other) => one.id - other.id).entries()) {
+      const { id, sha256, fileBytes, tieredLsn = Infinity } = sealed;
+      const found = find(sealed);
+      const name = found.name ?? segmentName(sealed, facts.lsn, this.#archive.tools.random);
+      const isRemote = loadSegment === undefined ? tieredLsn <= remoteLsn : tieredLsn !== Infinity;
+      const segment: ManifestSegment = { id, sha256, fileBytes, name, ...(isRemote && { place: 'remote' }) };
       segments.push(segment);
-      if (loadSegment === undefined || found?.state === 'sound') {
+      if (at % pageEntries === pageEntries - 1) await this.#pace.rest(signal);
+      if (loadSegment === undefined || found.state === 'sound') {
         this.#reusedBytes += fileBytes;
         this.#progress(fileBytes);
-      } else await this.#start(fileBytes, () => this.#storeSegment(segment, found, loadSegment));
+        continue;
+      }
+      const admit = async (): Promise<void> => {
+        this.#pace.waited(await this.#bandwidth.admit(fileBytes, signal));
+        signal.throwIfAborted();
+        this.#requireTime();
+      };
+      await this.#start(fileBytes, async () => {
+        const kept = await keepSegment(this.#archive, { sealed, segment, found, admit }, this.#parts, signal);
+        if (kept === 'missing') segments[at] = { ...segment, place: kept };
+        else this.#fresh.segments.add(name);
+        if (kept === 'uploaded') this.#uploadedBytes += fileBytes;
+        if (kept === 'found') this.#reusedBytes += fileBytes;
+        this.#progress(fileBytes);
+      });
     }
     return segments;
-  }
-
-  async #storeSegment(
-    segment: ManifestSegment,
-    found: FoundObject | undefined,
-    load: NonNullable<WriteSnapshotParts['loadSegment']>,
-  ): Promise<void> {
-    const { signal } = this.#abort;
-    this.#pace.waited(await this.#bandwidth.admit(segment.fileBytes, signal));
-    signal.throwIfAborted();
-    this.#requireTime();
-    if (found?.state === 'unchecked' && (await this.#archive.isSound(segment, signal))) {
-      this.#reusedBytes += segment.fileBytes;
-    } else {
-      await storeSegment(this.#archive, segment, await load(segment, signal), signal);
-      this.#uploadedBytes += segment.fileBytes;
-    }
-    this.#fresh.segments.add(segment.name);
-    this.#progress(segment.fileBytes);
   }
 
   async #writeRecords({ from, to, live }: Extract<RecordsStep, { from: Lsn }>): Promise<void> {
@@ -376,7 +368,13 @@ export class SnapshotWriter {
     const chunks = this.#chunks.filter((chunk) => chunk !== undefined);
     assert(chunks.length === this.#chunks.length, () => 'a chunk of a snapshot was not written');
     const createdUnixMs = Math.max(0, Math.floor(tools.clock.wallMs()));
-    const manifest: Manifest = { ...pick(facts), clusterId, partitionId, createdUnixMs, digest, chunks, segments };
+    const { repositoryId } = tools;
+    const owner = {
+      clusterId,
+      partitionId,
+      ...(segments.length > 0 && repositoryId !== undefined && { repositoryId }),
+    };
+    const manifest: Manifest = { ...pick(facts), ...owner, createdUnixMs, digest, chunks, segments };
     const name = manifestName(facts, tools.random);
     const object = `${prefixes.manifests}${name}`;
     try {

@@ -2,7 +2,7 @@
 import type { Reason, ErrorFacts } from '../../../lib/base/errors.js';
 import type { Lsn, Seq } from '../../../lib/base/ids.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
-import type { SearchFacts, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment-codec.js';
 import type { StreamFork } from './fork.js';
 import type { StreamWithResets } from './time-reset.js';
 
@@ -16,7 +16,16 @@ export interface StreamConfig {
   /** These two tell senders how to find event times. The log only stores them. */
   readonly time?: string | undefined;
   readonly timeZone?: string | undefined;
+  /**
+   * Sealed segments leave the disks for the snapshot repository when they are older than this, or while the stream takes more bytes on a
+   * disk. Undefined sets no such limit.
+   */
+  readonly localAgeMs?: number | undefined;
+  readonly localBytes?: number | undefined;
 }
+
+/** Whether the user has asked that the repository may be the only copy of the stream's history. */
+export const isTiered = ({ localAgeMs = 0, localBytes = 0 }: StreamConfig): boolean => localAgeMs > 0 || localBytes > 0;
 
 /** What a stream of a topic with several shards stores about that topic. */
 export interface Sharding {
@@ -63,15 +72,10 @@ export interface StreamView extends StreamWithResets {
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */
-export interface SealedSegment extends SegmentRef {
-  /** Of the entry that sealed it; 0 in that entry itself. */
-  readonly sealLsn: number;
+export interface SealedSegment extends PlacedSegment {
   /** How often the range was written anew. Nothing does that yet. */
   readonly generation: number;
   readonly streamId: number;
-  readonly fromSeq: number;
-  /** One above its last record. */
-  readonly toSeq: number;
   readonly batchCount: number;
   /** The stream's cumulative stored bytes before its first batch, and with its last. */
   readonly bytesBefore: number;

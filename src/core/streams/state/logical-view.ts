@@ -2,6 +2,7 @@
 import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import { isTiered } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
 import { batchKey, keyEndSeq, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
 import { decodeSegmentValue } from '../format/segment-values.js';
@@ -11,8 +12,13 @@ import { forEachEntry } from './load.js';
 /** Holds two seqs of every stream, about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const firstSeqs = new Map<number, number>();
+  const tiered = new Set<number>();
   await forEachEntry(state, Keyspace.stream, async (entries) => {
-    for (const { key, value } of entries) firstSeqs.set(keyStreamId(key), decodeStreamValue(value).firstSeq);
+    for (const { key, value } of entries) {
+      const { firstSeq, config } = decodeStreamValue(value);
+      firstSeqs.set(keyStreamId(key), firstSeq);
+      if (isTiered(config)) tiered.add(keyStreamId(key));
+    }
   });
   const sealedSeqs = new Map<number, number>();
   await forEachEntry(state, Keyspace.segment, async (entries) => {
@@ -57,7 +63,11 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
     recordsBytes(key, value) {
       return key[0] === Keyspace.batch ? storedRecordsBytes(decodeBatchValue(value).storedBytes) : 0;
     },
-    segmentOf: (key, value) => (key[0] === Keyspace.segment ? decodeSegmentValue(value) : undefined),
+    segmentOf(key, value) {
+      if (key[0] !== Keyspace.segment) return undefined;
+      const { id, sha256, fileBytes, sealLsn, streamId } = decodeSegmentValue(value);
+      return tiered.has(streamId) ? { id, sha256, fileBytes, tieredLsn: sealLsn } : { id, sha256, fileBytes };
+    },
     firstReleasedKey(key, value) {
       const { streamId, fromSeq } = decodeSegmentValue(value);
       return batchKey(streamId, Math.max(fromSeq, firstSeqOf(key) ?? 0));

@@ -10,6 +10,15 @@ export interface SegmentRef {
   readonly fileBytes: number;
 }
 
+/** A sealed file, with its place in the log and in its stream. */
+export interface PlacedSegment extends SegmentRef {
+  /** Of the entry that sealed it; 0 in that entry itself. */
+  readonly sealLsn: number;
+  readonly fromSeq: number;
+  /** One above its last record. */
+  readonly toSeq: number;
+}
+
 /** All that is stored of a batch beside its payload. */
 export interface BatchHeader {
   readonly lsn: number;

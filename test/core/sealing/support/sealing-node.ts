@@ -106,6 +106,8 @@ export class SealingNode {
     }
   }
 
+  remote = { holds: () => false, lost: new Map() };
+
   async #start(options: SealingOptions): Promise<void> {
     const { environment } = this;
     await this.disk.makeDirectory('/data');
@@ -117,6 +119,7 @@ export class SealingNode {
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),
       fromRepository: undefined,
+      remote: () => this.remote,
     });
     this.sealing = new Sealing({ environment, options, featureLevel: () => 3, dataDirectory: '/data' });
     const end = this.sealing.add(this.#replica(), async () => {});

@@ -1,0 +1,50 @@
+/** The objects that a partition's archived snapshot names for its segments. Its manifest is read only when they are needed. */
+import { orAborted } from '../../../lib/async/abort.js';
+import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import type { CommittedArchive } from './committed-archive.js';
+
+type Names = ReadonlyMap<number, ManifestSegment>;
+
+export class ArchivedNames {
+  readonly #committed: Pick<CommittedArchive, 'state'>;
+  readonly #stopping: AbortSignal;
+  readonly #guessed = new Map<number, ManifestSegment>();
+  #manifest = '';
+  #names = new Map<number, ManifestSegment>();
+  #loading: Promise<unknown> | undefined;
+
+  constructor(committed: Pick<CommittedArchive, 'state'>, stopping: AbortSignal) {
+    this.#committed = committed;
+    this.#stopping = stopping;
+  }
+
+  /** From the manifest that was read last. A later snapshot nearly always names the same object. */
+  known(id: number): ManifestSegment | undefined {
+    return this.#guessed.get(id) ?? this.#names.get(id);
+  }
+
+  /** By id. @throws LogboomError as `PartitionArchive.read` does; the signal's reason */
+  async current(archive: PartitionArchive, signal: AbortSignal): Promise<Names> {
+    for (let name = this.#committed.state.manifest; name !== this.#manifest; name = this.#committed.state.manifest) {
+      this.#loading ??= archive
+        .read(name, { signal: this.#stopping })
+        .then((manifest) => this.note(name, manifest))
+        .finally(() => (this.#loading = undefined));
+      await orAborted(this.#loading, signal);
+    }
+    return this.#names;
+  }
+
+  note(name: string, { segments }: Manifest): void {
+    if (name === this.#manifest) return;
+    this.#manifest = name;
+    this.#names = new Map();
+    this.#guessed.clear();
+    for (const segment of segments) this.#names.set(segment.id, segment);
+  }
+
+  /** Remembers an object that was found by a listing, until the next manifest is read. */
+  guess(object: ManifestSegment): void {
+    this.#guessed.set(object.id, object);
+  }
+}

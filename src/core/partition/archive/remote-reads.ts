@@ -1,0 +1,117 @@
+/** Reads the segments of which a replica has no file from the repository, and tells a reader why it cannot. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
+import { isUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
+import type { RemoteSegments } from '../segments/remote-segments.js';
+import type { ReplicaSegments } from '../segments/replica-segments.js';
+import type { ArchivedSegments } from './archived-segments.js';
+import type { ArchivingContext } from './archiving-context.js';
+
+export interface RemoteReadsParts extends ArchivingContext {
+  readonly archived: ArchivedSegments;
+  readonly segments: Pick<ReplicaSegments, 'fetch'>;
+}
+
+export class RemoteReads implements RemoteSegments {
+  readonly #parts: RemoteReadsParts;
+
+  constructor(parts: RemoteReadsParts) {
+    this.#parts = parts;
+  }
+
+  get lost(): ReadonlyMap<number, string> {
+    return this.#parts.archived.lost;
+  }
+
+  holds({ sealLsn }: PlacedSegment): boolean {
+    return sealLsn <= this.#parts.committed.remoteLsn;
+  }
+
+  async readRange(segment: PlacedSegment, offset: number, length: number, signal: AbortSignal): Promise<Uint8Array> {
+    const bytes = await this.#fromObject(segment, signal, (archive, object) =>
+      archive.readSegmentRange(object, offset, length, signal),
+    );
+    return bytes ?? (await this.#fromAnywhere(segment, signal)).slice(offset, offset + length);
+  }
+
+  async readWhole(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array> {
+    const { archived } = this.#parts;
+    const bytes = await this.#fromObject(segment, signal, (_, object) => archived.read(object, signal));
+    return bytes ?? this.#fromAnywhere(segment, signal);
+  }
+
+  async isKept(segment: PlacedSegment, signal: AbortSignal): Promise<boolean> {
+    const { committed, archived } = this.#parts;
+    if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
+    const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
+    // A later snapshot could not tell that an object which is marked as missing has to be kept.
+    if (object === undefined || object.place === 'missing') return false;
+    if (await archived.archive.isSound(object, signal)) return true;
+    archived.suspect(segment.id);
+    return false;
+  }
+
+  /** Undefined if the object is missing or damaged. */
+  async #fromObject(
+    segment: PlacedSegment,
+    signal: AbortSignal,
+    read: (archive: PartitionArchive, object: ManifestSegment) => Promise<Uint8Array>,
+  ): Promise<Uint8Array | undefined> {
+    const { archived } = this.#parts;
+    try {
+      const { archive, names } = archived;
+      const known = names.known(segment.id);
+      const bytes = known && (await read(archive, known).catch(unlessUnusable));
+      if (bytes !== undefined) return bytes;
+      // A restored cluster has no snapshot at first, and the one that a slow follower knows may have been collected.
+      const named = (await names.current(archive, signal).catch(unlessUnusable))?.get(segment.id);
+      const object = named ?? (await archive.copiesOf(segment, { signal }))[0];
+      if (object === undefined || object.name === known?.name) return undefined;
+      if (named === undefined) names.guess(object);
+      return await read(archive, object).catch(unlessUnusable);
+    } catch (error) {
+      throw signal.aborted ? error : this.#unavailable(segment, error);
+    }
+  }
+
+  async #fromAnywhere(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array> {
+    const { archived, segments, partitionId, repository } = this.#parts;
+    archived.suspect(segment.id);
+    try {
+      return await segments.fetch(segment, signal);
+    } catch (error) {
+      if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+      archived.noteLost(segment.id, error.message);
+      throw new LogboomError(
+        'DATA_CORRUPT',
+        `${recordsOf(segment)} are missing or damaged in the snapshot repository ${repository?.location ?? ''}: ` +
+          `${error.message}. See "An object is lost" in docs/operate/tiering.md.`,
+        { facts: { partition: partitionId, ...factsOf(segment) } },
+      );
+    }
+  }
+
+  #unavailable(segment: PlacedSegment, error: unknown): unknown {
+    const { repository, partitionId } = this.#parts;
+    if (!isLogboomError(error) || error.reason === 'SHUTTING_DOWN') return error;
+    const where = ['the snapshot repository', repository?.location ?? []].flat().join(' ');
+    return new LogboomError(
+      'REPOSITORY_UNAVAILABLE',
+      `${recordsOf(segment)} are kept in ${where}, which this node cannot read now: ${error.message}`,
+      { facts: { partition: partitionId, ...factsOf(segment) }, retryAfterMs: 1000, cause: error },
+    );
+  }
+}
+
+const recordsOf = ({ fromSeq, toSeq }: PlacedSegment): string => `The records of seqs ${fromSeq} to ${toSeq - 1}`;
+
+const factsOf = ({ id, fromSeq, toSeq }: PlacedSegment): Record<string, number> => ({
+  segment: id,
+  from_seq: fromSeq,
+  to_seq: toSeq - 1,
+});
+
+function unlessUnusable(error: unknown): undefined {
+  if (!isUnusable(error)) throw error;
+  return undefined;
+}
