@@ -2,8 +2,9 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { ColdSegments, SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ReplicaTransport } from '../common/types.js';
+import { ColdReads } from './cold-reads.js';
 import type { RemoteSegments } from './remote-segments.js';
 import type { SegmentFiles } from './segment-files.js';
 import { decodeSegmentRequest, encodeSegmentRequest, rangeBytes } from './segment-messages.js';
@@ -30,6 +31,7 @@ const timeoutsMs = { range: 30_000, copy: 120_000 };
 
 export class ReplicaSegments {
   readonly files: SegmentFiles;
+  readonly cold: ColdSegments;
   /** Set by whoever understands the state machine's descriptors. */
   onCopy: CopyHandler | undefined;
   readonly #parts: ReplicaSegmentsParts;
@@ -38,6 +40,7 @@ export class ReplicaSegments {
   constructor(parts: ReplicaSegmentsParts) {
     this.#parts = parts;
     this.files = parts.files;
+    this.cold = new ColdReads(parts.remote);
   }
 
   get codec(): SegmentCodec {

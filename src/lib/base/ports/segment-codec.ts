@@ -164,3 +164,42 @@ export interface SegmentReader {
   producerSpans(segment: SegmentRef, signal?: AbortSignal): Promise<Float64Array>;
   payloads(segment: SegmentRef, wanted: PayloadsRead<SegmentRef>, signal?: AbortSignal): Promise<Uint8Array[]>;
 }
+
+export interface ByteRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** What reads of the repository have cost. They add to it. */
+export interface ColdUsage {
+  requests: number;
+  /** Fetched from the repository, with the gaps between ranges that were joined. */
+  bytes: number;
+  /** Found in the node's cache. */
+  cachedBytes: number;
+}
+
+export interface ColdReadOptions {
+  /** Marks footers, summaries and filters, which the cache prefers. */
+  readonly isIndex: boolean;
+  readonly signal: AbortSignal;
+  readonly usage?: ColdUsage | undefined;
+}
+
+/**
+ * The segments of which a replica has no file, through the node's cache and within its budget. The methods throw LogboomError
+ * REPOSITORY_UNAVAILABLE, which is retryable; DATA_CORRUPT, with the facts `from_seq` and `to_seq`; and the signal's reason.
+ */
+export interface ColdSegments {
+  /** Whether the segment was put in the repository. */
+  holds(segment: PlacedSegment): boolean;
+  /**
+   * Fetches many at once, and neighbours in one request. Nothing is checked. The answers may share their memory with each other
+   * and with other callers, so they must not be changed or moved to another thread.
+   *
+   * @param ranges within the file, in any order
+   */
+  ranges(segment: PlacedSegment, ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
+  /** For a caller that has found a checksum wrong. If it resolves, `ranges` gives sound bytes. */
+  mend(segment: PlacedSegment, signal: AbortSignal): Promise<void>;
+}
