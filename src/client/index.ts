@@ -50,7 +50,7 @@ export type { ReadBound } from './wire/read-bound.js';
 export { BatchRecords, LogRecord } from './wire/records.js';
 export type { RecordAttribute, RecordProducer } from './wire/records.js';
 export type { RetryOptions } from './common/retry.js';
-export type { CreateStreamOptions, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
+export type { CreateStreamOptions, LocalLimits, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
 export type {
   AgentInfo,
   Agents,

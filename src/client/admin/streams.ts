@@ -1,3 +1,4 @@
+import { LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf } from '../../lib/base/shards.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
@@ -21,6 +22,10 @@ export interface StreamInfo {
   readonly time?: string;
   /** The zone of such times that name none. */
   readonly timeZone?: string;
+  /** Sealed history that is older than this is only in the snapshot repository. Undefined sets no limit. */
+  readonly localAgeMs?: number;
+  /** The same for the oldest history of a stream or shard that would take more on a disk. */
+  readonly localBytes?: number;
   /** Position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** Position that the next record will have. */
@@ -41,7 +46,14 @@ export interface StreamInfo {
   readonly shardCount: number;
 }
 
-export interface CreateStreamOptions extends CallOptions {
+/** History beyond these limits leaves the disks for the snapshot repository. 0 sets no limit. They need feature level 3. */
+export interface LocalLimits {
+  readonly localAgeMs?: number | undefined;
+  /** The limit for each shard. */
+  readonly localBytes?: number | undefined;
+}
+
+export interface CreateStreamOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
   readonly fencingToken?: string | undefined;
@@ -49,7 +61,7 @@ export interface CreateStreamOptions extends CallOptions {
   readonly ifNotExists?: boolean | undefined;
 }
 
-export interface UpdateStreamOptions extends CallOptions {
+export interface UpdateStreamOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
   /** Empty removes it. */
@@ -70,13 +82,21 @@ export class Streams {
 
   async create(name: string, options: CreateStreamOptions = {}): Promise<StreamInfo & { readonly created: boolean }> {
     const { retentionAgeMs = 0, retentionBytes = 0, fencingToken, ifNotExists = false } = options;
-    const value = { name, config: { retentionAgeMs, retentionBytes }, fencingToken, ifNotExists };
+    const { localAgeMs, localBytes } = options;
+    const value = {
+      name,
+      config: { retentionAgeMs, retentionBytes, localAgeMs, localBytes },
+      fencingToken,
+      ifNotExists,
+    };
     const response = await this.#connection.unary(methods.CreateStream, value, {
       ...bounds(options),
       stream: name,
       idempotent: ifNotExists,
     });
-    return { ...infoOf(response.stream), created: response.created };
+    const info = infoOf(response.stream);
+    if (response.created || !ifNotExists) requireLocalLimitsStored(info, options);
+    return { ...info, created: response.created };
   }
 
   async get(name: string, options: CallOptions & ReadBound = {}): Promise<StreamInfo> {
@@ -105,14 +125,16 @@ export class Streams {
 
   /** What is not given stays as it is. */
   async update(name: string, options: UpdateStreamOptions): Promise<StreamInfo> {
-    const { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
-    const value = { name, retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken };
+    const { retentionAgeMs, retentionBytes, localAgeMs, localBytes, fencingToken, expectedFencingToken } = options;
+    const value = { name, retentionAgeMs, retentionBytes, localAgeMs, localBytes, fencingToken, expectedFencingToken };
     const response = await this.#connection.unary(methods.UpdateStream, value, {
       ...bounds(options),
       stream: name,
       idempotent: expectedFencingToken === undefined,
     });
-    return infoOf(response.stream);
+    const info = infoOf(response.stream);
+    requireLocalLimitsStored(info, options);
+    return info;
   }
 
   /**
@@ -145,9 +167,23 @@ export class Streams {
 
 export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
-export function timeSettingOf(config: Stream['config']): Pick<StreamInfo, 'time' | 'timeZone'> {
-  const { time, timeZone } = config ?? {};
-  return { ...(time && { time }), ...(timeZone && { timeZone }) };
+export function optionalConfigOf(config: Stream['config']): Pick<StreamInfo, 'time' | 'timeZone' | keyof LocalLimits> {
+  const { time, timeZone, localAgeMs, localBytes } = config ?? {};
+  return {
+    ...(time && { time }),
+    ...(timeZone && { timeZone }),
+    ...(localAgeMs && { localAgeMs }),
+    ...(localBytes && { localBytes }),
+  };
+}
+
+/** A node of release 0.2.0 ignores the fields that it does not know. */
+export function requireLocalLimitsStored(info: LocalLimits & { readonly name: string }, asked: LocalLimits): void {
+  if ((!asked.localAgeMs || info.localAgeMs) && (!asked.localBytes || info.localBytes)) return;
+  throw new LogboomError(
+    'FEATURE_LEVEL_UNSUPPORTED',
+    `${info.name} did not take the limit of local history, which needs feature level 3: upgrade every node, then set it again`,
+  );
 }
 
 export function infoOf(stream: Stream | undefined): StreamInfo {
@@ -160,7 +196,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
     indexDisabled: config?.indexDisabled ?? false,
-    ...timeSettingOf(config),
+    ...optionalConfigOf(config),
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
     // Servers that know no topics send no count.

@@ -4,7 +4,15 @@ import type { CallOptions, Connection, UnaryOptions } from '../routing/connectio
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
-import { bounds, infoOf, listPageMax, timeSettingOf, type StreamInfo } from './streams.js';
+import {
+  bounds,
+  infoOf,
+  listPageMax,
+  optionalConfigOf,
+  requireLocalLimitsStored,
+  type LocalLimits,
+  type StreamInfo,
+} from './streams.js';
 
 /** A topic as the server describes it. */
 export interface TopicInfo {
@@ -20,6 +28,10 @@ export interface TopicInfo {
   readonly time?: string;
   /** The zone of such times that name none. */
   readonly timeZone?: string;
+  /** Sealed history that is older than this is only in the snapshot repository. Undefined sets no limit. */
+  readonly localAgeMs?: number;
+  /** The same for the oldest history of a shard that would take more on a disk. */
+  readonly localBytes?: number;
   /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** By index. Only in `list` may one be missing. */
@@ -27,7 +39,7 @@ export interface TopicInfo {
 }
 
 /** What is not given stays as it is. */
-export interface UpdateTopicOptions extends CallOptions {
+export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   /** 1 to 256, and not fewer than the topic has. */
   readonly shards?: number | undefined;
   readonly retentionAgeMs?: number | undefined;
@@ -56,11 +68,11 @@ export class Topics {
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false, ifNotExists = false } = options;
-    const { time, timeZone } = options;
+    const { time, timeZone, localAgeMs, localBytes } = options;
     const value = {
       name,
       shards,
-      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone },
+      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes },
       ifNotExists,
     };
     const response = await this.#unary(methods.CreateTopic, value, {
@@ -69,7 +81,7 @@ export class Topics {
       idempotent: true,
     });
     const info = topicInfoOf(response.topic);
-    if (response.created || !ifNotExists) requireTimeStored(info, options);
+    if (response.created || !ifNotExists) requireStored(info, options);
     return { ...info, created: response.created };
   }
 
@@ -104,11 +116,21 @@ export class Topics {
   }
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
-    const { shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone } = options;
-    const value = { name, shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone };
+    const { shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = options;
+    const value = {
+      name,
+      shards,
+      retentionAgeMs,
+      retentionBytes,
+      indexDisabled,
+      time,
+      timeZone,
+      localAgeMs,
+      localBytes,
+    };
     const call = { ...bounds(options), stream: name, idempotent: true };
     const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
-    requireTimeStored(info, options);
+    requireStored(info, options);
     return info;
   }
 
@@ -144,7 +166,9 @@ export class Topics {
 }
 
 /** A node of release 0.2.0 ignores the fields that it does not know. */
-function requireTimeStored(info: TopicInfo, { time, timeZone }: UpdateTopicOptions): void {
+function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
+  requireLocalLimitsStored(info, asked);
+  const { time, timeZone } = asked;
   if ((!time || info.time !== undefined) && (!timeZone || info.timeZone !== undefined)) return;
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
@@ -162,7 +186,7 @@ function topicInfoOf(topic: Topic | undefined): TopicInfo {
     retentionAgeMs,
     retentionBytes,
     indexDisabled,
-    ...timeSettingOf(config),
+    ...optionalConfigOf(config),
     deleting,
     shards: shards.map(infoOf),
   };

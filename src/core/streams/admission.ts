@@ -57,6 +57,8 @@ export function createStreamCommand(
   validateStreamName(request.name, limits.streamNameBytesMax);
   requireUnsigned('retention_age_ms', request.config.retentionAgeMs);
   requireUnsigned('retention_bytes', request.config.retentionBytes);
+  requireUnsigned('local_age_ms', request.config.localAgeMs ?? 0);
+  requireUnsigned('local_bytes', request.config.localBytes ?? 0);
   requireTextBytes('fencing_token', request.fencingToken, 0, limits.fencingTokenBytesMax);
   return { type: 'create-stream', ...request, epoch, streamsMax: limits.streamsMax };
 }
@@ -69,6 +71,8 @@ export function updateStreamCommand(
 ): UpdateStreamCommand {
   requireUnsigned('retention_age_ms', request.retentionAgeMs ?? 0);
   requireUnsigned('retention_bytes', request.retentionBytes ?? 0);
+  requireUnsigned('local_age_ms', request.localAgeMs ?? 0);
+  requireUnsigned('local_bytes', request.localBytes ?? 0);
   requireTextBytes('fencing_token', request.fencingToken ?? '', 0, limits.fencingTokenBytesMax);
   requireTextBytes('expected_fencing_token', request.expectedFencingToken ?? '', 0, limits.fencingTokenBytesMax);
   return {
@@ -77,6 +81,8 @@ export function updateStreamCommand(
     retentionAgeMs: request.retentionAgeMs,
     retentionBytes: request.retentionBytes,
     indexDisabled: request.indexDisabled,
+    localAgeMs: request.localAgeMs,
+    localBytes: request.localBytes,
     fencingToken: request.fencingToken,
     expectedFencingToken: request.expectedFencingToken,
   };

@@ -29,7 +29,12 @@ export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
-export { isSameConfig, requireIndexSwitchLevel, requireTimeSettingLevel } from './commands/stream-config.js';
+export {
+  isSameConfig,
+  requireIndexSwitchLevel,
+  requireLocalLimitsLevel,
+  requireTimeSettingLevel,
+} from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {

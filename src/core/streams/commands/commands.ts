@@ -23,6 +23,9 @@ export interface ConfigChange {
   /** An empty text removes either of these. */
   readonly time?: string | undefined;
   readonly timeZone?: string | undefined;
+  /** 0 removes either of these. */
+  readonly localAgeMs?: number | undefined;
+  readonly localBytes?: number | undefined;
 }
 
 export interface UpdateStreamCommand extends ConfigChange {

@@ -8,12 +8,15 @@ import type { ConfigChange, StreamsCommand } from './commands.js';
 export function changedConfig(config: StreamConfig, change: ConfigChange): StreamConfig {
   const indexDisabled = change.indexDisabled ?? config.indexDisabled;
   const { time = config.time, timeZone = config.timeZone } = change;
+  const { localAgeMs = config.localAgeMs, localBytes = config.localBytes } = change;
   return {
     retentionAgeMs: change.retentionAgeMs ?? config.retentionAgeMs,
     retentionBytes: change.retentionBytes ?? config.retentionBytes,
     ...(indexDisabled === true && { indexDisabled }),
     ...(time && { time }),
     ...(timeZone && { timeZone }),
+    ...(localAgeMs && { localAgeMs }),
+    ...(localBytes && { localBytes }),
   };
 }
 
@@ -23,19 +26,26 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
     left.retentionBytes === right.retentionBytes &&
     (left.indexDisabled ?? false) === (right.indexDisabled ?? false) &&
     (left.time ?? '') === (right.time ?? '') &&
-    (left.timeZone ?? '') === (right.timeZone ?? '')
+    (left.timeZone ?? '') === (right.timeZone ?? '') &&
+    (left.localAgeMs ?? 0) === (right.localAgeMs ?? 0) &&
+    (left.localBytes ?? 0) === (right.localBytes ?? 0)
   );
 }
 
 /**
- * Encodes the last fields of a header: the switch of the index, and then the time setting. A command ends behind the last that it
- * uses, so that it is written as at the lowest feature level that can hold it.
+ * Encodes the last fields of a header: the switch of the index, the time setting, and the local limits. A command ends behind the
+ * last that it uses, so that it is written as at the lowest feature level that can hold it.
  *
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
  */
 export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
-  const { indexDisabled, time, timeZone } = 'config' in command ? changedConfig(command.config, {}) : command;
+  const change = 'config' in command ? changedConfig(command.config, {}) : command;
+  const { indexDisabled, time, timeZone, localAgeMs, localBytes } = change;
+  if ((localAgeMs ?? localBytes) !== undefined) {
+    requireLocalLimitsLevel(level);
+    return [indexDisabled ?? null, time ?? null, timeZone ?? null, localAgeMs ?? null, localBytes ?? null];
+  }
   if ((time ?? timeZone) !== undefined) {
     requireTimeSettingLevel(level);
     return [indexDisabled ?? null, time ?? null, timeZone ?? null];
@@ -49,7 +59,11 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
 export function withOptionalConfig(command: StreamsCommand, header: HeaderReader): StreamsCommand {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return command;
   if (header.isAtEnd) return command;
-  const change = { indexDisabled: header.optionalBoolean(), ...decodeTimeSetting(header) };
+  const change = {
+    indexDisabled: header.optionalBoolean(),
+    ...decodeTimeSetting(header),
+    ...decodeLocalLimits(header),
+  };
   return 'config' in command
     ? { ...command, config: changedConfig(command.config, change) }
     : { ...command, ...change };
@@ -57,6 +71,15 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
 
 function decodeTimeSetting(header: HeaderReader): ConfigChange {
   return header.isAtEnd ? {} : { time: header.optionalText(), timeZone: header.optionalText() };
+}
+
+function decodeLocalLimits(header: HeaderReader): ConfigChange {
+  return header.isAtEnd ? {} : { localAgeMs: header.optionalInteger(), localBytes: header.optionalInteger() };
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireLocalLimitsLevel(level: number): void {
+  requireFeatureLevel('a limit of local history', thirdFeatureLevel, level);
 }
 
 /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */

@@ -36,8 +36,9 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone } = command;
-  const changesConfig = (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone) !== undefined;
+  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = command;
+  const changesConfig =
+    (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone ?? localAgeMs ?? localBytes) !== undefined;
   if (changesConfig && stream.sharding !== undefined) return isShard(stream, 'update');
   stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;

@@ -3,7 +3,7 @@ import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { StreamFork } from '../common/fork.js';
-import type { Sharding, StreamConfig } from '../common/types.js';
+import { isTiered, type Sharding, type StreamConfig } from '../common/types.js';
 
 const version = 1;
 /** For a stream that was restored. */
@@ -14,6 +14,8 @@ const shardedVersion = 3;
 const unindexedVersion = 4;
 /** For a stream with a time setting; since feature level 3. It is version 4, then the switch of the index and the setting. */
 const timedVersion = 5;
+/** For a stream with local limits; since feature level 3. It is version 5, then the two limits. */
+const tieredVersion = 6;
 /** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -199,6 +201,7 @@ export interface StreamValue {
 
 /** The oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks }: StreamValue): number {
+  if (isTiered(config)) return tieredVersion;
   if (config.time || config.timeZone) return timedVersion;
   if (config.indexDisabled === true) return unindexedVersion;
   return sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
@@ -213,8 +216,9 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const shardingBytes = Number(layout >= unindexedVersion) + (sharding === undefined ? 0 : 25);
   const time = encodeUtf8(value.config.time ?? '');
   const timeZone = encodeUtf8(value.config.timeZone ?? '');
-  const timeBytes = layout === timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
-  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes;
+  const timeBytes = layout >= timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
+  const limitBytes = layout === tieredVersion ? 16 : 0;
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + limitBytes;
   const writer = new LayoutWriter(layout, length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -235,17 +239,17 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
     const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
     writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
   }
-  if (layout === timedVersion)
-    writer
-      .uint8(Number(value.config.indexDisabled === true))
-      .text(time)
-      .text(timeZone);
+  const { indexDisabled = false, localAgeMs = 0, localBytes = 0 } = value.config;
+  if (layout >= timedVersion) writer.uint8(Number(indexDisabled)).text(time).text(timeZone);
+  if (layout === tieredVersion) writer.uint64(localAgeMs).uint64(localBytes);
   return writer.finish();
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const layout =
-    [forkedVersion, shardedVersion, unindexedVersion, timedVersion].find((known) => known === bytes[0]) ?? version;
+    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion].find(
+      (known) => known === bytes[0],
+    ) ?? version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -268,14 +272,21 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const forks = Array.from({ length: forkCount }, () => ({ epoch: reader.uint64(), seq: asSeq(reader.uint64()) }));
   const isSharded = layout >= unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
   const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
-  const config = layout === timedVersion ? { ...value.config, ...decodeOptionalConfig(reader) } : value.config;
+  const config = layout >= timedVersion ? { ...value.config, ...decodeOptionalConfig(reader, layout) } : value.config;
   reader.end();
   return { ...value, config, forks, ...sharded };
 }
 
-function decodeOptionalConfig(reader: LayoutReader): Partial<StreamConfig> {
+function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<StreamConfig> {
   const [indexDisabled, time, timeZone] = [decodeFlag(reader), reader.text(), reader.text()];
-  return { ...(indexDisabled && { indexDisabled }), ...(time && { time }), ...(timeZone && { timeZone }) };
+  const [localAgeMs, localBytes] = layout === tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
+  return {
+    ...(indexDisabled && { indexDisabled }),
+    ...(time && { time }),
+    ...(timeZone && { timeZone }),
+    ...(localAgeMs && { localAgeMs }),
+    ...(localBytes && { localBytes }),
+  };
 }
 
 function decodeSharding(reader: LayoutReader): Sharding {

@@ -107,7 +107,16 @@ export class StreamMethods {
     const { router, limits } = this.#parts;
     const replica = router.replicaOfStream(request.name);
     const { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken } = request;
-    const changes = { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken };
+    const { localAgeMs, localBytes } = request;
+    const changes = {
+      retentionAgeMs,
+      retentionBytes,
+      indexDisabled,
+      localAgeMs,
+      localBytes,
+      fencingToken,
+      expectedFencingToken,
+    };
     const command = await fromNewestState(
       replica,
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),

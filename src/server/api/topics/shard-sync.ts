@@ -132,9 +132,11 @@ export class ShardSync {
         streamId: shard.id,
         expectedRevision,
         ...config,
-        // An empty text removes a setting. It is sent only to a shard that has one, because it needs feature level 3.
+        // An empty text or 0 removes a setting. It is sent only to a shard that has one, because it needs feature level 3.
         time: config.time ?? (shard.config.time && ''),
         timeZone: config.timeZone ?? (shard.config.timeZone && ''),
+        localAgeMs: config.localAgeMs ?? (shard.config.localAgeMs && 0),
+        localBytes: config.localBytes ?? (shard.config.localBytes && 0),
         sharding,
       });
       if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard);

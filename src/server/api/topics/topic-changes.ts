@@ -107,7 +107,7 @@ export class TopicChanges {
   }
 
   async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
-    const { name, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone } = request;
+    const { name, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = request;
     const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
     const { shards = shardCount } = request;
     if (isDeleting) throw topicNotFound(name, first);
@@ -118,7 +118,7 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
-    const config = { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone };
+    const config = { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes };
     if (first.sharding !== undefined || shards > 1) {
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
     }

@@ -100,6 +100,30 @@ test('the value of a stream with a time setting ends with the switch of the inde
     expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
 });
 
+test.each<[StreamsCommand, string]>([
+  [
+    { type: 'create-stream', ...creation, config: { ...config, localBytes: 9 } },
+    '9e0100 a177 07 01 02 a0 c3 05 c0 c0 c0 c0 09',
+  ],
+  [{ type: 'update-stream', streamId: 8, localAgeMs: 0, ...unfenced }, '9c0100 08 c0 c0 c0 c0 c0 c0 c0 00 c0'],
+])('$type ends with the local limits, from feature level 3 on', (command, header) => {
+  const entry = encodeCommand(command, { timeMs: 0, featureLevel: 3 });
+  expect(hex(entry.subarray(6))).toBe(header.replaceAll(' ', ''));
+  expect(decodeCommand(entry).command).toEqual(command);
+  expect(() => encodeCommand(command, { timeMs: 0, featureLevel: 2 })).toThrow(/needs feature level 3/);
+});
+
+test('the value of a stream with local limits ends with them, and limits of 0 take no bytes', () => {
+  const numbers = { createdMs: 1, firstSeq: 2, nextSeq: 3, bytesBefore: 4, bytesThrough: 5, lastAppendMs: 6 };
+  const plain = { name: 'w', epoch: 7, config, fencingToken: '', producerCount: 0, ...numbers, forks: [] };
+  const tiered = { ...plain, config: { ...config, localBytes: 2 ** 40 } };
+  const behind = ['00', '00', '00', '0000', '0000', '0000000000000000', '0000010000000000'].join('');
+  expect(hex(encodeStreamValue(tiered))).toBe(`06${hex(encodeStreamValue(plain)).slice(2)}${behind}`);
+  expect(encodeStreamValue({ ...plain, config: { ...config, localAgeMs: 0 } })).toEqual(encodeStreamValue(plain));
+  for (const value of [tiered, { ...plain, sharding, config: { ...unindexed, time: 'dmy', localAgeMs: 5 } }])
+    expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
+});
+
 test('a change that another one has overtaken changes nothing', async () => {
   const partition = new TestPartition();
   const { id } = partition.create('w');

@@ -147,7 +147,18 @@ export interface StreamConfig {
     | string
     | undefined;
   /** The zone of such times that name none: an IANA name, or an offset such as "+05:30". Needs feature level 3. */
-  readonly timeZone?: string | undefined;
+  readonly timeZone?:
+    | string
+    | undefined;
+  /**
+   * Sealed history that is older than this leaves the disks, and is read from the snapshot repository, which then has the only
+   * copy. 0 sets no limit. Needs a repository and feature level 3. CreateTopic takes the server's default for a limit that is not set.
+   */
+  readonly localAgeMs?:
+    | number
+    | undefined;
+  /** The same for the oldest sealed history while the stream takes more than this on a disk. */
+  readonly localBytes?: number | undefined;
 }
 
 export interface Stream {
@@ -284,7 +295,12 @@ export interface UpdateStreamRequest {
    * Deletes the batches that end at or before this position, whatever retention and holds would keep. A batch is never split, so
    * first_seq of the answer may be lower. Beyond next_seq it is SEQ_BEYOND_END. Needs feature level 3.
    */
-  readonly deleteBeforeSeq?: number | undefined;
+  readonly deleteBeforeSeq?:
+    | number
+    | undefined;
+  /** As in StreamConfig. 0 removes the limit, and the history returns to the disks. */
+  readonly localAgeMs?: number | undefined;
+  readonly localBytes?: number | undefined;
 }
 
 export interface UpdateStreamResponse {
@@ -1095,7 +1111,15 @@ export const ProducerPosition: MessageFns<ProducerPosition> = {
 };
 
 function createBaseStreamConfig(): StreamConfig {
-  return { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false, time: undefined, timeZone: undefined };
+  return {
+    retentionAgeMs: 0,
+    retentionBytes: 0,
+    indexDisabled: false,
+    time: undefined,
+    timeZone: undefined,
+    localAgeMs: undefined,
+    localBytes: undefined,
+  };
 }
 
 export const StreamConfig: MessageFns<StreamConfig> = {
@@ -1114,6 +1138,12 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.timeZone !== undefined) {
       writer.uint32(42).string(message.timeZone);
+    }
+    if (message.localAgeMs !== undefined) {
+      writer.uint32(48).uint64(message.localAgeMs);
+    }
+    if (message.localBytes !== undefined) {
+      writer.uint32(56).uint64(message.localBytes);
     }
     return writer;
   },
@@ -1171,6 +1201,22 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.timeZone = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.localAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.localBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1193,6 +1239,8 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.indexDisabled = object.indexDisabled ?? false;
     message.time = object.time ?? undefined;
     message.timeZone = object.timeZone ?? undefined;
+    message.localAgeMs = object.localAgeMs ?? undefined;
+    message.localBytes = object.localBytes ?? undefined;
     return message;
   },
 };
@@ -2064,6 +2112,8 @@ function createBaseUpdateStreamRequest(): UpdateStreamRequest {
     resetAppendTimeUnixMs: undefined,
     indexDisabled: undefined,
     deleteBeforeSeq: undefined,
+    localAgeMs: undefined,
+    localBytes: undefined,
   };
 }
 
@@ -2092,6 +2142,12 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     }
     if (message.deleteBeforeSeq !== undefined) {
       writer.uint32(64).uint64(message.deleteBeforeSeq);
+    }
+    if (message.localAgeMs !== undefined) {
+      writer.uint32(72).uint64(message.localAgeMs);
+    }
+    if (message.localBytes !== undefined) {
+      writer.uint32(80).uint64(message.localBytes);
     }
     return writer;
   },
@@ -2173,6 +2229,22 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
             message.deleteBeforeSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.localAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.localBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2198,6 +2270,8 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     message.resetAppendTimeUnixMs = object.resetAppendTimeUnixMs ?? undefined;
     message.indexDisabled = object.indexDisabled ?? undefined;
     message.deleteBeforeSeq = object.deleteBeforeSeq ?? undefined;
+    message.localAgeMs = object.localAgeMs ?? undefined;
+    message.localBytes = object.localBytes ?? undefined;
     return message;
   },
 };

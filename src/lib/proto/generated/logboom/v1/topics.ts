@@ -7,7 +7,7 @@ import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Stream, StreamConfig 
 
 export interface Topic {
   readonly name: string;
-  /** Applies to every shard: retention_bytes limits each shard, not their sum. */
+  /** Applies to every shard: retention_bytes and local_bytes limit each shard, not their sum. */
   readonly config: StreamConfig | undefined;
   readonly shardCount: number;
   /** By index. Only in ListTopics may one be missing, when the topic is being deleted or was restored without it. */
@@ -79,7 +79,12 @@ export interface UpdateTopicRequest {
     | undefined;
   /** As in StreamConfig. An empty text removes the setting. */
   readonly time?: string | undefined;
-  readonly timeZone?: string | undefined;
+  readonly timeZone?:
+    | string
+    | undefined;
+  /** As in StreamConfig. 0 removes the limit, and the history returns to the disks. */
+  readonly localAgeMs?: number | undefined;
+  readonly localBytes?: number | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -879,6 +884,8 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     indexDisabled: undefined,
     time: undefined,
     timeZone: undefined,
+    localAgeMs: undefined,
+    localBytes: undefined,
   };
 }
 
@@ -904,6 +911,12 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.timeZone !== undefined) {
       writer.uint32(58).string(message.timeZone);
+    }
+    if (message.localAgeMs !== undefined) {
+      writer.uint32(64).uint64(message.localAgeMs);
+    }
+    if (message.localBytes !== undefined) {
+      writer.uint32(72).uint64(message.localBytes);
     }
     return writer;
   },
@@ -977,6 +990,22 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.timeZone = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.localAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.localBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1001,6 +1030,8 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.indexDisabled = object.indexDisabled ?? undefined;
     message.time = object.time ?? undefined;
     message.timeZone = object.timeZone ?? undefined;
+    message.localAgeMs = object.localAgeMs ?? undefined;
+    message.localBytes = object.localBytes ?? undefined;
     return message;
   },
 };
