@@ -373,7 +373,7 @@ function lossText({ partitions }: RestorePlan): string {
   return `${lines.join('\n')}\n`;
 }
 
-function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): string {
+function partitionText({ id, snapshot, skipped, streams, lostObjects = [] }: RestoredPartition): string {
   const lines: string[] = [];
   if (snapshot === undefined) lines.push(`partition ${id}: no snapshot, starts empty`);
   else {
@@ -384,6 +384,12 @@ function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): s
     );
   }
   for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
+  if (lostObjects.length > 0) {
+    lines.push(
+      `  restored without ${plural(lostObjects.length, 'segment')} that the repository has lost, such as ${lostObjects[0]}`,
+      '  "logboom status" will name the records; see "An object is lost" in docs/operate/tiering.md',
+    );
+  }
   return `${lines.join('\n')}\n`;
 }
 

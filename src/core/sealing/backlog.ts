@@ -1,7 +1,7 @@
 /** What a leader has yet to seal: how much it is, whether it grows, and when appends must wait for it. */
 import { isSystemStream } from '../../lib/base/shards.js';
 import type { StreamView } from '../streams/index.js';
-import { segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
+import { pays, segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** Up to so many due segments are the ordinary lag behind the appends. */
@@ -44,9 +44,7 @@ export class Backlog {
   }
 
   surveyed(sized: readonly SizedTail[], due: readonly DueTail[]): void {
-    const exempt = new Set(
-      sized.filter(({ isShortLived, size }) => isShortLived || size.gainsLittle).map(({ tail }) => tail.streamId),
-    );
+    const exempt = new Set(sized.filter((tail) => !pays(tail)).map(({ tail }) => tail.streamId));
     for (const { tail } of due) exempt.delete(tail.streamId);
     this.#exempt = exempt;
     if (this.bytes === 0) this.#seen.clear();

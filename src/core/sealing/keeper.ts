@@ -1,6 +1,7 @@
-/** Every replica's part of sealing: it gets the files that its state names, repairs them, and deletes the others. */
+/** Every replica's part of sealing: it gets the files that belong on its disk, repairs them, and deletes those that its state does not name. */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { backoffMs } from '../../lib/async/backoff.js';
+import type { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type ReplicaId } from '../../lib/base/ids.js';
@@ -10,6 +11,8 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { decodeSegmentValue, type SealedSegment } from '../streams/index.js';
 import { requireOwnBatches } from './copy-check.js';
 import { loadPiece } from './piece.js';
+import { Returning } from './returning.js';
+import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
 export interface MissingSegment {
@@ -24,16 +27,22 @@ const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
 export class Keeper {
+  readonly returning = new Returning();
+  /** Why they do not return now; empty if they do. */
+  returnProblem = '';
   readonly #parts: ReplicaSealingParts;
+  readonly #tiers: Tiers;
   /** By id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
+  #returnAtMs = 0;
 
-  constructor(parts: ReplicaSealingParts) {
+  constructor(parts: ReplicaSealingParts, tiers: Tiers) {
     this.#parts = parts;
+    this.#tiers = tiers;
   }
 
-  /** The segments of which this replica has no sound file. */
+  /** The segments of which this replica needs a sound file, apart from those that are returning. */
   get missing(): readonly MissingSegment[] {
     return [...this.#missing.values()];
   }
@@ -45,7 +54,8 @@ export class Keeper {
     await withAnySignal([signal, this.#parts.signal], async (either) => {
       // The entry that began it follows all of its batches.
       await replica.awaitApplied(asLsn(segment.id), either);
-      await this.#store(segment, () => replica.segments.fetch(segment, this.#parts.signal, holder), either);
+      const bytesOf = (): Promise<Uint8Array> => replica.segments.fetch(segment, this.#parts.signal, holder);
+      await this.#store(segment, bytesOf, this.#parts.fetches, either);
     });
   }
 
@@ -65,7 +75,27 @@ export class Keeper {
     const { environment, signal } = this.#parts;
     for (const missing of this.missing) {
       if (signal.aborted) return;
-      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing);
+      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing, this.#parts.fetches);
+    }
+  }
+
+  /** One call at a time. It may take days. @throws LogboomError while the replica cannot be read; DiskError */
+  async bringBack(): Promise<void> {
+    const { environment, options, room, remoteReads, signal } = this.#parts;
+    if (environment.clock.monotonicMs() < this.#returnAtMs) return;
+    this.returnProblem = '';
+    for (const segment of this.returning.values()) {
+      if (signal.aborted) return;
+      // They can be read where they are, so they must not take the space that appends need.
+      if (this.#isNeeded(segment) && (await room.isShort())) {
+        this.returnProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
+      } else {
+        await this.#get({ segment, failures: 0, retryAtMs: 0, problem: '' }, remoteReads);
+        this.returning.delete(segment);
+        if (!this.#missing.has(segment.id)) continue;
+      }
+      this.#returnAtMs = environment.clock.monotonicMs() + retryIntervalsMax * options.intervalMs;
+      return;
     }
   }
 
@@ -73,23 +103,39 @@ export class Keeper {
     const { machine, segments } = this.#parts.replica;
     const { files } = segments;
     const { isReloaded, sealed, retired } = machine.segments.takeNews();
-    if (isReloaded) files.doubtAll();
-    for (const segment of retired) files.doubt(segment);
+    if (isReloaded) {
+      files.doubtAll();
+      this.#tiers.forget();
+      this.returning.clear();
+    }
+    for (const segment of retired) {
+      files.doubt(segment);
+      this.returning.delete(segment);
+    }
     const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
-    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...damaged]) {
-      if (this.#missing.has(segment.id) || files.has(segment)) continue;
-      this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
+    const returned = this.#tiers.look();
+    const returning: SealedSegment[] = [];
+    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...returned, ...damaged]) {
+      if (this.#missing.has(segment.id) || !this.#isNeeded(segment)) continue;
+      const isReleased = segment.toSeq <= machine.clearing.storedFrom(segment.streamId);
+      if (isReleased && segments.remote.holds(segment) && !files.takesSpace(segment)) returning.push(segment);
+      else this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
     }
-    for (const [id, { segment }] of this.#missing) {
-      if (machine.segments.byId(id) === undefined || files.has(segment)) this.#missing.delete(id);
-    }
+    this.returning.add(returning);
+    for (const [id, { segment }] of this.#missing) if (!this.#isNeeded(segment)) this.#missing.delete(id);
   }
 
-  async #get({ segment, failures }: MissingSegment): Promise<void> {
+  #isNeeded(segment: SealedSegment): boolean {
+    const { machine, segments } = this.#parts.replica;
+    const isLive = machine.segments.byId(segment.id) !== undefined;
+    return isLive && !this.#tiers.isRemote(segment) && !segments.files.has(segment);
+  }
+
+  async #get({ segment, failures }: MissingSegment, turns: Semaphore): Promise<void> {
     const { replica, environment, options, signal } = this.#parts;
-    if (replica.machine.segments.byId(segment.id) === undefined) return;
+    if (!this.#isNeeded(segment)) return;
     try {
-      await this.#store(segment, () => this.#fetchOrRebuild(segment), signal);
+      await this.#store(segment, () => this.#fetchOrRebuild(segment), turns, signal);
       this.#missing.delete(segment.id);
     } catch (error) {
       if (error instanceof InvariantViolation) throw error;
@@ -113,17 +159,23 @@ export class Keeper {
    * @param bytesOf checks them against the hash
    * @param waiting ends the wait for a turn, but not a fetch that has begun
    */
-  async #store(segment: SealedSegment, bytesOf: () => Promise<Uint8Array>, waiting: AbortSignal): Promise<void> {
-    const { replica, fetches, room, metrics, signal } = this.#parts;
+  async #store(
+    segment: SealedSegment,
+    bytesOf: () => Promise<Uint8Array>,
+    turns: Semaphore,
+    waiting: AbortSignal,
+  ): Promise<void> {
+    const { replica, room, metrics, signal } = this.#parts;
     const { files, codec } = replica.segments;
     if (files.has(segment)) return;
-    const release = await fetches.acquire(1, waiting);
+    const release = await turns.acquire(1, waiting);
     try {
       await room.require(segment.fileBytes);
       const check = async (path: string): Promise<void> =>
         requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
       const isRepair = files.problemOf(segment) !== undefined;
       await files.store(segment, { bytes: bytesOf, check });
+      this.#tiers.noteStored(segment);
       metrics.count('copies');
       if (isRepair) metrics.count('repairs');
     } catch (error) {

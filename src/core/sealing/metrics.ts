@@ -7,12 +7,17 @@ const counters = (metrics: Metrics) => ({
   failures: metrics.counter('logboom_sealing_failures_total', 'Attempts to seal a segment that failed.'),
   copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
   repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),
+  givenUp: metrics.counter('logboom_sealing_given_up_total', 'Files that this node has left to the repository.'),
   scrubbedBytes: metrics.counter('logboom_sealing_scrubbed_bytes_total', 'Bytes of files checked by the scrub.'),
 });
 
 const gauges = (metrics: Metrics) => ({
   segments: metrics.gauge('logboom_sealing_files', "The partition's sealed segments."),
   fileBytes: metrics.gauge('logboom_sealing_file_bytes', 'Size of their files.'),
+  localBytes: metrics.gauge('logboom_sealing_local_bytes', "Size of the files that are on this node's disk."),
+  remoteBytes: metrics.gauge('logboom_sealing_remote_bytes', 'Size of those that it reads from the repository.'),
+  returningBytes: metrics.gauge('logboom_sealing_returning_bytes', 'Size of those of them that it has yet to fetch.'),
+  lostFiles: metrics.gauge('logboom_sealing_lost_files', 'Segments that neither the repository nor a replica has.'),
   backlogBytes: metrics.gauge(
     'logboom_sealing_backlog_bytes',
     'Stored bytes that are due to be sealed; 0 on a follower.',

@@ -12,6 +12,8 @@ export interface SizedTail {
   readonly segmentCount: number;
   /** Its records expire too soon for a segment to pay. */
   readonly isShortLived: boolean;
+  /** Its stream has local limits, and only segments can leave the disks. */
+  readonly isTiered: boolean;
 }
 
 export interface DueTail extends SizedTail {
@@ -67,10 +69,13 @@ export const segmentsIn = (
   options: SealingOptions,
 ): number => Math.max(weight / options.segmentBytes, batches / options.segmentBatches);
 
+/** Whether whole segments of it are worth making. */
+export const pays = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
+  isTiered || (!isShortLived && !size.gainsLittle);
+
 /** Those that make a whole segment, and the largest others for as long as the partition has too many batches. */
 export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
-  const isWhole = ({ size, isShortLived }: SizedTail): boolean =>
-    segmentsIn(size, options) >= 1 && !isShortLived && !size.gainsLittle;
+  const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && pays(tail);
   const due: DueTail[] = tails.filter(isWhole).map((tail) => ({ ...tail, isForced: false }));
   const others = tails.filter((tail) => !isWhole(tail)).sort((a, b) => b.size.batches - a.size.batches);
   let batches = others.reduce((sum, { size }) => sum + size.batches, 0);

@@ -8,7 +8,7 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import type { SealedSegment, StreamView } from '../streams/index.js';
+import { isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadPiece, type Piece, type PieceFacts } from './piece.js';
 import {
@@ -157,7 +157,8 @@ export class Sealer {
       if (size === undefined) unmeasured.add(tail.streamId);
       else if (stream !== undefined) {
         const segmentCount = machine.segments.of(stream.id).length;
-        sized.push({ tail, size, segmentCount, isShortLived: isShortLived(stream, size, tail, options) });
+        const nature = { isShortLived: isShortLived(stream, size, tail, options), isTiered: isTiered(stream.config) };
+        sized.push({ tail, size, segmentCount, ...nature });
       }
     }
     // No later survey would correct what a follower reports.

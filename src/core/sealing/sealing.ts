@@ -6,7 +6,8 @@
  * 3. Once a quorum has it synced, the leader commits `seal-segment`, which takes the batches out of the state.
  * 4. Each replica deletes its own batches when that entry is persisted and it has the file (streams/retention/physical-deletion.ts).
  *
- * So every replica can at all times read every retained record from its own disk.
+ * So every replica can at all times read every retained record from its own disk, unless the user lets old segments leave it for the
+ * repository (tiers.ts).
  */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../lib/async/abort.js';
@@ -22,11 +23,26 @@ import { SealingMetrics } from './metrics.js';
 import { SealingPace } from './pace.js';
 import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
+import { Tiers } from './tiers.js';
+import type { SealedSegment } from '../streams/index.js';
 import type { ReplicaSealingParts, SealedReplica, SealingOptions, SealingParts } from './types.js';
 
-export interface SealingStatus {
+/** The sizes of the files of sealed segments, as one replica has them. */
+export interface TierBytes {
+  readonly localBytes: number;
+  /** Of those that it reads from the repository. */
+  readonly remoteBytes: number;
+}
+
+export interface SealingStatus extends TierBytes {
   readonly segments: number;
   readonly fileBytes: number;
+  /** The part of `remoteBytes` that belongs on the disk, and is being fetched. */
+  readonly returningBytes: number;
+  /** Why that pauses; empty if it does not. */
+  readonly returnProblem: string;
+  /** Neither the repository nor a replica has them. */
+  readonly lost: readonly { readonly segment: SealedSegment; readonly problem: string }[];
   /** These are the leader's; see `Backlog`. */
   readonly backlogBytes: number;
   readonly backlogSegments: number;
@@ -46,6 +62,7 @@ export interface NodeSealingParts {
 }
 
 const fetchesMax = 4;
+const remoteReadsMax = 4;
 const slowedRetryMs = 250;
 const logEveryMs = 60_000;
 
@@ -61,6 +78,7 @@ export class Sealing {
       ...parts,
       builds: new Semaphore(options.builds),
       fetches: new Semaphore(fetchesMax),
+      remoteReads: new Semaphore(remoteReadsMax),
       room: new DiskRoom(environment.disk, parts.dataDirectory, options),
       pace: new SealingPace(environment.clock),
     };
@@ -93,6 +111,11 @@ export class Sealing {
     return this.#replicas.get(partitionId)?.status;
   }
 
+  /** @throws LogboomError while the replica cannot be read */
+  bytesOf(partitionId: number, streamId: number): TierBytes | undefined {
+    return this.#replicas.get(partitionId)?.bytesOf(streamId);
+  }
+
   /** @throws LogboomError QUEUE_FULL while appends have outrun the partition's sealing too far */
   admitAppend(partitionId: number): void {
     if (this.#replicas.get(partitionId)?.slowsAppends !== true) return;
@@ -112,6 +135,7 @@ class ReplicaSealing {
   readonly #stopping = new AbortController();
   readonly #sealer: Sealer;
   readonly #keeper: Keeper;
+  readonly #tiers: Tiers;
   readonly #tasks: { readonly round: () => Promise<void>; underWay: Promise<void> | undefined }[];
   readonly #copies = new Set<Promise<void>>();
   readonly #unwatch: () => void;
@@ -125,12 +149,15 @@ class ReplicaSealing {
     const metrics = new SealingMetrics(nodeParts.environment.metrics, replica.partitionId);
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
-    const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts), new Scrub(parts)];
-    [this.#sealer, this.#keeper] = [sealer, keeper];
+    const tiers = new Tiers(parts);
+    const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts, tiers), new Scrub(parts)];
+    [this.#sealer, this.#keeper, this.#tiers] = [sealer, keeper, tiers];
     const rounds = [
       () => sealer.round(),
       () => keeper.sweep(),
       () => keeper.getMissing(),
+      () => keeper.bringBack(),
+      () => tiers.giveUp(),
       () => scrub.step(),
       () => this.#report(),
       () => this.#releaseIfShort(),
@@ -155,18 +182,42 @@ class ReplicaSealing {
     const backlog = { backlogBytes, backlogSegments, growthBytes, slowsAppends, problem: this.#sealer.problem };
     try {
       const { count: segments, fileBytes } = this.#replica.machine.segments;
-      return { ...backlog, segments, fileBytes, missing: this.#keeper.missing };
+      const { missing, returning, returnProblem } = this.#keeper;
+      const remoteBytes = Math.min(fileBytes, this.#tiers.remoteBytes + returning.bytes);
+      const tiers = {
+        localBytes: fileBytes - remoteBytes,
+        remoteBytes,
+        returningBytes: returning.bytes,
+        returnProblem,
+      };
+      return { ...backlog, ...tiers, segments, fileBytes, missing, lost: this.#lost };
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       return undefined;
     }
   }
 
+  bytesOf(streamId: number): TierBytes {
+    const fileBytes = this.#replica.machine.segments.fileBytesOf(streamId);
+    const absentBytes = this.#tiers.remoteBytesOf(streamId) + this.#keeper.returning.bytesOf(streamId);
+    const remoteBytes = Math.min(fileBytes, absentBytes);
+    return { localBytes: fileBytes - remoteBytes, remoteBytes };
+  }
+
+  get #lost(): SealingStatus['lost'] {
+    const { machine, segments } = this.#replica;
+    return [...segments.remote.lost].flatMap(([id, problem]) => {
+      const segment = machine.segments.byId(id);
+      return segment === undefined || segments.files.has(segment) ? [] : [{ segment, problem }];
+    });
+  }
+
   #report(): Promise<void> {
     const { status } = this;
     if (status !== undefined) {
       this.#sealer.backlog.countAppends();
-      this.#parts.metrics.report({ ...status, isFailing: status.problem !== '', missingFiles: status.missing.length });
+      const files = { missingFiles: status.missing.length, lostFiles: status.lost.length };
+      this.#parts.metrics.report({ ...status, ...files, isFailing: status.problem !== '' });
     }
     return Promise.resolve();
   }

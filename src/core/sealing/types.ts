@@ -52,6 +52,8 @@ export interface SealingParts {
   readonly builds: Semaphore;
   /** Likewise for the files that are fetched from elsewhere. */
   readonly fetches: Semaphore;
+  /** Likewise for the files that are read from the repository. It may hang, and sealing must go on. */
+  readonly remoteReads: Semaphore;
   readonly room: DiskRoom;
   readonly pace: SealingPace;
 }

@@ -4,11 +4,17 @@ export { isUnusable } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory } from './gc/collector.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';
-export { manifestChecksum as manifestSha256, parseManifest, snapshotBytes } from './format/manifest.js';
+export {
+  localSegmentsOf,
+  manifestChecksum as manifestSha256,
+  parseManifest,
+  snapshotBytes,
+} from './format/manifest.js';
 export { PinnedSnapshot } from './write/pinned-snapshot.js';
 export { readProgress, removeProgress } from './restore/restore-progress.js';
 export { SnapshotRepository } from './repository.js';
 export { readIndexEntries, readRecordsEntries } from './read/index-reader.js';
+export { copyRemoteSegments } from './restore/remote-copy.js';
 export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from './restore/restorer.js';
 export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';

@@ -5,7 +5,7 @@ import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
-import { manifestSha256, snapshotBytes, readIndexEntries } from '../../core/snapshot/index.js';
+import { localSegmentsOf, manifestSha256, snapshotBytes, readIndexEntries } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
@@ -156,7 +156,10 @@ async function chooseSnapshot(
     else if (!confirmed.has(name)) skip('no majority has confirmed it');
     else {
       try {
-        const manifest = await archive.readBack(name, { signal });
+        const manifest = await archive.read(name, { signal });
+        // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
+        const needed = { ...manifest, segments: localSegmentsOf(manifest) };
+        await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
         await archive.requireConfirmed(manifest, name, { signal });
         return { chosen: { name, manifest }, skipped };
       } catch (error) {

@@ -36,7 +36,7 @@ import {
   segmentTarget,
 } from '../../core/partition/index.js';
 import type { ReplicaPlacement, RestoredLog, RestoredReplica } from '../../core/partition/index.js';
-import { manifestSha256, restoreSnapshot } from '../../core/snapshot/index.js';
+import { copyRemoteSegments, manifestSha256, restoreSnapshot } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotProgress, SnapshotRepository } from '../../core/snapshot/index.js';
 import { LevelDbProvider, openStateStore } from '../../core/state-store/index.js';
 import { StreamsStateMachine } from '../../core/streams/index.js';
@@ -63,6 +63,8 @@ export interface RestoreOptions extends PlanOptions {
 export interface RestoredPartition extends PlannedPartition {
   /** Number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
   readonly streams: number | undefined;
+  /** The objects of segments that only the repository had, and that it has lost. Left out if there are none. */
+  readonly lostObjects?: readonly string[];
 }
 
 const formatVersion = 1;
@@ -266,12 +268,16 @@ class NodeRestore {
     for (const partition of plan.partitions) {
       const placement = placementOf(plan, nodeId, partition.id);
       let streams: number | undefined;
+      let lostObjects: string[] = [];
       if (placement !== undefined && partition.snapshot !== undefined) {
-        const restored = await this.#restore(placement, partition.snapshot);
+        const archive = this.#repository.partition(plan.sourceClusterId, partition.id);
+        const manifest = await readPlanned(archive, partition.snapshot, signal);
+        lostObjects = await this.#copyRemoteSegments(archive, manifest);
+        const restored = await this.#restore(placement, partition.snapshot, archive, manifest);
         logs.push({ partitionId: partition.id, replicaId: placement.replicaId, start: restored.start });
         streams = restored.streams;
       }
-      await onRestored?.({ ...partition, streams });
+      await onRestored?.({ ...partition, streams, ...(lostObjects.length > 0 && { lostObjects }) });
     }
     signal.throwIfAborted();
     await beginLogs(this.#environment, this.#sizing.wal ?? {}, `${directory}/wal`, logs);
@@ -280,14 +286,17 @@ class NodeRestore {
     await this.#writeIdentity();
   }
 
-  async #restore({ partitionId, confState }: ReplicaPlacement, snapshot: PlannedSnapshot): Promise<RestoredReplica> {
+  async #restore(
+    { partitionId, confState }: ReplicaPlacement,
+    snapshot: PlannedSnapshot,
+    archive: PartitionArchive,
+    manifest: Manifest,
+  ): Promise<RestoredReplica> {
     const { disk, crc32, clock } = this.#environment;
     const { plan } = this.#held;
     const { signal, onProgress } = this.#options;
     const { storeProvider, storeSizes, importReserveBytes } = this.#sizing;
     const sizes = storeSizes === undefined ? {} : { sizes: storeSizes };
-    const archive = this.#repository.partition(plan.sourceClusterId, partitionId);
-    const manifest = await readPlanned(archive, snapshot, signal);
     const store = `${this.#directory}/partitions/${partitionId}`;
     const files = await SegmentFiles.open(this.#environment, segmentsDirectory(store));
     return restoreReplica({
@@ -321,6 +330,22 @@ class NodeRestore {
           throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? isDamaged(error, snapshot, this.#held.plan) : error;
         }),
     });
+  }
+
+  /** Answers the objects that are lost. */
+  async #copyRemoteSegments(source: PartitionArchive, manifest: Manifest): Promise<string[]> {
+    const { plan, nodeId } = this.#held;
+    const { signal, onProgress } = this.#options;
+    const { partitionId } = manifest;
+    const lost = await copyRemoteSegments({
+      source,
+      target: this.#repository.partition(plan.clusterId, partitionId),
+      manifest,
+      start: plan.nodes.findIndex(({ id }) => id === nodeId) / plan.nodes.length,
+      signal,
+      onProgress: (progress) => onProgress?.(partitionId, progress),
+    });
+    return lost.map(({ name }) => `${source.prefixes.segments}${name}`);
   }
 
   /** Writes node.json, which makes the directory usable by a node. */

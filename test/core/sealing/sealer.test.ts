@@ -91,6 +91,7 @@ test('many slow streams do not make files in proportion to their appends', () =>
       tail: { streamId, fromSeq: 0, records: 0, storedBytes: 0 },
       size: { batches: (stream.batches += 200), weight: 0, gainsLittle: false },
       isShortLived: false,
+      isTiered: false,
       segmentCount: stream.segmentCount,
     }));
     for (const { tail } of dueTails(tails, options)) {

@@ -237,7 +237,7 @@ describe('a restore of sealed history', () => {
     const host = new TestHost(2);
     const copy = await restore(archive, (await history.write(archive)).manifest, host);
     const [files, none] = [await filesOn(host), await filesOn(new TestHost(3))];
-    const { digest } = await verifyReplica({ ...copy, files });
+    const { digest } = await verifyReplica({ ...copy, files, isRemote: () => false });
     const sound = { digest, segments: 3, damaged: [] };
     const waiting = await verifyReplica({ ...history.stored, files: none });
     expect(waiting).toMatchObject(sound);

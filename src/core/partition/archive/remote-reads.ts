@@ -23,7 +23,7 @@ export class RemoteReads implements RemoteSegments {
     return this.#parts.archived.lost;
   }
 
-  holds({ sealLsn }: PlacedSegment): boolean {
+  holds({ sealLsn }: Pick<PlacedSegment, 'sealLsn'>): boolean {
     return sealLsn <= this.#parts.committed.remoteLsn;
   }
 
@@ -44,8 +44,7 @@ export class RemoteReads implements RemoteSegments {
     const { committed, archived } = this.#parts;
     if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
     const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
-    // A later snapshot could not tell that an object which is marked as missing has to be kept.
-    if (object === undefined || object.place === 'missing') return false;
+    if (object === undefined) return false;
     if (await archived.archive.isSound(object, signal)) return true;
     archived.suspect(segment.id);
     return false;

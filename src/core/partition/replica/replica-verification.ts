@@ -1,7 +1,6 @@
 /** Reads all that a replica has stored: its state store, and the files of the segments that the state names. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { LogicalView, StateMachine } from '../../../lib/base/state-machine.js';
+import type { LogicalView, NamedSegment, StateMachine } from '../../../lib/base/state-machine.js';
 import { isLiveEntry } from '../../snapshot/index.js';
 import type { StateSnapshot, StateStore } from '../../state-store/index.js';
 import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
@@ -11,9 +10,11 @@ export interface VerifiedParts {
   readonly store: StateStore;
   readonly machine: Pick<StateMachine<unknown>, 'logicalView'>;
   readonly files: SegmentFiles;
+  /** Whether the repository has the segment that was sealed at this LSN. `snapshot verify` checks those. */
+  readonly isRemote: (sealLsn: number) => boolean;
 }
 
-interface NamedSegment extends SegmentRef {
+interface FoundSegment extends NamedSegment {
   /** A segment is sealed once a quorum has it, so this replica's file may still be on its way. Until then it keeps the batches. */
   readonly isInStore: boolean;
 }
@@ -24,7 +25,7 @@ export async function verifyReplica(
   signal: AbortSignal = new AbortController().signal,
 ): Promise<ReplicaVerification> {
   const { store, machine, files } = parts;
-  const segments: NamedSegment[] = [];
+  const segments: FoundSegment[] = [];
   const unpin = files.pin(store.appliedLsn);
   try {
     const outcome = await store.verify(onProgress, signal, (state) => notingView(machine, state, segments));
@@ -33,8 +34,8 @@ export async function verifyReplica(
     let { bytes } = outcome;
     for (const segment of segments) {
       signal.throwIfAborted();
-      const isAwaited = segment.isInStore && !files.has(segment) && files.problemOf(segment) === undefined;
-      if (!isAwaited && (await files.readChecked(segment)) === undefined) {
+      const mayBeAbsent = segment.isInStore || parts.isRemote(segment.tieredLsn ?? Infinity);
+      if ((await files.readChecked(segment)) === undefined && (!mayBeAbsent || files.takesSpace(segment))) {
         const problem = `${files.pathOf(segment)}: ${files.problemOf(segment) ?? 'the file is missing'}`;
         damaged.push({ database: 'segments', keyHex: segment.id.toString(16).padStart(16, '0'), problem });
       }
@@ -54,7 +55,7 @@ export async function verifyReplica(
 async function notingView(
   machine: VerifiedParts['machine'],
   state: StateSnapshot,
-  segments: NamedSegment[],
+  segments: FoundSegment[],
 ): Promise<LogicalView | undefined> {
   try {
     const view = await machine.logicalView(state);

@@ -408,7 +408,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     signal?: AbortSignal,
   ): Promise<ReplicaVerification> {
     this.#throwIfStopped();
-    const parts = { store: this.#processor.store, machine: this.#machine, files: this.segments.files };
+    const { files, remote } = this.segments;
+    const isRemote = (sealLsn: number): boolean => remote.holds({ sealLsn });
+    const parts = { store: this.#processor.store, machine: this.#machine, files, isRemote };
     return verifyReplica(parts, onProgress, signal);
   }
 

@@ -7,7 +7,7 @@ import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
  */
 export interface RemoteSegments {
   /** Whether the segment was put there, so that a replica without the file can read it. */
-  holds(segment: PlacedSegment): boolean;
+  holds(segment: Pick<PlacedSegment, 'sealLsn'>): boolean;
   /** One request, for a range within the file. Nothing is checked: a caller that finds the bytes damaged turns to `readWhole`. */
   readRange(segment: PlacedSegment, offset: number, length: number, signal: AbortSignal): Promise<Uint8Array>;
   /** Checked against the hash. A damaged or missing object is replaced if another replica still has the file. */

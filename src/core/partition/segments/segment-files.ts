@@ -37,6 +37,7 @@ export class SegmentFiles {
   /** Files that the state may not name, each with the applied LSN at which it was found not to. */
   readonly #doubted = new Map<string, number | undefined>();
   readonly #storing = new Map<string, Promise<void>>();
+  readonly #removals = new Map<string, Promise<void>>();
   readonly #pins = new Set<{ readonly lsn: number }>();
 
   private constructor(environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>, directory: string) {
@@ -70,6 +71,27 @@ export class SegmentFiles {
   has(segment: SegmentRef): boolean {
     const name = nameOf(segment);
     return this.#names.has(name) && !this.#damaged.has(name);
+  }
+
+  /** Whether a file of that name may be here, sound or not. */
+  takesSpace(segment: SegmentRef): boolean {
+    return this.#names.has(nameOf(segment));
+  }
+
+  /** Deletes a file that the repository keeps. `has` is false at once, so a reader that misses it notes no damage. @throws DiskError */
+  async giveUp(segment: SegmentRef): Promise<void> {
+    const name = nameOf(segment);
+    const removal = this.#remove(name);
+    // A fetch of the same file must not end before the removal does.
+    this.#removals.set(name, removal);
+    try {
+      await removal;
+    } catch (error) {
+      this.#names.add(name);
+      throw error;
+    } finally {
+      this.#removals.delete(name);
+    }
   }
 
   /** Those that were here, and were found damaged or gone. */
@@ -222,6 +244,7 @@ export class SegmentFiles {
     const [name, path] = [nameOf(segment), this.pathOf(segment)];
     const part = `${path}${partSuffix}`;
     const bytes = await source.bytes();
+    await this.#removals.get(name);
     try {
       await this.#write(part, bytes);
       await source.check?.(part);

@@ -227,7 +227,7 @@ class CollectionRun {
     try {
       const manifest = await this.#archive.read(name, this.#options);
       this.#named.add(name, manifest, this.#archive.tools.clock.monotonicMs());
-      if ([...referencesOf(manifest)].some(([object, bytes]) => there.get(object) !== bytes))
+      if ([...referencesOf(manifest)].some(([object, bytes]) => bytes !== undefined && there.get(object) !== bytes))
         this.#flawed.set(name, 'damaged');
       return true;
     } catch (error) {

@@ -2,13 +2,17 @@ import type { Manifest } from '../common/types.js';
 
 export const segmentsFolder = 'segments/';
 
-/** The stored size of each object that a manifest references. A chunk goes by its name, and a segment has its folder before that. */
+/**
+ * The stored size of each object that a manifest references. A chunk goes by its name, and a segment has its folder before that. One
+ * that is marked as missing has no size: the manifest is whole without it, and keeps it if somebody puts it back.
+ */
 export function* referencesOf({
   chunks,
   segments,
-}: Pick<Manifest, 'chunks' | 'segments'>): Generator<[string, number]> {
+}: Pick<Manifest, 'chunks' | 'segments'>): Generator<[string, number | undefined]> {
   for (const { name, storedBytes } of chunks) yield [name, storedBytes];
-  for (const { name, fileBytes } of segments) yield [`${segmentsFolder}${name}`, fileBytes];
+  for (const { name, fileBytes, place } of segments)
+    yield [`${segmentsFolder}${name}`, place === 'missing' ? undefined : fileBytes];
 }
 
 /** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
@@ -16,19 +20,19 @@ export class NamedChunks {
   /** The manifests: name to the wall time of its creation. */
   readonly manifests = new Map<string, number>();
   /** As `referencesOf` gives them. */
-  readonly chunks = new Map<string, number>();
+  readonly chunks = new Map<string, number | undefined>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
   add(name: string, manifest: Manifest, nowMs: number): void {
-    for (const [object, bytes] of referencesOf(manifest)) this.chunks.set(object, bytes);
+    for (const [object, bytes] of referencesOf(manifest)) this.chunks.set(object, bytes ?? this.chunks.get(object));
     this.manifests.set(name, manifest.createdUnixMs);
     this.#sinceMs ??= nowMs;
   }
 
   /** @param there the chunks in the repository, from name to stored size */
   areAllIn(there: ReadonlyMap<string, number>): boolean {
-    for (const [name, bytes] of this.chunks) if (there.get(name) !== bytes) return false;
+    for (const [name, bytes] of this.chunks) if (bytes !== undefined && there.get(name) !== bytes) return false;
     return true;
   }
 

@@ -128,6 +128,11 @@ export class SegmentTable {
     return this.#published.get(streamId) ?? none;
   }
 
+  /** Of the streams that have any. */
+  streamIds(): Iterable<number> {
+    return this.#published.keys();
+  }
+
   byId(id: number): SealedSegment | undefined {
     return this.#publishedById.get(id);
   }
@@ -155,7 +160,7 @@ export class SegmentTable {
 
 export type PublishedSegments = Pick<
   SegmentTable,
-  'of' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeNews'
+  'of' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeNews'
 >;
 
 /** The index of the first segment that ends above `seq`; their number if there is none. */

@@ -8,7 +8,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import { isShortLived, segmentsIn, tailOf, worthMeasuring } from '../../../core/sealing/seal-choice.js';
 import { TailSizes } from '../../../core/sealing/tail-sizes.js';
 import type { SealingOptions } from '../../../core/sealing/types.js';
-import type { SealedSegment, StreamView } from '../../../core/streams/index.js';
+import { isTiered, type SealedSegment, type StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
 
 export interface ForecastParts {
@@ -114,7 +114,8 @@ export class SealForecast {
     if (worthMeasuring([tail], options).length === 0) return { ...tail, segments: 0 };
     const sizes = (this.#sizes ??= new TailSizes(compressor));
     const size = sizes.known(tail) ?? (await sizes.measure(this.#replica.reader, tail).catch(unlessCorrupt));
-    if (size === undefined || size.gainsLittle || isShortLived(stream, size, tail, options)) return undefined;
+    if (size === undefined || size.gainsLittle) return undefined;
+    if (isShortLived(stream, size, tail, options) && !isTiered(stream.config)) return undefined;
     const segments = segmentsIn(size, options);
     this.#segmentsPerRecord = segments / tail.records;
     return { ...tail, segments };

@@ -1,0 +1,144 @@
+/**
+ * Which of a replica's segments are beyond their stream's local limits, and giving up their files. Each replica decides by its own
+ * clock, because a reader gets the same from the repository as from a file.
+ */
+import { isLogboomError } from '../../lib/base/errors.js';
+import { indexAbove, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
+import type { ReplicaSealingParts } from './types.js';
+
+interface StreamTiers {
+  /** The segments that end at or below it are beyond the limits. */
+  coldSeq: number;
+  /** No file of a segment below it is here. */
+  localSeq: number;
+}
+
+/** After the repository has failed, or has not given an object back. */
+const pauseIntervals = 30;
+
+export class Tiers {
+  readonly #parts: ReplicaSealingParts;
+  /** By id, the streams that have limits and segments. */
+  readonly #streams = new Map<number, StreamTiers>();
+  #retryAtMs = 0;
+
+  constructor(parts: ReplicaSealingParts) {
+    this.#parts = parts;
+  }
+
+  /** The state was loaded anew. */
+  forget(): void {
+    this.#streams.clear();
+  }
+
+  /** Applies the limits as they are now. Answers the segments that were beyond them and no longer are. */
+  look(): SealedSegment[] {
+    const { replica, environment } = this.#parts;
+    const { machine } = replica;
+    const nowMs = environment.clock.wallMs();
+    const returned: (readonly SealedSegment[])[] = [];
+    for (const id of new Set([...this.#streams.keys(), ...machine.segments.streamIds()])) {
+      const [stream, segments] = [machine.streamById(id), machine.segments.of(id)];
+      const coldSeq = stream === undefined ? 0 : coldSeqOf(stream, segments, nowMs);
+      const before = this.#streams.get(id) ?? { coldSeq: 0, localSeq: 0 };
+      if (coldSeq < before.coldSeq)
+        returned.push(segments.slice(indexAbove(segments, coldSeq), indexAbove(segments, before.coldSeq)));
+      if (coldSeq === 0) this.#streams.delete(id);
+      else this.#streams.set(id, { coldSeq, localSeq: Math.min(before.localSeq, coldSeq) });
+      this.#nextToGiveUp(id);
+    }
+    return returned.flat();
+  }
+
+  /** Whether the replica can do without the file. One that still has the batches needs it in order to delete them. */
+  isRemote(segment: SealedSegment): boolean {
+    const { machine, segments } = this.#parts.replica;
+    const { streamId, toSeq } = segment;
+    const coldSeq = this.#streams.get(streamId)?.coldSeq ?? 0;
+    return toSeq <= Math.min(coldSeq, machine.clearing.storedFrom(streamId)) && segments.remote.holds(segment);
+  }
+
+  /** A file has arrived, which may have passed the limits on its way. */
+  noteStored({ streamId, fromSeq }: SealedSegment): void {
+    const tiers = this.#streams.get(streamId);
+    if (tiers !== undefined) tiers.localSeq = Math.min(tiers.localSeq, fromSeq);
+  }
+
+  /** Of the stream's files that were given up, or never fetched because they are beyond the limits. */
+  remoteBytesOf(streamId: number): number {
+    const tiers = this.#streams.get(streamId);
+    if (tiers === undefined) return 0;
+    const table = this.#parts.replica.machine.segments;
+    const segments = table.of(streamId);
+    let bytes = table.fileBytesOf(streamId);
+    for (let at = indexAbove(segments, tiers.localSeq); at < segments.length; at += 1)
+      bytes -= segments[at]?.fileBytes ?? 0;
+    return bytes;
+  }
+
+  get remoteBytes(): number {
+    return [...this.#streams.keys()].reduce((sum, id) => sum + this.remoteBytesOf(id), 0);
+  }
+
+  /** Deletes the files that are beyond the limits, oldest first. One call at a time. @throws LogboomError while the replica cannot be read; DiskError */
+  async giveUp(): Promise<void> {
+    const { environment, options, signal } = this.#parts;
+    if (environment.clock.monotonicMs() < this.#retryAtMs) return;
+    for (const id of [...this.#streams.keys()]) {
+      for (let segment = this.#nextToGiveUp(id); segment !== undefined; segment = this.#nextToGiveUp(id)) {
+        if (signal.aborted) return;
+        if (await this.#giveUp(segment)) continue;
+        this.#retryAtMs = environment.clock.monotonicMs() + pauseIntervals * options.intervalMs;
+        break;
+      }
+    }
+  }
+
+  /** Passes those of which there is no file. */
+  #nextToGiveUp(streamId: number): SealedSegment | undefined {
+    const { machine, segments: own } = this.#parts.replica;
+    const tiers = this.#streams.get(streamId);
+    if (tiers === undefined) return undefined;
+    const segments = machine.segments.of(streamId);
+    for (let at = indexAbove(segments, tiers.localSeq); ; at += 1) {
+      const segment = segments[at];
+      if (segment === undefined || !this.isRemote(segment)) return undefined;
+      if (own.files.takesSpace(segment)) return segment;
+      tiers.localSeq = segment.toSeq;
+    }
+  }
+
+  /** False if the repository has not shown that it keeps the segment. */
+  async #giveUp(segment: SealedSegment): Promise<boolean> {
+    const { replica, remoteReads, environment, metrics, signal } = this.#parts;
+    const release = await remoteReads.acquire(1, signal);
+    try {
+      if (!(await replica.segments.remote.isKept(segment, signal))) return false;
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      return false;
+    } finally {
+      release();
+    }
+    // The limits may have been raised while the object was read.
+    const { machine } = replica;
+    const stream = machine.streamById(segment.streamId);
+    const coldSeq = stream && coldSeqOf(stream, machine.segments.of(stream.id), environment.clock.wallMs());
+    if (segment.toSeq > (coldSeq ?? 0) || !this.isRemote(segment)) return false;
+    await replica.segments.files.giveUp(segment);
+    metrics.count('givenUp');
+    return true;
+  }
+}
+
+/** The end of the newest segment that is too old, or that no longer fits beside the newer ones and the tail; 0 if there is none. */
+function coldSeqOf(stream: StreamView, segments: readonly SealedSegment[], nowMs: number): number {
+  if (!isTiered(stream.config)) return 0;
+  const { localAgeMs = 0, localBytes = 0 } = stream.config;
+  let bytes = stream.bytesThrough - (segments.at(-1)?.bytesThrough ?? 0);
+  const cold = segments.findLast(({ fileBytes, last }) => {
+    bytes += fileBytes;
+    return (localBytes > 0 && bytes > localBytes) || (localAgeMs > 0 && last.appendTimeMs + localAgeMs <= nowMs);
+  });
+  return cold?.toSeq ?? 0;
+}

@@ -1,0 +1,69 @@
+/** Copies the segments that a restore leaves in the repository under the new cluster's prefix, because the old one may be deleted. */
+import { linkAbort } from '../../../lib/async/abort.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { readAhead } from '../common/in-flight.js';
+import type { Manifest, ManifestSegment, SnapshotProgress } from '../common/types.js';
+import { fileBytesOf } from '../format/manifest.js';
+import type { ArchivedObjects } from '../read/archived-objects.js';
+import { storeSegment } from '../write/segment-objects.js';
+
+export interface RemoteCopyParts {
+  readonly source: ArchivedObjects;
+  readonly target: ArchivedObjects;
+  readonly manifest: Manifest;
+  /** From 0 to below 1: where in the list this node begins. The nodes of one restore then share the work. */
+  readonly start: number;
+  readonly signal: AbortSignal;
+  readonly onProgress: (progress: SnapshotProgress) => void;
+}
+
+/**
+ * Each object keeps its name, so the new cluster's first snapshot takes it up, and reads it back. It can be called again after an
+ * interruption, and by several nodes at once.
+ *
+ * @returns the segments of which the source has no sound object. The new cluster reports them as lost
+ * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_CORRUPT
+ */
+export async function copyRemoteSegments(parts: RemoteCopyParts): Promise<ManifestSegment[]> {
+  const { manifest, target, start, onProgress } = parts;
+  const remote = manifest.segments.filter(({ place }) => place !== undefined);
+  const first = Math.floor(start * remote.length);
+  const abort = new AbortController();
+  const unlink = linkAbort(abort, parts.signal);
+  const copies = readAhead(
+    [...remote.slice(first), ...remote.slice(0, first)],
+    ({ fileBytes }) => fileBytes,
+    target.tools.sizes,
+    (segment) => copy(parts, segment, abort.signal),
+    () => abort.abort(),
+  );
+  const lost: ManifestSegment[] = [];
+  const bytesTotal = fileBytesOf(remote);
+  let bytesDone = 0;
+  try {
+    for await (const { item, result: isCopied } of copies) {
+      if (!isCopied) lost.push(item);
+      onProgress({ bytesDone: (bytesDone += item.fileBytes), bytesTotal });
+    }
+  } finally {
+    unlink();
+  }
+  return lost;
+}
+
+async function copy(
+  { source, target }: RemoteCopyParts,
+  segment: ManifestSegment,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if ((await target.copiesOf(segment, { signal })).length > 0) return true;
+  const read = (): Promise<Uint8Array | undefined> =>
+    source.readSegment(segment, signal).catch((error: unknown) => {
+      if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
+      return undefined;
+    });
+  // The second attempt rules out a transfer error.
+  const bytes = (await read()) ?? (await read());
+  if (bytes !== undefined) await storeSegment(target, segment, bytes, signal);
+  return bytes !== undefined;
+}
