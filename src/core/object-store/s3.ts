@@ -521,6 +521,9 @@ async function unlessExists(sent: Promise<unknown>): Promise<'created' | 'exists
 /** For the usual chain of credentials, which is made with the options of the client: else a file is read once a process. */
 const filesReadAnew = { ignoreCache: true };
 
+/** The SDK's 50 could all be taken by readers of remote segments, who may have 192, and a snapshot would wait for them. */
+const sockets = { maxSockets: 256 };
+
 function makeClient({ location, limits, client }: S3Options): S3Client {
   const { region, endpoint, pathStyle } = location;
   const connectionTimeout = limits?.connectTimeoutMs ?? defaultS3Limits.connectTimeoutMs;
@@ -532,7 +535,7 @@ function makeClient({ location, limits, client }: S3Options): S3Client {
     forcePathStyle: pathStyle,
     // Attempts are counted, timed and drawn by lots here.
     maxAttempts: 1,
-    requestHandler: { connectionTimeout },
+    requestHandler: { connectionTimeout, httpAgent: sockets, httpsAgent: sockets },
     // Contents are checked here; the SDK would stand between the body and the socket.
     responseChecksumValidation: 'WHEN_REQUIRED',
     ...client,

@@ -8,6 +8,7 @@ import { exportSettings } from './export-settings.js';
 import { logSettings } from './log-settings.js';
 import { memoryBytesMin } from './memory-budgets.js';
 import { querySettings } from './query-settings.js';
+import { coldReadSettings } from './cold-read-settings.js';
 import { sealingSettings } from './sealing-settings.js';
 import { sqlSettings } from './sql-settings.js';
 import {
@@ -474,6 +475,7 @@ export const settings = {
     }),
   },
   ...sealingSettings,
+  ...coldReadSettings,
   retention: {
     checkIntervalMs: durationMs({
       default: 10 * secondMs,

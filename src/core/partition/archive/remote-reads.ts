@@ -69,7 +69,8 @@ export class RemoteReads implements RemoteSegments {
       if (named === undefined) names.guess(object);
       return await read(archive, object).catch(unlessUnusable);
     } catch (error) {
-      throw signal.aborted ? error : this.#unavailable(segment, error);
+      if (signal.aborted || !isLogboomError(error) || error.reason === 'SHUTTING_DOWN') throw error;
+      throw this.unavailable(segment, error.message, error);
     }
   }
 
@@ -90,14 +91,13 @@ export class RemoteReads implements RemoteSegments {
     }
   }
 
-  #unavailable(segment: PlacedSegment, error: unknown): unknown {
+  unavailable(segment: PlacedSegment, problem: string, cause?: unknown): LogboomError {
     const { repository, partitionId } = this.#parts;
-    if (!isLogboomError(error) || error.reason === 'SHUTTING_DOWN') return error;
     const where = ['the snapshot repository', repository?.location ?? []].flat().join(' ');
     return new LogboomError(
       'REPOSITORY_UNAVAILABLE',
-      `${recordsOf(segment)} are kept in ${where}, which this node cannot read now: ${error.message}`,
-      { facts: { partition: partitionId, ...factsOf(segment) }, retryAfterMs: 1000, cause: error },
+      `${recordsOf(segment)} are kept in ${where}, which this node cannot read now: ${problem}`,
+      { facts: { partition: partitionId, ...factsOf(segment) }, retryAfterMs: 1000, cause },
     );
   }
 }

@@ -1,6 +1,6 @@
 /** The server's view of a partition replica. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import type { SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
@@ -131,6 +131,7 @@ export interface Applied<Result> {
 /** A replica's sealed segments, as its readers see them. */
 export interface ReadableSegments {
   readonly reads: SegmentReader;
+  readonly cold: ColdSegments;
   readonly files: {
     /** Whether the file is here, and not known to be damaged. */
     has(segment: SegmentRef): boolean;

@@ -10,6 +10,7 @@ import type { ReplicaObserver, ReplicaStart } from '../common/observer.js';
 import type { ReplicaOptions } from '../replica/replica-options.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
 import type { NodeHeartbeatTransport, ReplicaTransport } from '../common/types.js';
+import type { ColdOptions } from '../segments/cold/cold-cache.js';
 
 export interface PartitionManagerOptions<Result, Machine extends StateMachine<Result>> {
   readonly nodeId: NodeId;
@@ -29,6 +30,8 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly createMachine: (partitionId: PartitionId) => Machine;
   /** Needed if a state machine has sealed segments. */
   readonly segmentCodec?: SegmentCodec;
+  /** For reads of the segments that only the repository has. */
+  readonly cold?: ColdOptions;
   readonly wal?: Partial<WalOptions>;
   readonly storeSizes?: StateStoreSizes;
   readonly flush?: Partial<FlushSchedulerOptions>;

@@ -175,6 +175,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     const flushed = attempt(() => this.#flushScheduler.stop());
     for (const replica of this.replicas) await attempt(() => replica.stop());
     await flushed;
+    await attempt(() => this.#factory.coldCache.stop());
     await this.#storage.fenced.settled();
     await attempt(() => this.#wal.stop());
     if (failures.length > 0) throw failures[0];

@@ -10,6 +10,7 @@ import type { ReplicaHost } from '../common/replica-host.js';
 import { ImportPermits } from '../install/import-permits.js';
 import { Replica } from '../replica/replica.js';
 import { defaultReplicaOptions, type ReplicaOptions } from '../replica/replica-options.js';
+import { ColdCache, uncachedOptions } from '../segments/cold/cold-cache.js';
 import { SegmentCache } from '../segments/segment-reads.js';
 import type { PartitionManagerOptions } from './partition-manager-options.js';
 import type { ReplicaStorage } from './replica-storage.js';
@@ -17,6 +18,7 @@ import type { ReplicaStorage } from './replica-storage.js';
 export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
   /** The options with defaults applied. */
   readonly replicaOptions: ReplicaOptions;
+  readonly coldCache: ColdCache;
   readonly #environment: Environment;
   readonly #options: PartitionManagerOptions<Result, Machine>;
   readonly #storage: ReplicaStorage;
@@ -45,6 +47,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
     this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
     this.#segmentCache = options.segmentCodec && new SegmentCache(environment.clock, options.segmentCodec);
+    this.coldCache = new ColdCache(environment, options.cold ?? uncachedOptions, `${storage.directory}/cold-cache`);
   }
 
   open(log: PartitionLog, host: ReplicaHost): Promise<Replica<Result, Machine>> {
@@ -70,6 +73,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       importPermits: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPermits,
       throttle: this.#throttle,
       segmentCache: this.#segmentCache,
+      coldCache: this.coldCache,
       restoreSnapshot: (source, manifest, restoreOptions) =>
         restoreSnapshot({
           ...restoreOptions,

@@ -12,6 +12,7 @@ import type { RepositoryAccess } from '../archive/repository-access.js';
 import { defaultArchivingOptions, type ArchivingOptions } from '../common/snapshot-options.js';
 import type { ImportPermits } from '../install/import-permits.js';
 import type { SnapshotThrottle } from '../archive/snapshot-throttle.js';
+import type { ColdCache } from '../segments/cold/cold-cache.js';
 import type { SegmentCache } from '../segments/segment-reads.js';
 import type { CoreOptions } from '../consensus/core-start.js';
 import type { TrimMode } from '../common/types.js';
@@ -80,6 +81,7 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly throttle: SnapshotThrottle;
   /** Shared likewise. Undefined on a node without a codec for segments. */
   readonly segmentCache: SegmentCache | undefined;
+  readonly coldCache: ColdCache;
   readonly softwareVersion: string;
   /** Free space on the store's file system. */
   readonly freeBytes: () => Promise<number>;

@@ -159,6 +159,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       replicaId: this.replicaId,
       files,
       cache: parts.segmentCache,
+      coldCache: parts.coldCache,
       ask: parts.host.ask,
       peers: () => this.#peers,
       fromRepository: parts.repository && ((segment, signal) => this.#snapshots.readSegment(segment, signal)),
@@ -525,6 +526,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     if (!flush) this.#observer?.onDiscarded();
     this.#proposals.takeNoMore();
     this.#snapshots.halt(shuttingDown());
+    this.segments.cold.stop(shuttingDown());
     // Halt the processor first, because an import may be waiting for a store that cannot be opened.
     this.#processor.halt();
     await this.#snapshots.ended();

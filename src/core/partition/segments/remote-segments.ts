@@ -1,4 +1,5 @@
 /** A replica's sealed segments as the snapshot repository has them. */
+import type { LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
 
 /**
@@ -14,6 +15,8 @@ export interface RemoteSegments {
   readWhole(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array>;
   /** Whether an archived snapshot names the segment, and its object was read back just now. Only then may a replica give up its file. */
   isKept(segment: PlacedSegment, signal: AbortSignal): Promise<boolean>;
+  /** REPOSITORY_UNAVAILABLE, for a reader that has stopped waiting. */
+  unavailable(segment: PlacedSegment, problem: string, cause?: unknown): LogboomError;
   /** By id, what is wrong with the objects of which no sound copy was found. The segments may have been retired since. */
   readonly lost: ReadonlyMap<number, string>;
 }

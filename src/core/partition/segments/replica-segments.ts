@@ -2,9 +2,10 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { ColdSegments, SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ReplicaTransport } from '../common/types.js';
-import { ColdReads } from './cold-reads.js';
+import type { ColdCache } from './cold/cold-cache.js';
+import { ColdReads } from './cold/cold-reads.js';
 import type { RemoteSegments } from './remote-segments.js';
 import type { SegmentFiles } from './segment-files.js';
 import { decodeSegmentRequest, encodeSegmentRequest, rangeBytes } from './segment-messages.js';
@@ -16,6 +17,7 @@ export interface ReplicaSegmentsParts {
   readonly files: SegmentFiles;
   /** Undefined on a node that seals nothing and reads no segment. */
   readonly cache: SegmentCache | undefined;
+  readonly coldCache: ColdCache;
   readonly ask: ReplicaTransport['ask'];
   /** The group's other members, the leader first. */
   readonly peers: () => readonly ReplicaId[];
@@ -31,7 +33,7 @@ const timeoutsMs = { range: 30_000, copy: 120_000 };
 
 export class ReplicaSegments {
   readonly files: SegmentFiles;
-  readonly cold: ColdSegments;
+  readonly cold: ColdReads;
   /** Set by whoever understands the state machine's descriptors. */
   onCopy: CopyHandler | undefined;
   readonly #parts: ReplicaSegmentsParts;
@@ -40,7 +42,7 @@ export class ReplicaSegments {
   constructor(parts: ReplicaSegmentsParts) {
     this.#parts = parts;
     this.files = parts.files;
-    this.cold = new ColdReads(parts.remote);
+    this.cold = new ColdReads(parts.coldCache, parts.partitionId, parts.remote);
   }
 
   get codec(): SegmentCodec {
@@ -53,7 +55,8 @@ export class ReplicaSegments {
 
   get reads(): SegmentReader {
     const { peers, fromRepository } = this.#parts;
-    this.#reads ??= new SegmentReads(this.files, this.#cache, () => peers().length > 0 || fromRepository !== undefined);
+    const hasOtherCopies = (): boolean => peers().length > 0 || fromRepository !== undefined;
+    this.#reads ??= new SegmentReads(this.files, this.#cache, hasOtherCopies, this.cold);
     return this.#reads;
   }
 

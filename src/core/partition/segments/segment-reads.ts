@@ -1,16 +1,22 @@
-/** Reads the batches of a replica's segment files through the codec, and turns what is wrong with a file into an error and a repair. */
+/**
+ * Reads the batches of a replica's segments through the codec: from its file, or else from the repository. It turns what is wrong with
+ * a file into a repair.
+ */
 import { orAborted } from '../../../lib/async/abort.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { LruCache } from '../../../lib/base/lru-cache.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import {
   SegmentUnreadable,
   type BatchTable,
-  type PayloadsRead,
+  type PlacedSegment,
   type SegmentCodec,
   type SegmentReader,
-  type SegmentRef,
+  type SegmentPayloadsWanted,
+  type SegmentSource,
 } from '../../../lib/base/ports/segment-codec.js';
+import { ColdBatches } from './cold/cold-batches.js';
+import type { ColdReads } from './cold/cold-reads.js';
 import type { SegmentFiles } from './segment-files.js';
 
 const mib = 2 ** 20;
@@ -21,91 +27,132 @@ const tableBytes = { batch: 53, producer: 200 };
 /** The codec, and what was decoded lately, for all replicas of a node. */
 export class SegmentCache {
   readonly codec: SegmentCodec;
-  readonly #tables: Shared<BatchTable>;
-  readonly #spans: Shared<Float64Array>;
+  readonly tables: Shared<BatchTable>;
+  readonly spans: Shared<Float64Array>;
 
   constructor(clock: Clock, codec: SegmentCodec) {
     this.codec = codec;
-    this.#tables = shared(
+    this.tables = shared(
       new LruCache(clock, { bytesMax: cacheBytes.tables, ageMsMax: Infinity }),
-      (path) => codec.table(path),
       ({ lsns, producers }) => tableBytes.batch * lsns.length + tableBytes.producer * producers.length,
     );
-    this.#spans = shared(
+    this.spans = shared(
       new LruCache(clock, { bytesMax: cacheBytes.spans, ageMsMax: Infinity }),
-      (path) => codec.producerSpans(path),
       (spans) => spans.byteLength + tableBytes.producer,
     );
   }
-
-  table(path: string): Promise<BatchTable> {
-    return this.#tables(path);
-  }
-
-  producerSpans(path: string): Promise<Float64Array> {
-    return this.#spans(path);
-  }
 }
 
-type Shared<Value> = (path: string) => Promise<Value>;
+type Shared<Value> = (key: string, load: () => Promise<Value>) => Promise<Value>;
 
-/** A path has its file's hash in it, so a value is never out of date. Concurrent callers share one load. */
-function shared<Value>(cache: LruCache<Value>, load: Shared<Value>, bytesOf: (value: Value) => number): Shared<Value> {
+/** A key has its file's hash in it, so a value is never out of date. Concurrent callers share one load. */
+function shared<Value>(cache: LruCache<Value>, bytesOf: (value: Value) => number): Shared<Value> {
   const loading = new Map<string, Promise<Value>>();
-  return (path) => {
-    const known = cache.get(path);
+  return (key, load) => {
+    const known = cache.get(key);
     if (known !== undefined) return Promise.resolve(known);
     const loaded =
-      loading.get(path) ??
-      load(path)
-        .then((value) => cache.set(path, value, bytesOf(value)))
-        .finally(() => loading.delete(path));
-    loading.set(path, loaded);
+      loading.get(key) ??
+      load()
+        .then((value) => cache.set(key, value, bytesOf(value)))
+        .finally(() => loading.delete(key));
+    loading.set(key, loaded);
     return loaded;
   };
+}
+
+interface Ways<Value> {
+  local(path: string): Promise<Value>;
+  remote(batches: ColdBatches, cold: ColdReads): Promise<Value>;
 }
 
 export class SegmentReads implements SegmentReader {
   readonly #files: SegmentFiles;
   readonly #cache: SegmentCache;
   readonly #hasOtherCopies: () => boolean;
+  readonly #remote: { readonly batches: ColdBatches; readonly cold: ColdReads } | undefined;
 
   /** @param hasOtherCopies whether there is another replica or a repository to repair a file from */
-  constructor(files: SegmentFiles, cache: SegmentCache, hasOtherCopies: () => boolean) {
+  constructor(files: SegmentFiles, cache: SegmentCache, hasOtherCopies: () => boolean, cold?: ColdReads) {
     this.#files = files;
     this.#cache = cache;
     this.#hasOtherCopies = hasOtherCopies;
+    this.#remote = cold && { cold, batches: new ColdBatches(cold, (segment) => this.isRemote(segment)) };
   }
 
-  table(segment: SegmentRef, signal?: AbortSignal): Promise<BatchTable> {
-    return this.#read(segment, (path) => orAborted(this.#cache.table(path), signal));
+  isRemote(segment: PlacedSegment): boolean {
+    return !this.#files.has(segment) && this.#remote?.cold.holds(segment) === true;
   }
 
-  producerSpans(segment: SegmentRef, signal?: AbortSignal): Promise<Float64Array> {
-    return this.#read(segment, (path) => orAborted(this.#cache.producerSpans(path), signal));
+  table(segment: PlacedSegment, signal?: AbortSignal): Promise<BatchTable> {
+    const { tables, codec } = this.#cache;
+    return this.#lookUp(segment, tables, (source) => codec.table(source), signal);
   }
 
-  payloads(segment: SegmentRef, wanted: PayloadsRead<SegmentRef>, signal?: AbortSignal): Promise<Uint8Array[]> {
-    const next = wanted.next && this.#files.pathOf(wanted.next);
-    return this.#read(segment, (path) => this.#cache.codec.payloads(path, { ...wanted, next }, signal));
+  producerSpans(segment: PlacedSegment, signal?: AbortSignal): Promise<Float64Array> {
+    const { spans, codec } = this.#cache;
+    return this.#lookUp(segment, spans, (source) => codec.producerSpans(source), signal);
   }
 
-  async #read<Value>(segment: SegmentRef, read: (path: string) => Promise<Value>): Promise<Value> {
+  payloads(segment: PlacedSegment, wanted: SegmentPayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]> {
+    const { indexes, isCompact, neighbour } = wanted;
+    const decode = (source: SegmentSource): Promise<Uint8Array[]> =>
+      this.#cache.codec.payloads(source, { indexes, isCompact, next: this.#pathOf(neighbour?.(1)) }, signal);
+    return this.#read(segment, {
+      local: decode,
+      remote: (batches, cold) => batches.payloads(segment, wanted, signal ?? cold.signal, decode),
+    });
+  }
+
+  #pathOf(segment: PlacedSegment | undefined): string | undefined {
+    return segment && (this.isRemote(segment) ? this.#remote?.cold.pathOf(segment) : this.#files.pathOf(segment));
+  }
+
+  #lookUp<Value>(
+    segment: PlacedSegment,
+    known: Shared<Value>,
+    decode: (source: SegmentSource) => Promise<Value>,
+    signal: AbortSignal | undefined,
+  ): Promise<Value> {
+    // The two ways have keys of their own, so that neither gets the other's failure or waits for it.
+    const remoteKey = `remote:${this.#files.pathOf(segment)}`;
+    const value = this.#read(segment, {
+      local: (path) => known(path, () => decode(path)),
+      remote: (batches) => known(remoteKey, () => batches.lookUp(segment, decode)),
+    });
+    return orAborted(value, signal);
+  }
+
+  async #read<Value>(segment: PlacedSegment, ways: Ways<Value>): Promise<Value> {
     const path = this.#files.pathOf(segment);
-    try {
-      return await read(path);
-    } catch (error) {
-      if (!(error instanceof SegmentUnreadable)) throw error;
-      this.#files.noteDamage(segment, error.message);
-      const problem = `The sealed segment ${path} cannot be read: ${error.message}.`;
-      const facts = { segment: segment.id };
-      if (this.#hasOtherCopies()) {
-        const remedy = 'This node fetches another copy; try again.';
-        throw new LogboomError('SEGMENT_UNAVAILABLE', `${problem} ${remedy}`, { facts, retryAfterMs: 1000 });
+    const remote = this.#remote;
+    if (remote === undefined || !this.isRemote(segment)) {
+      try {
+        return await ways.local(path);
+      } catch (error) {
+        if (!(error instanceof SegmentUnreadable)) throw error;
+        // A file that was given up meanwhile is no damage, and `noteDamage` knows that.
+        this.#files.noteDamage(segment, error.message);
+        if (remote === undefined || !remote.cold.holds(segment)) throw this.#unreadable(segment, error);
+        return ways.remote(remote.batches, remote.cold);
       }
-      const remedy =
-        'There is no other replica and no snapshot repository to repair it from: see docs/operate/recovery.md.';
-      throw new LogboomError('DATA_CORRUPT', `${problem} ${remedy}`, { facts });
     }
+    return ways.remote(remote.batches, remote.cold).catch(async (error: unknown) => {
+      if (!isLogboomError(error) || this.#files.problemOf(segment) === undefined) throw error;
+      // Most of a damaged file can still be read.
+      return ways.local(path).catch(() => Promise.reject(error));
+    });
+  }
+
+  #unreadable(segment: PlacedSegment, { message }: SegmentUnreadable): LogboomError {
+    const problem = `The sealed segment ${this.#files.pathOf(segment)} cannot be read: ${message}.`;
+    const facts = { segment: segment.id };
+    if (this.#hasOtherCopies()) {
+      const remedy = 'This node fetches another copy; try again.';
+      return new LogboomError('SEGMENT_UNAVAILABLE', `${problem} ${remedy}`, { facts, retryAfterMs: 1000 });
+    }
+    const remedy =
+      'There is no other replica and no snapshot repository to repair it from: see docs/operate/recovery.md.';
+    return new LogboomError('DATA_CORRUPT', `${problem} ${remedy}`, { facts });
   }
 }

@@ -108,8 +108,12 @@ async function getSealed(
   for (const [segment, seqs] of seqsBySegment) {
     const table = await tableOf(reader, segment);
     const indexes = seqs.map((seq) => indexFrom(table, seq));
-    const next = segment.toSeq < storeSeq ? segments[indexAbove(segments, segment.toSeq)] : undefined;
-    const payloads = await files.payloads(segment, { indexes, isCompact, next }, signal);
+    const place = indexAbove(segments, segment.fromSeq);
+    const neighbour = (distance: number): SealedSegment | undefined => {
+      const other = segments[place + distance];
+      return other !== undefined && other.fromSeq < storeSeq ? other : undefined;
+    };
+    const payloads = await files.payloads(segment, { indexes, isCompact, neighbour }, signal);
     indexes.forEach((index, at) => {
       const { codec, recordCount, uncompressedBytes, contentCrc, firstSeq, appendTimeMs, producer } = headerAt(
         table,

@@ -138,19 +138,53 @@ export interface PayloadsWanted {
   readonly isCompact: boolean;
 }
 
-export interface PayloadsRead<File> extends PayloadsWanted {
+export interface PayloadsRead extends PayloadsWanted {
   /** Where the stream goes on. It may be read ahead for a reader that nears the end of this file, and need not be readable. */
-  readonly next?: File | undefined;
+  readonly next?: string | undefined;
 }
 
-/** The methods that read a file throw {@link SegmentUnreadable}, LogboomError WORKER_FAILED, and the signal's reason. */
+export interface SegmentPayloadsWanted extends PayloadsWanted {
+  /** The segment of the stream that lies so many after this one, or before it, if readers need it. It may be read ahead. */
+  readonly neighbour?: (distance: number) => PlacedSegment | undefined;
+}
+
+export interface FetchedRange {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Some or all of a file, in memory. */
+export interface FetchedFile {
+  /** It is not opened. Its name begins as that of the file does, and the codec may keep what it has decoded under it. */
+  readonly path: string;
+  readonly size: number;
+  readonly ranges: readonly FetchedRange[];
+}
+
+/** A string is a path. */
+export type SegmentSource = string | FetchedFile;
+
+export const pathOfSource = (source: SegmentSource): string => (typeof source === 'string' ? source : source.path);
+
+/** The call must be made again, with this range among those that were fetched. */
+export class RangeNeeded extends Error {
+  override readonly name = 'RangeNeeded';
+  readonly range: ByteRange;
+
+  constructor(range: ByteRange) {
+    super(`the ${range.length} bytes at ${range.offset} were not fetched`);
+    this.range = range;
+  }
+}
+
+/** The methods that read a file throw {@link SegmentUnreadable}, {@link RangeNeeded}, LogboomError WORKER_FAILED, and the signal's reason. */
 export interface SegmentCodec {
   draft(layout: SegmentLayout): SegmentDraft;
-  table(path: string, signal?: AbortSignal): Promise<BatchTable>;
+  table(source: SegmentSource, signal?: AbortSignal): Promise<BatchTable>;
   /** Three numbers for each producer that has batches in the file: its LSN, its first record number there, and one above its last. */
-  producerSpans(path: string, signal?: AbortSignal): Promise<Float64Array>;
+  producerSpans(source: SegmentSource, signal?: AbortSignal): Promise<Float64Array>;
   /** Each is in its batch's codec and has the RecordSet that was sent, byte for byte. Its compressed bytes may be others. */
-  payloads(path: string, wanted: PayloadsRead<string>, signal?: AbortSignal): Promise<Uint8Array[]>;
+  payloads(source: SegmentSource, wanted: PayloadsRead, signal?: AbortSignal): Promise<Uint8Array[]>;
 }
 
 /** The file is gone, is another's, or is not as it was written. */
@@ -158,11 +192,16 @@ export class SegmentUnreadable extends Error {
   override readonly name = 'SegmentUnreadable';
 }
 
-/** The sealed segments of one replica, for those who read them. The methods throw LogboomError SEGMENT_UNAVAILABLE and DATA_CORRUPT. */
+/**
+ * The sealed segments of one replica, for those who read them, from its files or else from the repository. The reads throw
+ * LogboomError SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE and DATA_CORRUPT, each with the fact `segment`.
+ */
 export interface SegmentReader {
-  table(segment: SegmentRef, signal?: AbortSignal): Promise<BatchTable>;
-  producerSpans(segment: SegmentRef, signal?: AbortSignal): Promise<Float64Array>;
-  payloads(segment: SegmentRef, wanted: PayloadsRead<SegmentRef>, signal?: AbortSignal): Promise<Uint8Array[]>;
+  /** Whether a read would go to the repository now. */
+  isRemote(segment: PlacedSegment): boolean;
+  table(segment: PlacedSegment, signal?: AbortSignal): Promise<BatchTable>;
+  producerSpans(segment: PlacedSegment, signal?: AbortSignal): Promise<Float64Array>;
+  payloads(segment: PlacedSegment, wanted: SegmentPayloadsWanted, signal?: AbortSignal): Promise<Uint8Array[]>;
 }
 
 export interface ByteRange {

@@ -104,6 +104,8 @@ export function partitionManagerOptions(
     // replicas from this node and so free space.
     importReserveBytes: (partitionId) =>
       partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
+    // The cache gives way well before a full disk refuses appends.
+    cold: { ...configuration.coldReads, freeBytesMin: 2 * resumeMarkBytes(configuration.disk.lowWaterMarkBytes) },
     tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
     storeProvider,
     createMachine,

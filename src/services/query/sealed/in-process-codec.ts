@@ -3,11 +3,18 @@ import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { CompressionError, type Codec, type Compressor } from '../../../lib/base/ports/compressor.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isDiskError, type Disk } from '../../../lib/base/ports/disk.js';
-import type { SegmentCodec, SegmentDraft, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
+import {
+  pathOfSource,
+  type SegmentCodec,
+  type SegmentDraft,
+  type SegmentLayout,
+  type SegmentSource,
+} from '../../../lib/base/ports/segment-codec.js';
 import type { StoredBatch } from '../segment/batch-facts.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
 import { unreadable } from '../segment/part.js';
 import { buildSealed, damagedBatch, type SealedBatch } from './build.js';
+import { fetchedBytes } from './fetched-bytes.js';
 import { PlainDecoder } from './plain-file.js';
 import { openSealed, recordSetsOf, spansOf, tableOf } from './sealed-file.js';
 
@@ -18,22 +25,26 @@ interface Parts {
 }
 
 export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec {
-  const open = async (path: string, signal: AbortSignal | undefined): Promise<PartFile> => {
-    const bytes = await disk.readFile(path).catch((error: unknown) => {
+  const open = async (source: SegmentSource, signal: AbortSignal | undefined): Promise<PartFile> => {
+    if (typeof source !== 'string') return new PartFile(fetchedBytes(source));
+    const bytes = await disk.readFile(source).catch((error: unknown) => {
       if (!isDiskError(error)) throw error;
       if (error.code === 'ENOENT' || error.code === 'EIO') throw unreadable(error.message);
-      throw new LogboomError('SEGMENT_UNAVAILABLE', `The sealed segment ${path} cannot be read now: ${error.message}.`);
+      throw new LogboomError(
+        'SEGMENT_UNAVAILABLE',
+        `The sealed segment ${source} cannot be read now: ${error.message}.`,
+      );
     });
     signal?.throwIfAborted();
     return new PartFile(bytesInMemory(bytes));
   };
   return {
     draft: (layout) => draftOf(layout, compressor),
-    table: async (path, signal) => tableOf(await open(path, signal), path),
-    producerSpans: async (path, signal) => spansOf(await open(path, signal), path),
-    async payloads(path, { indexes }, signal) {
-      const file = await open(path, signal);
-      const { table, decoder } = openSealed(file, path);
+    table: async (source, signal) => tableOf(await open(source, signal), pathOfSource(source)),
+    producerSpans: async (source, signal) => spansOf(await open(source, signal), pathOfSource(source)),
+    async payloads(source, { indexes }, signal) {
+      const file = await open(source, signal);
+      const { table, decoder } = openSealed(file, pathOfSource(source));
       if (decoder instanceof PlainDecoder) return decoder.payloads(file, indexes);
       const contents = recordSetsOf(file, { table, decoder }, indexes);
       return Promise.all(

@@ -4,11 +4,16 @@
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import type { PayloadsRead, PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
+import {
+  pathOfSource,
+  type PayloadsRead,
+  type PayloadsWanted,
+  type SegmentSource,
+} from '../../../lib/base/ports/segment-codec.js';
 import type { PackedPayloads, Stretch } from './payloads.js';
 
 export type LoadPayloads = (
-  path: string,
+  source: SegmentSource,
   wanted: PayloadsWanted | Stretch,
   signal?: AbortSignal,
 ) => Promise<PackedPayloads>;
@@ -70,10 +75,10 @@ export class ReadAhead {
     this.#bounds = bounds;
   }
 
-  async payloads(path: string, wanted: PayloadsRead<string>, signal?: AbortSignal): Promise<Uint8Array[]> {
+  async payloads(source: SegmentSource, wanted: PayloadsRead, signal?: AbortSignal): Promise<Uint8Array[]> {
     const { indexes, isCompact } = wanted;
     signal?.throwIfAborted();
-    const reader = this.#readerOf(path, wanted);
+    const reader = this.#readerOf(pathOfSource(source), wanted);
     const find = (): (Buffer | undefined)[] => indexes.map((index) => reader && payloadAt(reader, index));
     let found = find();
     if (reader?.loading !== undefined && found.includes(undefined)) {
@@ -82,7 +87,7 @@ export class ReadAhead {
     }
     const missing = indexes.filter((_, at) => found[at] === undefined);
     if (missing.length > 0) {
-      const { bytes, bounds } = await this.#load(path, { indexes: missing, isCompact }, signal);
+      const { bytes, bounds } = await this.#load(source, { indexes: missing, isCompact }, signal);
       const all = asBuffer(bytes);
       let next = 0;
       found = found.map((payload) => payload ?? all.subarray(bounds[next], bounds[++next]));
@@ -90,7 +95,7 @@ export class ReadAhead {
     const payloads = found as Buffer[];
     if (reader !== undefined) {
       for (const { length } of payloads) reader.readBytes += length;
-      this.#goAhead(reader, wanted.next);
+      this.#goAhead(reader, source, wanted.next);
     }
     return payloads;
   }
@@ -115,8 +120,8 @@ export class ReadAhead {
     return reader;
   }
 
-  #goAhead(reader: Reader, next?: string): void {
-    const { path, isCompact, step, ready } = reader;
+  #goAhead(reader: Reader, source: SegmentSource, next?: string): void {
+    const { isCompact, step, ready } = reader;
     if (step === undefined || reader.calls < callsMin || !this.#readers.has(reader)) return;
     const [from, to] = step === 1 ? [reader.low, reader.high + 1] : [-reader.high, 1 - reader.low];
     while (ready[0] !== undefined && ready[0].to <= from) this.bytes -= ready.shift()?.bytes.length ?? 0;
@@ -134,7 +139,7 @@ export class ReadAhead {
       const goesFar = reader.readBytes + bytes.length >= this.#bounds.nextFileBytes;
       if (endsFile && goesFar && step === 1 && next !== undefined) this.#goOnIn(next, reader);
     };
-    reader.loading = this.#load(path, { ...stretch, isCompact })
+    reader.loading = this.#load(source, { ...stretch, isCompact })
       .then(keep, () => void (reader.isExhausted = true))
       .finally(() => (reader.loading = undefined));
   }
@@ -154,7 +159,7 @@ export class ReadAhead {
     };
     this.#readers.add(reader);
     this.#evict();
-    this.#goAhead(reader);
+    this.#goAhead(reader, path);
   }
 
   #evict(): void {

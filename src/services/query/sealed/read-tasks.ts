@@ -1,8 +1,16 @@
 /** Reads sealed files in a worker thread. */
-import { SegmentUnreadable, type BatchTable, type PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
+import {
+  RangeNeeded,
+  SegmentUnreadable,
+  type BatchTable,
+  type ByteRange,
+  type PayloadsWanted,
+  type SegmentSource,
+} from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { PartFile } from '../segment/part-file.js';
 import { withFileBytes } from '../segment/segment-file.js';
+import { fetchedBytes } from './fetched-bytes.js';
 import { FileCache } from './file-cache.js';
 import { indexesOf, payloadsOf, type PackedPayloads, type Stretch } from './payloads.js';
 import { spansOf, tableOf } from './sealed-file.js';
@@ -12,34 +20,36 @@ const mib = 2 ** 20;
 const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000 });
 
 /** An error would lose its class on the way to the main thread. */
-export type Read<Value> = { readonly value: Value } | { readonly damage: string };
+export type Read<Value> = { readonly value: Value } | { readonly damage: string } | { readonly needed: ByteRange };
 
-function reading<Value>(path: string, read: (file: PartFile, path: string) => Value): Read<Value> {
+function reading<Value>(source: SegmentSource, read: (file: PartFile, path: string) => Value): Read<Value> {
   try {
-    return { value: withFileBytes(path, (bytes) => read(new PartFile(bytes), path)) };
+    if (typeof source !== 'string') return { value: read(new PartFile(fetchedBytes(source)), source.path) };
+    return { value: withFileBytes(source, (bytes) => read(new PartFile(bytes), source)) };
   } catch (error) {
     if (error instanceof SegmentUnreadable) return { damage: error.message };
+    if (error instanceof RangeNeeded) return { needed: error.range };
     throw error;
   }
 }
 
-export const tableTask: Task<string, Read<BatchTable>> = {
+export const tableTask: Task<SegmentSource, Read<BatchTable>> = {
   name: 'read-table',
-  run: (path) => reading(path, tableOf),
+  run: (source) => reading(source, tableOf),
 };
 
-export const spansTask: Task<string, Read<Float64Array>> = {
+export const spansTask: Task<SegmentSource, Read<Float64Array>> = {
   name: 'read-spans',
-  run: (path) => reading(path, spansOf),
+  run: (source) => reading(source, spansOf),
 };
 
 export const payloadsTask: Task<
-  { readonly path: string; readonly wanted: PayloadsWanted | Stretch },
+  { readonly source: SegmentSource; readonly wanted: PayloadsWanted | Stretch },
   Read<PackedPayloads>
 > = {
   name: 'read-payloads',
-  run: ({ path, wanted }) =>
-    reading(path, (file) =>
+  run: ({ source, wanted }) =>
+    reading(source, (file, path) =>
       cache.use(file, path, (opened, textsFor) => {
         const indexes = 'indexes' in wanted ? wanted.indexes : indexesOf(opened, wanted);
         return payloadsOf(file, opened, { indexes, isCompact: wanted.isCompact }, textsFor);

@@ -1,6 +1,7 @@
 /** The codec of sealed segments for a node. Worker threads do all its work. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import {
+  RangeNeeded,
   SegmentUnreadable,
   type BuiltSegment,
   type SegmentCodec,
@@ -28,19 +29,20 @@ interface CodecWorkers {
 
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
   const ahead = new ReadAhead(
-    async (path, wanted, signal) => valueOf(await readers.run(payloadsTask, { path, wanted }, [], signal)),
+    async (source, wanted, signal) => valueOf(await readers.run(payloadsTask, { source, wanted }, [], signal)),
     { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
   return {
     draft: (layout) => draftOf(layout, builders),
-    table: async (path, signal) => valueOf(await readers.run(tableTask, path, [], signal)),
-    producerSpans: async (path, signal) => valueOf(await readers.run(spansTask, path, [], signal)),
-    payloads: (path, wanted, signal) => ahead.payloads(path, wanted, signal),
+    table: async (source, signal) => valueOf(await readers.run(tableTask, source, [], signal)),
+    producerSpans: async (source, signal) => valueOf(await readers.run(spansTask, source, [], signal)),
+    payloads: (source, wanted, signal) => ahead.payloads(source, wanted, signal),
   };
 }
 
 function valueOf<Value>(read: reads.Read<Value>): Value {
   if ('damage' in read) throw new SegmentUnreadable(read.damage);
+  if ('needed' in read) throw new RangeNeeded(read.needed);
   return read.value;
 }
 

@@ -5,6 +5,7 @@ import { onTestFinished } from 'vitest';
 import { SimulatedDisk } from '../../../../cluster-sim/simulated-disk.js';
 import { ReplicaSegments } from '../../../../src/core/partition/segments/replica-segments.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
+import { ColdCache, uncachedOptions } from '../../../../src/core/partition/segments/cold/cold-cache.js';
 import { SegmentCache } from '../../../../src/core/partition/segments/segment-reads.js';
 import { Sealing } from '../../../../src/core/sealing/sealing.js';
 import type { SealedReplica, SealingOptions } from '../../../../src/core/sealing/types.js';
@@ -116,6 +117,7 @@ export class SealingNode {
       replicaId: asReplicaId(1),
       files: await SegmentFiles.open(environment, '/data/1.segments'),
       cache: new SegmentCache(this.clock, this.codec),
+      coldCache: new ColdCache(environment, uncachedOptions, '/data/cold-cache'),
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),
       fromRepository: undefined,

@@ -56,6 +56,7 @@ export class SealedPartition extends TestPartition {
 
   readonly #reads: SegmentReader = {
     table: async (segment) => tableOf(this.#open(segment).map(({ header }) => header)),
+    isRemote: () => false,
     producerSpans: async (segment) => spansOf(this.#open(segment).map(({ header }) => header)),
     payloads: async (segment, { indexes }) => indexes.map((index) => this.#open(segment)[index]!.payload),
   };

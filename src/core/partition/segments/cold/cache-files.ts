@@ -1,0 +1,155 @@
+/**
+ * The files of the cold cache. Nothing is synced, because the folder is emptied at each start.
+ *
+ * Invariant: the files that it has written and not deleted take at most `bytesMax`. Changes run one at a time and in order, so a
+ * write comes after the deletions that made room for it, and the cache takes one thread from the log's writes however busy it is.
+ */
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { isDiskError } from '../../../../lib/base/ports/disk.js';
+import type { Environment } from '../../../../lib/base/ports/environment.js';
+import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
+
+export interface CacheFilesOptions {
+  readonly directory: string;
+  readonly bytesMax: number;
+  /** The cache leaves so much of the disk free. */
+  readonly freeBytesMin: number;
+}
+
+const blockBytes = 4096;
+const readsMax = 3;
+
+/** A file takes whole blocks. */
+export const diskBytesOf = (length: number): number => Math.max(1, Math.ceil(length / blockBytes)) * blockBytes;
+
+export class CacheFiles {
+  bytes = 0;
+  /** Writes and deletions that are not done yet. */
+  backlog = 0;
+  readonly #environment: Pick<Environment, 'disk' | 'logger'>;
+  readonly #options: CacheFilesOptions;
+  /** By name, also of those whose deletion has failed. */
+  readonly #sizes = new Map<string, number>();
+  readonly #changes = new Semaphore(1);
+  readonly #reads = new Semaphore(readsMax);
+  #hasWarned = false;
+
+  constructor(environment: Pick<Environment, 'disk' | 'logger'>, options: CacheFilesOptions) {
+    this.#environment = environment;
+    this.#options = options;
+  }
+
+  pathOf(name: string): string {
+    return `${this.#options.directory}/${name}`;
+  }
+
+  /** Answers whether the file is there now. @param isWanted asked when it is the write's turn */
+  async write(name: string, bytes: Uint8Array, isWanted: () => boolean): Promise<boolean> {
+    const size = diskBytesOf(bytes.length);
+    const isWritten = await this.#change(async () => {
+      if (!isWanted() || this.bytes + size > this.#options.bytesMax || (await this.#spareBytes()) < size) return false;
+      this.#sizes.set(name, size);
+      this.bytes += size;
+      try {
+        await this.#write(name, bytes);
+      } catch (error) {
+        await this.#remove(name);
+        throw error;
+      }
+      return true;
+    });
+    return isWritten ?? false;
+  }
+
+  /** Undefined if the file is gone, is too short, or cannot be read. */
+  read(name: string, { offset, length }: ByteRange): Promise<Uint8Array | undefined> {
+    return this.#attempt(this.#reads, async () => {
+      const file = await this.#environment.disk.open(this.pathOf(name), 'read');
+      try {
+        const bytes = Buffer.allocUnsafeSlow(length);
+        return (await file.read(bytes, offset)) === length ? bytes : undefined;
+      } finally {
+        await file.close();
+      }
+    });
+  }
+
+  remove(name: string): void {
+    void this.#change(() => this.#remove(name));
+  }
+
+  /** Deletes the folder. */
+  async clear(): Promise<void> {
+    await this.#change(async () => {
+      await this.#environment.disk.removeTree(this.#options.directory);
+      this.#sizes.clear();
+      this.bytes = 0;
+    });
+  }
+
+  /**
+   * Deletes the files that are not wanted. Answers the names of those that somebody else has deleted, and how many bytes the disk
+   * lacks of what is to stay free.
+   */
+  async check(isWanted: (name: string) => boolean): Promise<{ gone: string[]; lackingBytes: number }> {
+    const { disk } = this.#environment;
+    const { directory } = this.#options;
+    const found = await this.#change(async () => {
+      const listed = new Set((await disk.exists(directory)) ? await disk.list(directory) : []);
+      const gone = [...this.#sizes.keys()].filter((name) => !listed.has(name));
+      for (const name of gone) this.#forget(name);
+      for (const name of listed) if (!isWanted(name)) this.remove(name);
+      return { gone, lackingBytes: Math.max(0, -(await this.#spareBytes())) };
+    });
+    return found ?? { gone: [], lackingBytes: 0 };
+  }
+
+  async #spareBytes(): Promise<number> {
+    const { directory, freeBytesMin } = this.#options;
+    return (await this.#environment.disk.freeBytes(directory.slice(0, directory.lastIndexOf('/')))) - freeBytesMin;
+  }
+
+  async #write(name: string, bytes: Uint8Array): Promise<void> {
+    const { disk } = this.#environment;
+    const file = await disk.open(this.pathOf(name), 'create').catch(async (error: unknown) => {
+      if (!isDiskError(error, 'ENOENT')) throw error;
+      await disk.makeDirectory(this.#options.directory);
+      return disk.open(this.pathOf(name), 'create');
+    });
+    try {
+      await file.write([bytes], 0);
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #remove(name: string): Promise<void> {
+    await this.#environment.disk.removeTree(this.pathOf(name));
+    this.#forget(name);
+  }
+
+  #forget(name: string): void {
+    this.bytes -= this.#sizes.get(name) ?? 0;
+    this.#sizes.delete(name);
+  }
+
+  #change<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+    this.backlog += 1;
+    return this.#attempt(this.#changes, work).finally(() => (this.backlog -= 1));
+  }
+
+  /** A fault of the disk costs speed only. */
+  async #attempt<Result>(turns: Semaphore, work: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return await turns.run(work);
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      if (!this.#hasWarned) {
+        const facts = { error: error.message };
+        this.#environment.logger.warn('the cache of segments in the repository has a fault; reads go on', facts);
+      }
+      this.#hasWarned = true;
+      return undefined;
+    }
+  }
+}

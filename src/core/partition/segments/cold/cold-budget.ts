@@ -1,0 +1,75 @@
+/** What all cold readers of a node may have in flight, and how long they wait for a repository that is silent. */
+import { orAborted, withAnySignal } from '../../../../lib/async/abort.js';
+import { Semaphore } from '../../../../lib/async/semaphore.js';
+import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
+import type { Environment } from '../../../../lib/base/ports/environment.js';
+import type { Counter } from '../../../../lib/base/ports/metrics.js';
+
+/** The object stores try for minutes, and a reader is to learn what is wrong before its own deadline. */
+const patienceMs = { ofSilence: 10_000, min: 1000 };
+/** A large download keeps a connection for longer, and its hash takes a thread from the log's writes. */
+const weight = { bytes: 2 ** 19, max: 8 };
+
+export class ColdBudget {
+  readonly #clock: Clock;
+  readonly #turns: Semaphore;
+  readonly #requests: Counter;
+  readonly #failures: Counter;
+  readonly #bytes: Counter;
+  #inFlight = 0;
+  /** Since then, requests have been in flight and none has succeeded. */
+  #silentSinceMs = 0;
+
+  constructor({ clock, metrics }: Pick<Environment, 'clock' | 'metrics'>, requestsMax: number) {
+    this.#clock = clock;
+    this.#turns = new Semaphore(requestsMax);
+    this.#requests = metrics.counter('logboom_cold_requests_total', 'Requests of readers to the snapshot repository.');
+    this.#failures = metrics.counter('logboom_cold_request_failures_total', 'Those of them that failed.');
+    this.#bytes = metrics.counter('logboom_cold_fetched_bytes_total', 'Bytes that they have fetched.');
+    for (const counter of [this.#requests, this.#failures, this.#bytes]) counter.add(0);
+  }
+
+  get isAwaited(): boolean {
+    return this.#turns.isAwaited;
+  }
+
+  /** @param signal ends the wait for a turn, and not the request */
+  async request(length: number, signal: AbortSignal, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const release = await this.#turns.acquire(Math.min(weight.max, 1 + Math.floor(length / weight.bytes)), signal);
+    if (this.#inFlight++ === 0) this.#silentSinceMs = this.#clock.monotonicMs();
+    this.#requests.add(1);
+    try {
+      const bytes = await send();
+      this.#silentSinceMs = this.#clock.monotonicMs();
+      this.#bytes.add(bytes.length);
+      return bytes;
+    } catch (error) {
+      this.#failures.add(1);
+      throw error;
+    } finally {
+      this.#inFlight -= 1;
+      release();
+    }
+  }
+
+  /** Waits for a download for as long as the repository answers anybody. The download goes on, for the reader's next attempt. */
+  async patiently<Value>(
+    download: Promise<Value>,
+    signal: AbortSignal,
+    silence: (ms: number) => Error,
+  ): Promise<Value> {
+    const givingUp = new AbortController();
+    let timer: Timer;
+    const look = (): void => {
+      const silentMs = this.#inFlight === 0 ? 0 : this.#clock.monotonicMs() - this.#silentSinceMs;
+      if (silentMs >= patienceMs.ofSilence) givingUp.abort(silence(silentMs));
+      else timer = this.#clock.setTimer(patienceMs.min, look);
+    };
+    timer = this.#clock.setTimer(patienceMs.min, look);
+    try {
+      return await withAnySignal([signal, givingUp.signal], (any) => orAborted(download, any));
+    } finally {
+      timer.cancel();
+    }
+  }
+}

@@ -1,0 +1,167 @@
+/** Reads the bytes of the segments of which a replica has no file, through the node's cache. */
+import { setMaxListeners } from 'node:events';
+import { inParallel } from '../../../../lib/async/in-parallel.js';
+import type { LogboomError } from '../../../../lib/base/errors.js';
+import type {
+  ByteRange,
+  ColdReadOptions,
+  ColdSegments,
+  PlacedSegment,
+  SegmentSource,
+} from '../../../../lib/base/ports/segment-codec.js';
+import type { RemoteSegments } from '../remote-segments.js';
+import type { ColdCache, Lease } from './cold-cache.js';
+import { joinRanges } from './joined-ranges.js';
+import type { Piece, PieceKind } from './pieces.js';
+
+const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
+/** Requests of one call at a time, so that it leaves turns for others. */
+const width = 16;
+const mendedMax = 256;
+
+const wholeOf = ({ fileBytes }: PlacedSegment): ByteRange => ({ offset: 0, length: fileBytes });
+
+export class ColdReads implements ColdSegments {
+  readonly #cache: ColdCache;
+  readonly #remote: () => RemoteSegments;
+  readonly #keyEnd: string;
+  readonly #stopping = new AbortController();
+  /** The ids of segments that were mended lately. They are fetched whole, because only that is checked. */
+  readonly #mended = new Set<number>();
+
+  constructor(cache: ColdCache, partitionId: number, remote: () => RemoteSegments) {
+    this.#cache = cache;
+    this.#remote = remote;
+    this.#keyEnd = `-${partitionId}`;
+    setMaxListeners(0, this.#stopping.signal);
+  }
+
+  /** For work that readers share. It aborts when the replica stops. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  get aheadBytes(): number {
+    return this.#cache.aheadBytes;
+  }
+
+  holds(segment: PlacedSegment): boolean {
+    return this.#remote().holds(segment);
+  }
+
+  async ranges(segment: PlacedSegment, ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]> {
+    const key = this.#keyOf(segment);
+    const answers: Uint8Array[] = ranges.map(() => new Uint8Array(0));
+    const bySource = new Map<Piece | undefined, (ByteRange & { readonly place: number })[]>();
+    ranges.forEach(({ offset, length }, place) => {
+      if (length === 0) return;
+      const piece = this.#cache.find(key, { offset, length });
+      if (!bySource.has(piece)) bySource.set(piece, []);
+      bySource.get(piece)?.push({ offset, length, place });
+    });
+    const reads = [...bySource.values()].flatMap((members) => joinRanges(members, joinLimits));
+    await inParallel(reads, { width, signal: options.signal }, async ({ members, ...range }, signal) => {
+      const bytes = await this.#range(segment, range, { ...options, signal });
+      for (const { offset, length, place } of members)
+        answers[place] = bytes.subarray(offset - range.offset, offset - range.offset + length);
+    });
+    return answers;
+  }
+
+  async mend(segment: PlacedSegment, signal: AbortSignal): Promise<void> {
+    // A whole file that is still in memory was checked against its hash.
+    const isSound = ({ length, bytes }: Piece): boolean => length === segment.fileBytes && bytes !== undefined;
+    this.#cache.dropWhere((piece) => !isSound(piece), this.#keyOf(segment));
+    this.#mended.add(segment.id);
+    for (const id of this.#mended) if (this.#mended.size > mendedMax) this.#mended.delete(id);
+    await this.withWhole(segment, signal, async () => {});
+  }
+
+  /** The source is valid while `use` runs. One that is a path may have been damaged or deleted by somebody else. */
+  async withWhole<Result>(
+    segment: PlacedSegment,
+    signal: AbortSignal,
+    use: (source: SegmentSource) => Promise<Result>,
+  ): Promise<Result> {
+    const known = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
+    const lease = known === undefined ? this.#fetch(segment, wholeOf(segment), 'scan') : this.#cache.lease(known);
+    try {
+      const path = this.#cache.pathOf(lease.piece);
+      if (lease.bytes === undefined) return await use(path);
+      const bytes = await this.#await(segment, lease.bytes, signal);
+      return await use({ path, size: segment.fileBytes, ranges: [{ offset: 0, bytes }] });
+    } finally {
+      lease.release();
+    }
+  }
+
+  /** Of the whole file in the cache, if it is there. */
+  pathOf(segment: PlacedSegment): string | undefined {
+    const piece = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
+    return piece !== undefined && piece.bytes === undefined ? this.#cache.pathOf(piece) : undefined;
+  }
+
+  /** Begins to fetch the whole file, unless that would keep a reader waiting. The reader that comes to it meets any error itself. */
+  fetchAhead(segment: PlacedSegment): void {
+    const cache = this.#cache;
+    if (cache.find(this.#keyOf(segment), wholeOf(segment)) !== undefined || !cache.hasRoomFor(segment.fileBytes))
+      return;
+    const lease = this.#fetch(segment, wholeOf(segment), 'scan');
+    const release = (): void => lease.release();
+    lease.bytes?.then(release, release);
+  }
+
+  /** Ends the downloads, and drops what is cached of this replica. */
+  stop(reason: LogboomError): void {
+    this.#stopping.abort(reason);
+    this.#cache.dropWhere(({ key }) => key.endsWith(this.#keyEnd));
+  }
+
+  async #range(segment: PlacedSegment, range: ByteRange, options: ColdReadOptions): Promise<Uint8Array> {
+    const { isIndex, signal, usage = { requests: 0, bytes: 0, cachedBytes: 0 } } = options;
+    for (;;) {
+      const known = this.#cache.find(this.#keyOf(segment), range);
+      const wanted = this.#mended.has(segment.id) ? wholeOf(segment) : range;
+      const lease = known ? this.#cache.lease(known) : this.#fetch(segment, wanted, isIndex ? 'index' : 'data');
+      const start = range.offset - lease.piece.offset;
+      try {
+        const bytes =
+          lease.bytes === undefined
+            ? await this.#cache.read(lease.piece, range)
+            : (await this.#await(segment, lease.bytes, signal)).subarray(start, start + range.length);
+        if (bytes === undefined) continue;
+        if (known === undefined) {
+          usage.requests += 1;
+          usage.bytes += wanted.length;
+        } else {
+          usage.cachedBytes += range.length;
+          this.#cache.countHit(range.length);
+        }
+        return bytes;
+      } finally {
+        lease.release();
+      }
+    }
+  }
+
+  #fetch(segment: PlacedSegment, range: ByteRange, kind: PieceKind): Lease {
+    const { signal } = this;
+    signal.throwIfAborted();
+    return this.#cache.fetch(this.#keyOf(segment), range, kind, () =>
+      range.length === segment.fileBytes
+        ? this.#remote().readWhole(segment, signal)
+        : this.#remote().readRange(segment, range.offset, range.length, signal),
+    );
+  }
+
+  #await(segment: PlacedSegment, bytes: Promise<Uint8Array>, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#cache.budget.patiently(bytes, signal, (ms) =>
+      this.#remote().unavailable(segment, `it has not answered for ${Math.round(ms / 1000)} s`),
+    );
+  }
+
+  /** The codec wants a file's name to begin with its id. */
+  #keyOf({ id, sha256 }: PlacedSegment): string {
+    return `${id}-${sha256.slice(0, 16)}${this.#keyEnd}`;
+  }
+}
