@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { segmentTarget, SegmentFiles } from '../../../src/core/partition/index.js';
 import { verifyReplica } from '../../../src/core/partition/replica/replica-verification.js';
@@ -9,12 +8,11 @@ import {
   verifyArchive,
   type Manifest,
   type PartitionArchive,
-  type WriteSnapshotParts,
 } from '../../../src/core/snapshot/index.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import type { SegmentRef } from '../../../src/lib/base/ports/segment-codec.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
-import { SealedPartition } from '../streams/support/sealed-partition.js';
+import { fileBytes, fileOf, flip, History } from './history.js';
 import {
   append,
   graceMs,
@@ -25,60 +23,6 @@ import {
   TestHost,
   TestRepository,
 } from './support.js';
-
-const fileBytes = 2000;
-const fileOf = (id: number): Uint8Array => Buffer.alloc(fileBytes, `segment ${id} `);
-const flip = (bytes: Uint8Array): Uint8Array => bytes.map((byte, at) => (at === 7 ? byte ^ 1 : byte));
-
-/** A stream whose history is sealed, and a repository. */
-class History {
-  readonly repository = new TestRepository();
-  readonly store = this.repository.store;
-  readonly log = new SealedPartition();
-  stored!: StoredPartition;
-
-  static async of(segments: number): Promise<History> {
-    const history = new History();
-    history.log.create('a');
-    history.stored = await StoredPartition.create();
-    await history.seal(segments);
-    return history;
-  }
-
-  async seal(segments: number): Promise<void> {
-    for (let at = 0; at < segments; at += 1) {
-      await append(this.log, this.stored, 3);
-      const { type, segment } = await this.log.build('a');
-      const sha256 = createHash('sha256').update(fileOf(segment.id)).digest('hex');
-      expect(this.log.run({ type, segment: { ...segment, sha256, fileBytes } }).type).toBe('segment-sealed');
-    }
-    await append(this.log, this.stored, 1);
-  }
-
-  async deleteStream(): Promise<void> {
-    this.log.run({ type: 'delete-stream', streamId: this.log.view('a').id } as never);
-    await this.stored.apply(this.log.log);
-  }
-
-  write(archive: PartitionArchive, options: Partial<WriteSnapshotParts> = {}) {
-    return this.stored.write(archive, { loadSegment: async ({ id }) => fileOf(id), ...options });
-  }
-
-  /** An attempt that ends before its manifest. */
-  async interrupted(archive: PartitionArchive): Promise<void> {
-    this.store.intercept = ({ kind, name }) => (kind === 'put' && name.includes('/manifests/') ? 'fail' : undefined);
-    expect(await reasonOf(this.write(archive))).toBe('REPOSITORY_UNAVAILABLE');
-    this.store.intercept = undefined;
-  }
-
-  get objects(): string[] {
-    return this.store.names('/segments/');
-  }
-
-  requests(kind: string): number {
-    return this.store.operations.filter((one) => one.kind === kind && one.name.includes('/segments/')).length;
-  }
-}
 
 const filesOn = ({ disk }: TestHost): Promise<SegmentFiles> =>
   SegmentFiles.open({ disk, sha256: nodeEnvironmentParts.sha256, logger: noLogger }, '/data/target.segments');
@@ -239,14 +183,14 @@ describe('a restore of sealed history', () => {
     const [files, none] = [await filesOn(host), await filesOn(new TestHost(3))];
     const { digest } = await verifyReplica({ ...copy, files, isRemote: () => false });
     const sound = { digest, segments: 3, damaged: [] };
-    const waiting = await verifyReplica({ ...history.stored, files: none });
+    const waiting = await verifyReplica({ ...history.stored, files: none, isRemote: () => false });
     expect(waiting).toMatchObject(sound);
     await history.stored.clear();
-    const released = await verifyReplica({ ...history.stored, files });
+    const released = await verifyReplica({ ...history.stored, files, isRemote: () => false });
     expect(released).toMatchObject(sound);
     expect(released.values).toBeLessThan(waiting.values);
     for (const replica of [copy, history.stored])
-      expect((await verifyReplica({ ...replica, files: none })).damaged).toHaveLength(3);
+      expect((await verifyReplica({ ...replica, files: none, isRemote: () => false })).damaged).toHaveLength(3);
   });
 
   test('leaves the reserve free although it has older files, but finishes what it was allowed to begin', async () => {

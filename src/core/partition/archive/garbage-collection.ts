@@ -66,12 +66,13 @@ export class GarbageCollection {
   }
 
   async #collect(repository: RepositoryAccess, onlyLooks: boolean): Promise<void> {
-    const { partitionId, environment, options, signal } = this.#parts;
+    const { partitionId, environment, options, committed, signal } = this.#parts;
     if (!onlyLooks) await this.#verifyArchived(repository);
     const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
     const archive = repository.archive(partitionId);
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
-    const report = await archive.collect(this.#memory, { keep, keepHourly, graceMs, isPinned, onlyLooks, signal });
+    const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
+    const report = await archive.collect(this.#memory, { ...rule, onlyLooks, signal });
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 

@@ -38,6 +38,9 @@
  * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
  * misses a chunk fails, and its caller tries an older snapshot.
  *
+ * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the archived
+ * manifest is gone, and other objects of a segment whose named object is gone.
+ *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
  * exists.
  *
@@ -72,6 +75,8 @@ export interface CollectionOptions extends ObjectOptions {
   readonly graceMs: number;
   /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;
+  /** The name of the group's archived manifest. */
+  readonly archived?: string;
   /** Scan without deleting. The observations count for later runs with the same memory. */
   readonly onlyLooks?: boolean;
 }
@@ -128,9 +133,10 @@ export async function collectGarbage(
   if (memory.named.isOlderThan(graceMs / 6, beganMs)) memory.named.clear();
   const left = (await run.findManifests(chunks)).map(({ name }) => name);
   const unreadableManifests = left.filter((name) => run.isUnreadable(name));
+  const hasArchived = options.archived === undefined || left.includes(options.archived);
   const useless =
     unreadableManifests.length === 0
-      ? unreferenced(run.collectable(chunks.keys()), [memory.named.chunks.keys()])
+      ? unreferenced(run.collectable(chunks, hasArchived), [memory.named.chunks.keys()])
       : new Set<string>();
   const deleted = observe(memory.chunks, useless, beganMs);
   await run.deleteConfirmations(observe(memory.confirmations, run.orphans(left), beganMs));
@@ -175,12 +181,19 @@ class CollectionRun {
     return chunks;
   }
 
-  /** Leaves out the segments that wait for their first confirmed snapshot. */
-  collectable(names: Iterable<string>): string[] {
+  /** Leaves out the segments that wait for their first confirmed snapshot, and those that may be an only copy. */
+  collectable(there: ReadonlyMap<string, number>, hasArchived: boolean): string[] {
     const confirmedLsn = newestLsn(this.#confirmed);
-    const uploadLsn = (name: string): number =>
-      parseSegmentName(name.slice(segmentsFolder.length))?.snapshotLsn ?? Infinity;
-    return [...names].filter((name) => !name.startsWith(segmentsFolder) || uploadLsn(name) <= confirmedLsn);
+    const parse = (name: string): ReturnType<typeof parseSegmentName> =>
+      parseSegmentName(name.slice(segmentsFolder.length));
+    const lacking = new Set<number | undefined>();
+    for (const [name, bytes] of this.#named.chunks)
+      if (bytes === undefined || there.get(name) !== bytes) lacking.add(parse(name)?.id);
+    return [...there.keys()].filter((name) => {
+      if (!name.startsWith(segmentsFolder)) return true;
+      const { id, snapshotLsn = Infinity } = parse(name) ?? {};
+      return hasArchived && snapshotLsn <= confirmedLsn && !lacking.has(id);
+    });
   }
 
   /** Newest first. */

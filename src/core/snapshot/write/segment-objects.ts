@@ -30,8 +30,8 @@ interface FoundObject {
   readonly wasMissing: boolean;
   /** Some object has the segment's id and hash in its name. */
   readonly hasCopy: boolean;
-  /** The newest snapshot was written to this repository, and not copied from another. */
-  readonly isOwnRepository: boolean;
+  /** The newest snapshot names it, and was written to this repository and not copied from another. */
+  readonly wasHere: boolean;
 }
 
 /**
@@ -75,7 +75,8 @@ export async function findObjects(
   return (segment) => {
     const [old, left] = [named.get(segmentPrefix(segment)), pending.get(segmentPrefix(segment))];
     const name = old?.name ?? left;
-    const facts = { name, wasMissing: old?.place === 'missing', hasCopy: copied.has(segment.id), isOwnRepository };
+    const wasHere = isOwnRepository && old !== undefined;
+    const facts = { name, wasMissing: old?.place === 'missing', hasCopy: copied.has(segment.id), wasHere };
     if (name === undefined) return { state: 'none', ...facts };
     if (sizes.get(name) !== segment.fileBytes) return { state: 'lost', ...facts };
     const isSound = (old !== undefined && !facts.wasMissing) || checked.has(name);
@@ -113,8 +114,8 @@ export async function keepSegment(
     bytes = await loadSegment(segment, signal);
   } catch (error) {
     if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasGivenUp || found.wasMissing)) throw error;
-    if (found.wasMissing || found.isOwnRepository || isFirst) return 'missing';
-    throw notMoved(archive, segment, error);
+    if (found.wasMissing || found.wasHere || isFirst) return 'missing';
+    throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
   }
   await storeSegment(archive, segment, bytes, signal);
   return 'uploaded';

@@ -1,0 +1,93 @@
+/** Snapshots and their collection, where no replica has the files of the segments. */
+import { expect, test } from 'vitest';
+import { CollectionMemory, type PartitionArchive } from '../../../../src/core/snapshot/index.js';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { fileOf, History } from '../history.js';
+import { graceMs, reasonOf, TestRepository } from '../support.js';
+
+const { signal } = new AbortController();
+const tiered = { localBytes: 1 };
+
+/** Neither a peer nor the repository gives a file. */
+const writeWithoutFiles = (history: History, archive: PartitionArchive) =>
+  history.write(archive, {
+    remoteLsn: history.log.log.length,
+    loadSegment: () => Promise.reject(new LogboomError('SEGMENT_UNAVAILABLE', 'nobody answers')),
+  });
+
+async function collectAll({ repository }: History, archive: PartitionArchive, archived: string): Promise<void> {
+  const memory = new CollectionMemory();
+  for (let run = 0; run < 8; run++, repository.clock.aheadMs += graceMs / 2)
+    await archive.collect(memory, { keep: 1, graceMs, archived });
+}
+
+test('the segments stay while the archived manifest is lost and no snapshot takes its place', async () => {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  await history.seal(2);
+  const { name } = await history.write(archive);
+  history.store.objects.delete(archive.prefixes.manifests + name);
+  await collectAll(history, archive, name);
+  expect(history.objects).toHaveLength(3);
+});
+
+test('a segment whose object is there is not called missing because it cannot be read just now', async () => {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  await history.seal(1);
+  const { name } = await history.write(archive);
+  history.store.objects.delete(archive.prefixes.manifests + name);
+  await history.seal(0);
+  await expect(writeWithoutFiles(history, await history.repository.archive(2))).rejects.toThrow(/^nobody answers$/);
+});
+
+test('a copy of a missing segment stays, whatever its name, until a snapshot takes it up', async () => {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  const [object] = history.objects as [string];
+  const stored = history.store.objects.get(object)!;
+  history.store.objects.delete(object);
+  await history.seal(0);
+  const { name, manifest } = await writeWithoutFiles(history, archive);
+  expect(manifest.segments).toMatchObject([{ place: 'missing' }]);
+  const other = object.replace(/-[0-9a-f]+(\.\w+)?$/, (ending) => ending.replace(/(?<=^-[0-9a-f]*)[0-9a-f]/g, '0'));
+  history.store.objects.set(other, stored);
+  await collectAll(history, archive, name);
+  expect(history.objects).toEqual([other]);
+});
+
+test('a cluster that returns to its former repository does not call missing what it has given up to the other', async () => {
+  const history = await History.of(1, tiered);
+  const former = await history.repository.archive();
+  await history.write(former);
+  await history.seal(1);
+  await history.write(await new TestRepository().archive(2));
+  await history.seal(0);
+  await expect(writeWithoutFiles(history, former)).rejects.toThrow('"Moving the repository"');
+});
+
+test('every manifest that is listed during a collection can be read with all its segments', async () => {
+  const history = await History.of(3, tiered);
+  const { repository, store } = history;
+  const archive = await repository.archive();
+  await history.write(archive);
+  await history.deleteStream();
+  const { name: archived } = await writeWithoutFiles(history, archive);
+  const reader = await repository.archive(2);
+  const problems: unknown[] = [];
+  let reads = 0;
+  const readAll = async (): Promise<void> => {
+    for (const { name } of await reader.manifests()) {
+      for (const segment of (await reader.readBack(name)).segments) {
+        expect(Buffer.from(await reader.readSegment(segment, signal))).toEqual(fileOf(segment.id));
+        reads += 1;
+      }
+    }
+  };
+  store.intercept = async ({ kind }) => void (kind === 'delete' && problems.push(await reasonOf(readAll())));
+  await collectAll(history, archive, archived);
+  expect([new Set(problems), reads > 0, history.objects]).toEqual([new Set([undefined]), true, []]);
+});
