@@ -168,7 +168,8 @@ function parseSegment(fields: Fields): ManifestSegment {
   assert(parsed !== undefined, () => `${name} is no segment's name`);
   const segment = { id: parsed.id, sha256: parsed.sha256, fileBytes: fields.integer('bytes', 1), name };
   if (!fields.has('place')) return segment;
-  return { ...segment, place: fields.text('place', /^(?:remote|missing)$/) as 'remote' | 'missing' };
+  // A spread would give each entry a hidden class of its own, and replicas keep these in memory.
+  return Object.assign(segment, { place: fields.text('place', /^(?:remote|missing)$/) as 'remote' | 'missing' });
 }
 
 function requireSegmentOrder(object: string, { lsn, segments }: Manifest): void {

@@ -63,9 +63,10 @@ export function decodeSegmentValue(bytes: Uint8Array): SealedSegment {
   const sizes = decodeSearchSizes(reader);
   const sha256 = reader.text();
   if (!/^[0-9a-f]{64}$/.test(sha256)) throw reader.corrupt('its hash is no SHA-256');
-  const search = sizes && { ...sizes, minNanos: decodeNanos(reader), maxNanos: decodeNanos(reader) };
+  const search = sizes && Object.assign(sizes, { minNanos: decodeNanos(reader), maxNanos: decodeNanos(reader) });
   reader.end();
-  return { ...numbers, sha256, search };
+  // A spread would give each descriptor a hidden class of its own, which takes more memory than its fields.
+  return Object.assign(numbers, { sha256, search });
 }
 
 function decodeSearchSizes(reader: LayoutReader): Omit<SearchFacts, 'minNanos' | 'maxNanos'> | undefined {
