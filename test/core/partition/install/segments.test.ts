@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { MemoryObjectStore } from '../../../../cluster-sim/memory-object-store.js';
-import type { ArchivingOptions } from '../../../../src/core/partition/index.js';
+import { ObjectStoreError } from '../../../../src/core/object-store/types.js';
+import { defaultArchivingOptions, type ArchivingOptions } from '../../../../src/core/partition/index.js';
+import { defaultSnapshotSizes } from '../../../../src/core/snapshot/index.js';
 import { isSegmentRequest } from '../../../../src/core/partition/segments/segment-messages.js';
 import type { SegmentRef } from '../../../../src/lib/base/ports/segment-codec.js';
 import {
@@ -99,6 +101,32 @@ describe('a group with sealed segments', () => {
       await trimmedTo(group, (await snapshot).archivedLsn);
       expect(namesOf(objects)).toHaveLength(2);
     });
+  });
+
+  test('sends a few requests a minute, however many segments wait, to a store that denies every upload', () => {
+    const objects = sharedObjects();
+    const { retryMsMin, retryMsMax } = defaultArchivingOptions;
+    const options = archived(objects, { automatic: true, ageMs: 10_000, retryMsMin, retryMsMax });
+    return three(
+      3,
+      options,
+      async (group, leader) => {
+        let puts = 0;
+        const deny = (): never => {
+          puts += 1;
+          throw new ObjectStoreError('DENIED', '403 InvalidAccessKeyId');
+        };
+        before(objects, 'putIfAbsent', deny);
+        await seal(group, 100);
+        await group.world.sleep(5 * 60_000);
+        puts = 0;
+        await group.world.sleep(10 * 60_000);
+        expect(puts).toBeGreaterThan(0);
+        expect(puts / 10).toBeLessThanOrEqual(2 * defaultSnapshotSizes.chunksInFlightMax);
+        expect(leader.replica.status.snapshotFailure).toContain('InvalidAccessKeyId');
+      },
+      3_600_000,
+    );
   });
 
   test('archives them by itself, with the same objects, when its leader dies before the manifest and nothing more is written', () => {
