@@ -237,3 +237,10 @@ describe('the value of a time field', () => {
     expect(absurdTime(BigInt(nowMs) * 1_000_000n, nowMs)).toBeUndefined();
   });
 });
+
+it('a lone brace is an event of its own, whatever follows it in the buffer', () => {
+  const finder = finderOf();
+  const dated = Buffer.from('{"ts":1600000000}');
+  expect(finder.findInLine(dated, 0, dated.length)).toBe(true);
+  expect(finder.findInLine(Buffer.from("{'"), 0, 1)).toBe(false);
+});

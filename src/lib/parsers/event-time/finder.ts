@@ -151,7 +151,8 @@ export class EventTimeFinder {
     const end = lineEnd > start && bytes[lineEnd - 1] === 0x0d ? lineEnd - 1 : lineEnd;
     this.problem = undefined;
     const first = skipBlanks(bytes, start, end);
-    const isJson = first < end && bytes[first] === 0x7b && bytes[skipBlanks(bytes, first + 1, end)] !== 0x27;
+    const second = skipBlanks(bytes, first + 1, end);
+    const isJson = first < end && bytes[first] === 0x7b && (second >= end || bytes[second] !== 0x27);
     if (isJson ? this.#readFields(jsonTimeFields(bytes, first, end), true) : this.#findInText(bytes, start, end)) {
       this.#wasJson = isJson;
       return true;
