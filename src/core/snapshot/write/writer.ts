@@ -252,13 +252,17 @@ export class SnapshotWriter {
       await this.#start(fileBytes, async () => {
         const kept = await keepSegment(this.#archive, { sealed, segment, found, admit }, this.#parts, signal);
         if (kept === 'missing') segments[at] = { ...segment, place: kept };
-        else this.#fresh.segments.add(name);
-        if (kept === 'uploaded') this.#uploadedBytes += fileBytes;
-        if (kept === 'found') this.#reusedBytes += fileBytes;
+        else this.#noteKept(segment, kept);
         this.#progress(fileBytes);
       });
     }
     return segments;
+  }
+
+  #noteKept(segment: ManifestSegment, how: 'found' | 'uploaded'): void {
+    this.#fresh.segments.add(segment.name);
+    if (how === 'uploaded') this.#uploadedBytes += segment.fileBytes;
+    else this.#reusedBytes += segment.fileBytes;
   }
 
   async #writeRecords({ from, to, live }: Extract<RecordsStep, { from: Lsn }>): Promise<void> {

@@ -9,6 +9,7 @@ import { ColdCache, uncachedOptions } from '../../../../src/core/partition/segme
 import { SegmentCache } from '../../../../src/core/partition/segments/segment-reads.js';
 import { Sealing } from '../../../../src/core/sealing/sealing.js';
 import type { SealedReplica, SealingOptions } from '../../../../src/core/sealing/types.js';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
 import type { Compressor } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
@@ -67,6 +68,14 @@ export class SealingNode {
   voters = [1];
   /** What the other replicas answer. */
   ask: (signal: AbortSignal) => Promise<Uint8Array> = never;
+  /** The repository: the files by id, and the LSN of its snapshot. */
+  readonly objects = new Map<number, Uint8Array>();
+  archivedLsn = 0;
+  readonly remote = {
+    holds: ({ sealLsn }: { sealLsn: number }) => sealLsn <= this.archivedLsn,
+    isKept: async ({ id }: { id: number }) => this.objects.has(id),
+    lost: new Map<number, string>(),
+  };
   sealing!: Sealing;
   segments!: ReplicaSegments;
   #isLeader = true;
@@ -90,6 +99,14 @@ export class SealingNode {
     return this.disk.list('/data/1.segments');
   }
 
+  async archive(): Promise<void> {
+    this.archivedLsn = this.partition.log.length;
+    for (const segment of this.sealed) {
+      const bytes = await this.segments.files.readChecked(segment);
+      if (bytes !== undefined) this.objects.set(segment.id, bytes);
+    }
+  }
+
   stepDown(): void {
     this.#isLeader = false;
     this.#onLeadership();
@@ -107,8 +124,6 @@ export class SealingNode {
     }
   }
 
-  remote = { holds: () => false, lost: new Map() };
-
   async #start(options: SealingOptions): Promise<void> {
     const { environment } = this;
     await this.disk.makeDirectory('/data');
@@ -120,8 +135,12 @@ export class SealingNode {
       coldCache: new ColdCache(environment, uncachedOptions, '/data/cold-cache'),
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),
-      fromRepository: undefined,
-      remote: () => this.remote,
+      fromRepository: async ({ id }) => {
+        const bytes = this.objects.get(id);
+        if (bytes === undefined) throw new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
+        return bytes;
+      },
+      remote: () => this.remote as never,
     });
     this.sealing = new Sealing({ environment, options, featureLevel: () => 3, dataDirectory: '/data' });
     const end = this.sealing.add(this.#replica(), async () => {});
@@ -136,8 +155,6 @@ export class SealingNode {
       partitionId: 1,
       replicaId: 1,
       movedBytes: 0,
-      machine: partition.machine,
-      reader: partition.store,
       segments,
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
@@ -150,6 +167,8 @@ export class SealingNode {
       },
     };
     return Object.defineProperties(replica, {
+      machine: { get: () => partition.machine },
+      reader: { get: () => partition.store },
       isLeader: { get: () => this.#isLeader },
       lsns: { get: () => ({ applied: partition.log.length, persisted: partition.log.length }) },
       confState: { get: () => ({ voters: this.voters, votersOutgoing: [], learners: [], learnersNext: [] }) },

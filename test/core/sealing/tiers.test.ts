@@ -1,0 +1,146 @@
+/** When a replica gives up the files of its segments, and when it fetches them again. */
+import { expect, test } from 'vitest';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { SealingNode } from './support/sealing-node.js';
+
+async function withSegments(count: number, options = {}): Promise<SealingNode> {
+  const node = await SealingNode.start(options);
+  node.partition.create('app');
+  await node.append('app', 2 * count);
+  await node.tick(5 * count);
+  expect(node.sealed).toHaveLength(count);
+  return node;
+}
+
+async function archived(count: number, options = {}): Promise<SealingNode> {
+  const node = await withSegments(count, options);
+  await node.partition.release();
+  await node.archive();
+  return node;
+}
+
+async function limit(node: SealingNode, limits: { localAgeMs?: number; localBytes?: number }): Promise<void> {
+  const result = node.partition.run({ type: 'update-stream', streamId: node.partition.view('app').id, ...limits });
+  expect(result.type).toBe('stream-updated');
+  await node.tick(5);
+}
+
+/** For each segment, oldest first, whether its file is on the disk. */
+async function onDisk(node: SealingNode): Promise<boolean[]> {
+  const names = await node.fileNames();
+  return node.sealed.map(({ id }) => names.some((name) => name.startsWith(`${id}-`)));
+}
+
+const bytesOf = (segments: readonly { fileBytes: number }[]): number =>
+  segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+
+test('keeps the newest files that fit, and all files of a stream without limits', async () => {
+  const node = await archived(4);
+  await node.tick(40);
+  expect(await onDisk(node)).toEqual([true, true, true, true]);
+  const localBytes = bytesOf(node.sealed.slice(2));
+  await limit(node, { localBytes });
+  expect(await onDisk(node)).toEqual([false, false, true, true]);
+  const bytes = { localBytes, remoteBytes: bytesOf(node.sealed.slice(0, 2)) };
+  expect(node.status).toMatchObject({ ...bytes, returningBytes: 0, missing: [] });
+  expect(node.sealing.bytesOf(1, node.partition.view('app').id)).toEqual(bytes);
+
+  // The tail takes space too.
+  await node.append('app', 1);
+  await node.tick(5);
+  expect(await onDisk(node)).toEqual([false, false, false, true]);
+});
+
+test('gives up a file when its last record is old enough', async () => {
+  const node = await archived(2);
+  await node.clock.advance(Math.max(0, node.sealed[1]!.last.appendTimeMs - node.clock.wallMs()));
+  await limit(node, { localAgeMs: node.clock.wallMs() - node.sealed[0]!.last.appendTimeMs + 60_000 });
+  expect(await onDisk(node)).toEqual([true, true]);
+  await node.tick(70);
+  expect(await onDisk(node)).toEqual([false, false]);
+});
+
+test('gives up nothing before the store has let go of the batches, a snapshot names it, and the object is there', async () => {
+  const node = await withSegments(2);
+  await node.archive();
+  await limit(node, { localBytes: 1 });
+  expect(await onDisk(node)).toEqual([true, true]);
+
+  node.archivedLsn = 0;
+  await node.partition.release();
+  await node.tick(5);
+  expect(await onDisk(node)).toEqual([true, true]);
+
+  await node.archive();
+  node.objects.delete(node.sealed[1]!.id);
+  await node.tick(40);
+  expect(await onDisk(node)).toEqual([false, true]);
+});
+
+test('gives up nothing while the repository is away, and goes on afterwards', async () => {
+  const node = await archived(2);
+  const { isKept } = node.remote;
+  node.remote.isKept = () => Promise.reject(new LogboomError('REPOSITORY_UNAVAILABLE', 'away'));
+  await limit(node, { localBytes: 1 });
+  await node.tick(40);
+  expect(await onDisk(node)).toEqual([true, true]);
+  node.remote.isKept = isKept;
+  await node.tick(40);
+  expect(await onDisk(node)).toEqual([false, false]);
+});
+
+test('keeps a file if the limit is removed while its object is read back', async () => {
+  const node = await archived(1);
+  node.remote.isKept = async () => {
+    node.partition.run({ type: 'update-stream', streamId: node.partition.view('app').id, localBytes: 0 });
+    node.objects.clear();
+    return true;
+  };
+  await limit(node, { localBytes: 1 });
+  expect(await onDisk(node)).toEqual([true]);
+});
+
+test('fetches the files again when the limit is raised or removed, also after a restart', async () => {
+  const node = await archived(3);
+  await limit(node, { localBytes: 1 });
+  await node.partition.restart();
+  await node.tick(5);
+  expect(await onDisk(node)).toEqual([false, false, false]);
+  expect(node.status).toMatchObject({ localBytes: 0, missing: [] });
+
+  await limit(node, { localBytes: node.sealed[2]!.fileBytes });
+  expect(await onDisk(node)).toEqual([false, false, true]);
+  await limit(node, { localBytes: 0 });
+  expect(await onDisk(node)).toEqual([true, true, true]);
+  expect(node.status).toMatchObject({ localBytes: bytesOf(node.sealed), remoteBytes: 0, returningBytes: 0 });
+});
+
+test('files that return do not fill the disk, and one that cannot be fetched is reported', async () => {
+  const options = { shortBelowBytes: 0 };
+  const node = await archived(2, options);
+  await limit(node, { localBytes: 1 });
+  const { freeBytes } = node.disk;
+  node.disk.freeBytes = async () => -1;
+  await limit(node, { localBytes: 0 });
+  const returnProblem = expect.stringContaining('nearly full');
+  expect(node.status).toMatchObject({ returningBytes: bytesOf(node.sealed), returnProblem, missing: [] });
+
+  node.disk.freeBytes = freeBytes;
+  node.objects.delete(node.sealed[1]!.id);
+  await node.tick(70);
+  expect(await onDisk(node)).toEqual([true, false]);
+  const missing = [{ segment: node.sealed[1], problem: expect.stringContaining('no copy') }];
+  expect(node.status).toMatchObject({ returningBytes: 0, returnProblem: '', missing });
+});
+
+test('seals a stream that is too short-lived for segments, if it has local limits', async () => {
+  const node = await SealingNode.start();
+  node.partition.create('app');
+  node.partition.run({ type: 'update-stream', streamId: node.partition.view('app').id, retentionAgeMs: 60_000 });
+  await node.append('app', 4);
+  await node.tick(10);
+  expect(node.sealed).toEqual([]);
+  await limit(node, { localBytes: 1 });
+  await node.tick(10);
+  expect(node.sealed).toHaveLength(2);
+});

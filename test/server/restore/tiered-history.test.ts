@@ -1,0 +1,106 @@
+/** History that has left the disk, through a restore, a move and a loss, with real files and the commands that an operator uses. */
+import { cp, readdir, rename, rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { runHere, type CommandResult } from '../../cli/command-runner.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
+
+const patience = { timeout: 60_000, interval: 50 };
+const lines = Array.from({ length: 40 }, (_, at) => `line ${at}`);
+const namesIn = async (directory: string): Promise<string[]> =>
+  (await readdir(directory).catch(() => [])).sort((one, other) => parseInt(one) - parseInt(other));
+const clustersIn = async (repository: string): Promise<string[]> =>
+  (await namesIn(repository)).filter((name) => /^[0-9a-f]+$/.test(name));
+const filesOf = ({ directory }: TestNode): Promise<string[]> => namesIn(`${directory}/partitions/1.segments`);
+const command = ({ node }: TestNode, ...args: string[]): Promise<CommandResult> =>
+  runHere(args, { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
+const linesOf = async (node: TestNode, ...args: string[]): Promise<string[]> =>
+  (await command(node, 'read', 's', ...args)).text.match(/line \d+/g) ?? [];
+const snapshot = (node: TestNode): Promise<CommandResult> => command(node, 'snapshot', 'create', '--all');
+const flagsFor = (repository: string): string[] => [
+  '--partitions=1',
+  `--snapshots-repository=${repository}`,
+  '--sealing-segment-batches=10',
+  '--sealing-interval-ms=20',
+  '--state-store-flush-age-ms=100',
+  '--retention-check-interval-ms=100',
+];
+
+/** A stopped node that has given up its four segments. */
+async function history() {
+  const directory = await temporaryDirectory();
+  const [repository, data] = [`${directory}/repository`, `${directory}/data`];
+  const node = await startTestNode({ flags: flagsFor(repository), directory: data });
+  await node.call('createStream', { name: 's', config: { retentionAgeMs: 0, retentionBytes: 0, localBytes: 1 } });
+  for (const line of lines) await node.append('s', [line]);
+  const verified = async () => JSON.parse((await command(node, 'partition', 'verify', '1', '-o', 'json')).text);
+  await expect.poll(verified, patience).toMatchObject({ segments: 4 });
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  await expect.poll(() => filesOf(node), patience).toEqual([]);
+  expect(await verified()).toMatchObject({ segments: 4, damaged: [] });
+  await node.stop();
+  const [cluster] = await clustersIn(repository);
+  const segments = `${repository}/${cluster}/1/segments`;
+  return { directory, repository, data, cluster, segments, objects: await namesIn(segments) };
+}
+
+test('a restore copies it within the repository, and the new cluster does without the old one', async () => {
+  const { directory, repository, cluster, objects } = await history();
+  const data = `${directory}/restored`;
+  expect(await runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${data}`])).toMatchObject({
+    code: 0,
+  });
+  await rm(`${repository}/${cluster}`, { recursive: true });
+  const node = await startTestNode({ flags: flagsFor(repository), directory: data });
+  expect(await linesOf(node)).toEqual(lines);
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  expect(await filesOf(node)).toEqual([]);
+  expect(await namesIn(`${repository}/${(await clustersIn(repository))[0]}/1/segments`)).toEqual(objects);
+
+  await node.call('updateStream', { name: 's', localBytes: 0 });
+  await expect.poll(() => filesOf(node), patience).toHaveLength(4);
+}, 180_000);
+
+test('a repository that lacks it takes no snapshot until it has been copied', async () => {
+  const { directory, repository, data, cluster } = await history();
+  const moved = `${directory}/moved`;
+  await cp(`${repository}/${cluster}`, `${moved}/${cluster}`, {
+    recursive: true,
+    filter: (name) => !name.includes('/segments/'),
+  });
+  const node = await startTestNode({ flags: flagsFor(moved), directory: data });
+  const refused = await snapshot(node);
+  expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining(`copy its ${cluster}/1/ here`)]);
+
+  await cp(`${repository}/${cluster}`, `${moved}/${cluster}`, { recursive: true });
+  await rm(repository, { recursive: true });
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  expect(await linesOf(node)).toEqual(lines);
+}, 180_000);
+
+test('a lost object costs its own records only: snapshots and a restore go on, and putting it back mends it', async () => {
+  const { directory, repository, data, segments, objects } = await history();
+  const [object, aside] = [`${segments}/${objects[1]}`, `${directory}/aside`];
+  await rename(object, aside);
+  const restored = `${directory}/restored`;
+  const restore = await runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${restored}`]);
+  expect([restore.code, restore.text]).toEqual([0, expect.stringContaining('restored without 1 segment')]);
+
+  for (const each of [restored, data]) {
+    const node = await startTestNode({ flags: flagsFor(repository), directory: each });
+    for (let round = 0; round < 2; round += 1) {
+      await node.append('s', ['more']);
+      expect(await snapshot(node)).toMatchObject({ code: 0 });
+    }
+    const read = await command(node, 'read', 's');
+    expect([read.code, read.errors]).toEqual([1, expect.stringContaining('seqs 10 to 19')]);
+    expect(await linesOf(node, '--from=20')).toEqual(lines.slice(20));
+    if (each === data) {
+      await rename(aside, object);
+      expect(await snapshot(node)).toMatchObject({ code: 0 });
+      expect(await linesOf(node)).toEqual(lines);
+      await expect.poll(async () => (await command(node, 'status')).code, patience).toBe(0);
+    }
+    await node.stop();
+  }
+}, 180_000);
