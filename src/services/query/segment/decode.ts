@@ -2,6 +2,7 @@
 import { crc32 } from '@node-rs/crc32';
 import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
 import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
+import { returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import { joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { readTable } from './batch-table.js';
@@ -68,14 +69,12 @@ export class BatchDecoder {
    *
    * @param indexes no two alike
    */
-  decode(
-    file: PartFile,
-    indexes: readonly number[],
-    { textOf = readText, out = new ByteBuffer(0) }: DecodeOptions = {},
-  ): Buffer {
+  decode(file: PartFile, indexes: readonly number[], { textOf = readText, out: given }: DecodeOptions = {}): Buffer {
     const { firstSeqs, uncompressedBytes, contentCrcs } = this.#table;
+    const bytes = indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), fieldHeadBytesMax);
+    const out = given ?? new ByteBuffer(returnedSizeOf(bytes));
     out.reset(0);
-    out.reserve(indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), fieldHeadBytesMax));
+    out.reserve(bytes);
     const rows = new RowsBySeq(this.#places, (number) => this.#group(file, number));
     for (const index of indexes) {
       const end = out.length + (uncompressedBytes[index] as number);
