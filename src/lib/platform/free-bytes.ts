@@ -10,13 +10,13 @@ const { isMarkedAsUntransferable } = threads as { isMarkedAsUntransferable?: (va
 export const isTransferable = (buffer: ArrayBufferLike): boolean => isMarkedAsUntransferable?.(buffer) !== true;
 
 /** Whether no other Buffer shares the memory behind `bytes`, given that it was allocated for them: small ones come from a pool. */
-export function hasOwnMemory(bytes: Uint8Array): boolean {
+export function hasOwnMemory(bytes: ArrayBufferView): boolean {
   // The size alone does not tell, because Node 26 pads its pool.
   return bytes.buffer.byteLength > Buffer.poolSize && isTransferable(bytes.buffer);
 }
 
 /** Every view of that memory is empty afterwards. (`ArrayBuffer.transfer` does this from Node 21 on.) */
-export function freeBytes(bytes: Uint8Array): void {
+export function freeBytes(bytes: ArrayBufferView): void {
   if (hasOwnMemory(bytes)) nowhere.postMessage(null, [bytes.buffer as ArrayBuffer]);
 }
 

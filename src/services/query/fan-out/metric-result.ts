@@ -8,7 +8,7 @@ import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { pushedDown } from '../metrics/push-down.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
-import { partialsOf, type Partials } from '../shard/partials.js';
+import { buffersOf, partialsOf, type Partials } from '../shard/partials.js';
 import { evaluateTask, joinSeriesTask } from '../shard/pool-tasks.js';
 import { matchingShards } from './plan.js';
 import type { Answer, QueryRun, ShardJob } from './query-run.js';
@@ -113,5 +113,7 @@ async function overSteps(run: QueryRun, pass: Pass, steps: Steps): Promise<Answe
   for (const { held } of leaves) partials.push(await held.finish());
   const isLarge = partials.reduce((sum, { length }) => sum + length, 0) > largeBytes;
   const release = isLarge ? await largeEvaluations.acquire(1, signal) : undefined;
-  return workers.run(evaluateTask, { query, steps, isInstant, limits, partials }, [], signal).finally(release);
+  return workers
+    .run(evaluateTask, { query, steps, isInstant, limits, partials }, buffersOf(partials), signal)
+    .finally(release);
 }

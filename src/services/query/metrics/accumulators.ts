@@ -183,13 +183,13 @@ function quantile(parameter: number): Accumulator<ValueList> {
     },
     ofAll: (values) => new ValueList(values.slice()),
     merge: (a, b) => a.append(b),
-    save: ({ values }) => Array.from(values, saveNumber),
+    save(list) {
+      const values = new Float64Array(list.length);
+      list.copyTo(values, 0);
+      return Array.from(values, saveNumber);
+    },
     load: (saved: SavedNumber[]) => new ValueList(Float64Array.from(saved, Number)),
-    slider: (states) =>
-      slidingQuantile(
-        states.map(({ values }) => values),
-        parameter,
-      ),
+    slider: (states) => slidingQuantile(states, parameter),
   };
 }
 

@@ -3,8 +3,8 @@
  * follow each other are one. A frame, little-endian and padded to 8 bytes, has:
  *
  * - six 32-bit words: the mark, and the numbers of rows, states, values, bytes of keys and bytes of JSON;
- * - the values as doubles: one for a state that is a number, all of a state that is a list;
- * - 32-bit words: each row's number of states, each state's interval, and each list's length (zero for other states);
+ * - the values as doubles: one for a state that is a number, and for a list its single values and then its counted ones;
+ * - 32-bit words: each row's number of states, each state's interval, and the doubles of both parts of each list (zero for other states);
  * - the keys of the rows' label sets, with line feeds between;
  * - a JSON array of the states that are neither numbers nor lists.
  *
@@ -44,7 +44,7 @@ const padded = (bytes: number): number => Math.ceil(bytes / 8) * 8;
 function partsOf(
   buffer: ArrayBufferLike,
   start: number,
-): Record<'counts' | 'intervals' | 'lengths', Uint32Array> & {
+): Record<'counts' | 'intervals' | 'singles' | 'counted', Uint32Array> & {
   values: Float64Array;
   keys: Buffer;
   json: Buffer;
@@ -62,7 +62,8 @@ function partsOf(
     values: new Float64Array(buffer, take(8 * values), values),
     counts: new Uint32Array(buffer, take(4 * rows), rows),
     intervals: new Uint32Array(buffer, take(4 * states), states),
-    lengths: new Uint32Array(buffer, take(4 * states), states),
+    singles: new Uint32Array(buffer, take(4 * states), states),
+    counted: new Uint32Array(buffer, take(4 * states), states),
     keys: Buffer.from(buffer, take(keyBytes), keyBytes),
     json: Buffer.from(buffer, take(jsonBytes), jsonBytes),
     end: padded(at),
@@ -78,26 +79,30 @@ export function encodePartial(rows: readonly Row[], accumulator: Accumulator): U
     stateCount += states.size;
     for (const state of states.values()) {
       if (typeof state === 'number') valueCount += 1;
-      else if (state instanceof ValueList) valueCount += state.length;
-      else saved.push(accumulator.save(state));
+      else if (state instanceof ValueList) {
+        state.compact();
+        valueCount += state.singles.length + state.counted.length;
+      } else saved.push(accumulator.save(state));
     }
   }
   const keysText = rows.map(({ labels }) => labels.key).join('\n');
   const jsonText = saved.length === 0 ? '' : JSON.stringify(saved);
   const [keyBytes, jsonBytes] = [Buffer.byteLength(keysText), Buffer.byteLength(jsonText)];
   const frame = new Uint8Array(
-    padded(headBytes + 8 * valueCount + 4 * rows.length + 8 * stateCount + keyBytes + jsonBytes),
+    padded(headBytes + 8 * valueCount + 4 * rows.length + 12 * stateCount + keyBytes + jsonBytes),
   );
   new Uint32Array(frame.buffer).set([mark, rows.length, stateCount, valueCount, keyBytes, jsonBytes]);
-  const { values, counts, intervals, lengths, keys, json } = partsOf(frame.buffer, 0);
+  const { values, counts, intervals, singles, counted, keys, json } = partsOf(frame.buffer, 0);
   keys.write(keysText);
   json.write(jsonText);
   let [stateAt, valueAt] = [0, 0];
   const write = (state: unknown, interval: number): void => {
     if (typeof state === 'number') values[valueAt++] = state;
     else if (state instanceof ValueList) {
-      values.set(state.values, valueAt);
-      valueAt += lengths[stateAt] = state.length;
+      values.set(state.singles, valueAt);
+      valueAt += singles[stateAt] = state.singles.length;
+      values.set(state.counted, valueAt);
+      valueAt += counted[stateAt] = state.counted.length;
     }
     intervals[stateAt++] = interval;
   };
@@ -132,19 +137,20 @@ export function addPartialTo(table: Table, partial: Uint8Array): void {
 
 /** Answers its end. */
 function addFrameTo(table: Table, buffer: ArrayBufferLike, start: number): number {
-  const { values, counts, intervals, lengths, keys, json, end } = partsOf(buffer, start);
+  const { values, counts, intervals, singles, counted, keys, json, end } = partsOf(buffer, start);
   const saved = json.length === 0 ? undefined : (JSON.parse(json.toString()) as never[]);
   let [stateAt, valueAt] = [0, 0];
+  const take = (length = 0): Float64Array => values.subarray(valueAt, (valueAt += length));
   keys
     .toString()
     .split('\n')
     .forEach((key, index) => {
       const row = table.rowOf(labelSetOfKey(key));
       for (const last = stateAt + (counts[index] ?? 0); stateAt < last; stateAt++) {
-        const length = lengths[stateAt] ?? 0;
         let state: unknown;
         if (saved !== undefined) state = table.accumulator.load(saved[stateAt] as never);
-        else state = length === 0 ? values[valueAt++] : new ValueList(values.subarray(valueAt, (valueAt += length)));
+        else if (singles[stateAt] === 0 && counted[stateAt] === 0) state = values[valueAt++];
+        else state = new ValueList(take(singles[stateAt]), take(counted[stateAt]));
         table.add(row, intervals[stateAt] ?? 0, state);
       }
     });

@@ -1,11 +1,13 @@
 /** Quantiles of windows. They interpolate between the two nearest ranks, and NaN counts as the least value, as in Prometheus. */
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Slider } from './sliding.js';
+import type { ValueList } from './value-list.js';
 
 /** Sorting a value and passing it through the tree costs about as much as selecting among it this often. */
 const selectionsMax = 16;
 
 /** Selects in each window by itself, until the windows have overlapped so much that a tree of ranks is cheaper. */
-export function slidingQuantile(items: readonly Float64Array[], quantile: number): Slider {
+export function slidingQuantile(items: readonly ValueList[], quantile: number): Slider {
   if (!(quantile >= 0 && quantile <= 1)) return () => quantile * Infinity;
   let budget = selectionsMax * countOf(items);
   let ranks: Ranks | undefined;
@@ -16,16 +18,18 @@ export function slidingQuantile(items: readonly Float64Array[], quantile: number
       const window = joined(items.slice(from, to));
       budget -= window.values.length;
       start = end = from;
-      return interpolate(quantile, window.values.length, selector(window));
+      const value = interpolate(quantile, window.values.length, selector(window));
+      freeBytes(window.values);
+      return value;
     }
     const tree = (ranks ??= new Ranks(sorted(joined(items))));
-    for (; end < to; end++) for (const value of items[end] ?? []) tree.change(value, 1);
-    for (; start < from; start++) for (const value of items[start] ?? []) tree.change(value, -1);
+    for (; end < to; end++) items[end]?.forEach((value, count) => tree.change(value, count));
+    for (; start < from; start++) items[start]?.forEach((value, count) => tree.change(value, -count));
     return interpolate(quantile, tree.size, (rank) => tree.at(rank));
   };
 }
 
-const countOf = (items: readonly Float64Array[]): number => items.reduce((count, item) => count + item.length, 0);
+const countOf = (items: readonly ValueList[]): number => items.reduce((count, item) => count + item.length, 0);
 
 interface Joined {
   readonly values: Float64Array;
@@ -33,13 +37,10 @@ interface Joined {
   readonly nans: number;
 }
 
-function joined(items: readonly Float64Array[]): Joined {
+function joined(items: readonly ValueList[]): Joined {
   const values = new Float64Array(countOf(items));
   let end = 0;
-  for (const item of items) {
-    values.set(item, end);
-    end += item.length;
-  }
+  for (const item of items) end = item.copyTo(values, end);
   let nans = 0;
   if (values.includes(NaN)) {
     for (const [at, value] of values.entries()) {

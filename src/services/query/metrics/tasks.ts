@@ -1,5 +1,6 @@
 /** The work of metric queries that follows the scan, for the query pool. */
 import { assert } from '../../../lib/base/assert.js';
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { messageBytes } from '../common/messages.js';
@@ -53,7 +54,9 @@ export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
   run({ query, leaf, limits, partials, asJson = false }) {
     const table = new SampleTable(leafAt(parseMetricQuery(query), leaf).range, limits);
     for (const partial of partials) table.addPartial(partial);
-    return asJson ? encodeJsonPartial(table.rows(), table.accumulator) : table.toPartial();
+    const merged = asJson ? encodeJsonPartial(table.rows(), table.accumulator) : table.toPartial();
+    partials.forEach(freeBytes);
+    return merged;
   },
   moved: (partial) => [partial.buffer as ArrayBuffer],
 };
@@ -69,6 +72,7 @@ export const evaluateTask: Task<EvaluateInput, EvaluateOutput> = {
       timesUnixMs: steps.map((step) => timesMs[step] ?? 0),
       values,
     }));
+    input.partials.forEach(freeBytes);
     return {
       type: input.isInstant ? instant : ResultType.RESULT_TYPE_MATRIX,
       messages: encodeSeries(series),

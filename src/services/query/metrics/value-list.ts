@@ -1,26 +1,134 @@
+/** The values behind a quantile, in no order. Those of logs often repeat, such as whole milliseconds, and are then kept with a count. */
+
 /** Doubles in a list that grows. It never writes to the array that it was made of. */
-export class ValueList {
-  length: number;
+class Doubles {
+  #length: number;
   #room: Float64Array;
 
   constructor(values: Float64Array) {
     this.#room = values;
-    this.length = values.length;
+    this.#length = values.length;
   }
 
   get values(): Float64Array {
-    return this.length === this.#room.length ? this.#room : this.#room.subarray(0, this.length);
+    return this.#length === this.#room.length ? this.#room : this.#room.subarray(0, this.#length);
   }
 
-  append(other: ValueList): this {
-    const length = this.length + other.length;
+  append(values: Float64Array): void {
+    const length = this.#length + values.length;
     if (length > this.#room.length) {
-      const larger = new Float64Array(Math.max(length, 2 * this.length));
+      const larger = new Float64Array(Math.max(length, 2 * this.#length));
       larger.set(this.values);
       this.#room = larger;
     }
-    this.#room.set(other.values, this.length);
-    this.length = length;
+    this.#room.set(values, this.#length);
+    this.#length = length;
+  }
+}
+
+const none = new Float64Array(0);
+
+export class ValueList {
+  /** Of all values, with their repeats. */
+  length: number;
+  #singles: Doubles;
+  #counted: Doubles | undefined;
+
+  /** @param counted pairs of a value and how often it occurs */
+  constructor(singles: Float64Array, counted: Float64Array = none) {
+    this.#singles = new Doubles(singles);
+    this.#counted = counted.length === 0 ? undefined : new Doubles(counted);
+    this.length = singles.length;
+    for (let at = 1; at < counted.length; at += 2) this.length += counted[at] as number;
+  }
+
+  get singles(): Float64Array {
+    return this.#singles.values;
+  }
+
+  get counted(): Float64Array {
+    return this.#counted?.values ?? none;
+  }
+
+  append(other: ValueList): this {
+    this.#singles.append(other.singles);
+    if (other.#counted !== undefined) (this.#counted ??= new Doubles(none)).append(other.counted);
+    this.length += other.length;
     return this;
   }
+
+  /** Counts equal values, if that halves the list. */
+  compact(): void {
+    const counted = countEqual(this.singles, this.counted);
+    if (counted === undefined) return;
+    this.#singles = new Doubles(none);
+    this.#counted = new Doubles(counted);
+  }
+
+  forEach(use: (value: number, count: number) => void): void {
+    const { singles, counted } = this;
+    for (const value of singles) use(value, 1);
+    for (let at = 0; at < counted.length; at += 2) use(counted[at] as number, counted[at + 1] as number);
+  }
+
+  /** Writes `length` values, and answers where they end. */
+  copyTo(target: Float64Array, start: number): number {
+    const { singles, counted } = this;
+    target.set(singles, start);
+    let end = start + singles.length;
+    for (let at = 0; at < counted.length; at += 2)
+      target.fill(counted[at] as number, end, (end += counted[at + 1] as number));
+    return end;
+  }
+}
+
+const countedDoublesMin = 64;
+const distinctMax = 2 ** 15;
+/** A hash table, with open addressing: a slot has where its value's count is in `pairs`, or 0. A Map takes several times as long. */
+const slots = new Int32Array(2 * distinctMax);
+const pairs = new Float64Array(2 * distinctMax);
+const pairWords = new Int32Array(pairs.buffer);
+/** It is random, so that no values always collide. */
+const multiplier = (Math.random() * 2 ** 32) | 1;
+
+/** Undefined if the pairs would not be much smaller. Values are equal if their bits are, which holds for NaN too. */
+function countEqual(singles: Float64Array, counted: Float64Array): Float64Array | undefined {
+  const doubles = singles.length + counted.length;
+  if (doubles < countedDoublesMin) return undefined;
+  const endMax = 2 * Math.min(distinctMax, doubles >> 2);
+  const shift = Math.clz32(endMax - 1);
+  slots.fill(0, 0, 2 ** (32 - shift));
+  const end = addAll(singles, 1, { start: 0, endMax, shift });
+  const allEnd = end < 0 ? end : addAll(counted, 2, { start: end, endMax, shift });
+  return allEnd < 0 ? undefined : pairs.slice(0, allEnd);
+}
+
+/** Answers where the pairs end, or -1 if that would be beyond `endMax`. */
+function addAll(
+  list: Float64Array,
+  stride: 1 | 2,
+  { start, endMax, shift }: Record<'start' | 'endMax' | 'shift', number>,
+): number {
+  const words = new Int32Array(list.buffer, list.byteOffset, 2 * list.length);
+  const mask = -1 >>> shift;
+  let end = start;
+  for (let at = 0; at < list.length; at += stride) {
+    const low = words[2 * at] as number;
+    const high = words[2 * at + 1] as number;
+    const mixed = Math.imul(low, multiplier) ^ high;
+    let slot = Math.imul(mixed ^ (mixed >>> 15), multiplier) >>> shift;
+    let place = slots[slot] as number;
+    while (place !== 0 && (pairWords[2 * place - 1] !== high || pairWords[2 * place - 2] !== low))
+      place = slots[(slot = (slot + 1) & mask)] as number;
+    if (place === 0) {
+      if (end === endMax) return -1;
+      pairWords[2 * end] = low;
+      pairWords[2 * end + 1] = high;
+      place = slots[slot] = end + 1;
+      pairs[place] = 0;
+      end += 2;
+    }
+    (pairs[place] as number) += stride === 1 ? 1 : (list[at + 1] as number);
+  }
+  return end;
 }

@@ -1,5 +1,6 @@
 /** The partial results of tasks or of shards, which a worker merges before they take much memory. */
 import { assert } from '../../../lib/base/assert.js';
+import { freeBytes, hasOwnMemory } from '../../../lib/platform/free-bytes.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { isJsonPartial } from '../metrics/partial-format.js';
 import type { Subject } from '../scan/goal.js';
@@ -27,7 +28,7 @@ export class Partials {
     return this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
   }
 
-  /** Whoever adds waits for the merge, so that no more are held than there are callers. */
+  /** Whoever adds waits for the merge, so that no more are held than there are callers. The bytes are given up. */
   async add(rank: number, bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     this.#held.push({ rank, bytes });
@@ -53,6 +54,16 @@ export class Partials {
   }
 }
 
+/** For a task that is the last to need the partial results. Small ones may share their memory, and are left out. */
+export const buffersOf = (partials: readonly Uint8Array[]): ArrayBuffer[] =>
+  partials.filter(hasOwnMemory).map(({ buffer }) => buffer as ArrayBuffer);
+
+function joined(partials: readonly Uint8Array[]): Uint8Array {
+  const all = Buffer.concat(partials);
+  partials.forEach(freeBytes);
+  return all;
+}
+
 /** @param heldBytes are held without a merge */
 export function partialsOf(
   workers: Workers,
@@ -64,7 +75,7 @@ export function partialsOf(
     if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
     assert(search.type === 'samples', () => 'hits have no partial results');
     // Whoever reads them merges them anyway.
-    if (isLast && !partials.some(isJsonPartial)) return Promise.resolve(Buffer.concat(partials));
-    return workers.run(mergeSamplesTask, { ...search, limits, partials }, [], signal);
+    if (isLast && !partials.some(isJsonPartial)) return Promise.resolve(joined(partials));
+    return workers.run(mergeSamplesTask, { ...search, limits, partials }, buffersOf(partials), signal);
   }, heldBytes);
 }
