@@ -175,8 +175,8 @@ class NodeProcess implements RunningNode {
       // A build is no query: limits that are set low to tame queries must not stop it.
       heapBytes: Math.max(heapBytes, indexHeapBytesMin),
       timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),
-      // A thread keeps the memory of its largest build, and the second is needed only in bursts.
-      idleMs: 15_000,
+      // Each thread that ended would leave about 60 MB with the allocator.
+      idleMs: Infinity,
     });
     this.#sealedWorkers = new WorkerPool({
       module: new URL('../../dist/node/sealed-worker.js', import.meta.url),

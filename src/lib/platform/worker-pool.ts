@@ -79,7 +79,10 @@ export interface WorkerPoolOptions {
   readonly heapBytes: number;
   /** The time that one task may take. After it the task's worker is ended. */
   readonly timeoutMs: number;
-  /** A worker ends after so long without work; a minute when it is not set. */
+  /**
+   * A worker ends after so long without work; a minute when it is not set. Threads that use many buffers need Infinity: glibc keeps
+   * the memory in the arena of a thread that has ended, and gives the next thread another arena.
+   */
   readonly idleMs?: number;
   /** For errors: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
@@ -198,7 +201,7 @@ export class WorkerPool implements Workers {
       throw failure;
     }
     const { idleMs = idleMsDefault } = this.#options;
-    worker.idleTimer = setTimeout(() => void this.#end(worker), idleMs).unref();
+    if (idleMs !== Infinity) worker.idleTimer = setTimeout(() => void this.#end(worker), idleMs).unref();
     this.#idle.push(worker);
     return result;
   }
