@@ -22,6 +22,8 @@ import type {
 
 interface RepositoryOptions {
   readonly repository?: string;
+  /** The flag of a node's setting. */
+  readonly snapshotsRepository?: string;
   readonly config?: string;
   readonly cluster?: string;
   readonly output: OutputFormat;
@@ -35,9 +37,13 @@ function withRepositoryOptions(command: Command, io: CommandIo): Command {
   return command
     .option('--config <file>', 'configuration file of a node (default: LOGBOOM_CONFIG)')
     .option('--repository <url>', 'the repository (default: snapshots.repository of the configuration)')
+    .option('--snapshots-repository <url>', 'the same as --repository')
     .option('--cluster <id>', 'id of the cluster; required if the repository holds several')
     .addOption(output);
 }
+
+const repositoryOf = (options: RepositoryOptions): string | undefined =>
+  options.repository ?? options.snapshotsRepository;
 
 const configPathOf = (io: CommandIo, { config }: RepositoryOptions): string | undefined =>
   config ?? io.env['LOGBOOM_CONFIG'];
@@ -97,7 +103,7 @@ interface VerifyOptions extends RepositoryOptions {
 
 async function verify(io: CommandIo, only: number | undefined, options: VerifyOptions): Promise<void> {
   const context = makeContext(io, options.output);
-  const url = options.repository ?? (await configuredRepository(io, options));
+  const url = repositoryOf(options) ?? (await configuredRepository(io, options));
   const { withRepository } = await import('../../node/index.js');
   await withRepository(url, { signal: context.signal, writes: false }, async (repository) => {
     const { signal } = context;
@@ -278,7 +284,8 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   const isOfPlan = (options.without ?? []).length > 0 || options.allowMissing === true;
   if (options.join !== undefined && isOfPlan)
     throw new UsageError('--without and --allow-missing are for the first node, which chooses the snapshots for all');
-  const chosen = options.repository === undefined ? flags : [...flags, `--snapshots-repository=${options.repository}`];
+  const given = repositoryOf(options);
+  const chosen = given === undefined ? flags : [...flags, `--snapshots-repository=${given}`];
   const configuration = await readServerConfiguration(io, configPathOf(io, options), chosen);
   const url = configuration.snapshots.repository;
   if (url === '')

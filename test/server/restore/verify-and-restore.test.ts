@@ -47,6 +47,8 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
 
   await create('3');
   expect(await verify()).toMatchObject({ code: 0, errors: '' });
+  for (const command of [['verify'], ['restore', '--dry-run', `--data-dir=${directory}/data`, '--partitions=3']])
+    expect(await snapshot(...command, `--snapshots-repository=${repository}`)).toMatchObject({ code: 0 });
   const [plan, ...partitions] = (await restore('--dry-run', '--output', 'json')).text
     .trim()
     .split('\n')
