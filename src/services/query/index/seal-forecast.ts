@@ -34,6 +34,8 @@ const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false
 const intervals = {
   /** A stream that is due and gets no segment for so long is not going to get one soon. */
   patience: 30,
+  /** One that is barely due, and of which the leader begins no segment for so long, is not due by the leader's estimate. */
+  doubt: 3,
   /** A stream is fast if it fills a segment within so many. */
   fill: 15,
   /** It stays so while it is slower for no more than so many. */
@@ -86,12 +88,15 @@ export class SealForecast {
     if (tail === undefined) return noForecast;
     const { fromSeq, records, segments } = tail;
     const inTime = { left: [{ fromSeq, toSeq: stream.nextSeq }], isSealedInTime: true, isBacklog: false };
-    if (segments < 1) return this.#isGrowing && nowMs < this.#fastUntilMs ? inTime : { ...inTime, left: [] };
+    const notDue = this.#isGrowing && nowMs < this.#fastUntilMs ? inTime : { ...inTime, left: [] };
+    if (segments < 1) return notDue;
+    const isSealing = machine.segments.begun.size > 0;
+    const isDoubtful = segments < sureSegments && !isSealing;
     // The leader has had time for a tail that is as it was found, so a new replica does not wait for it.
-    if (isAsFound && segments < sureSegments && machine.segments.begun.size === 0) return { ...inTime, left: [] };
-    this.#dueSinceMs ??= nowMs;
-    if (nowMs - this.#dueSinceMs >= intervals.patience * this.#parts.intervalMs)
-      return { ...noForecast, isBacklog: machine.segments.begun.size > 0 };
+    if (isAsFound && isDoubtful) return notDue;
+    const waited = (nowMs - (this.#dueSinceMs ??= nowMs)) / this.#parts.intervalMs;
+    if (waited >= intervals.patience) return { ...noForecast, isBacklog: isSealing };
+    if (waited >= intervals.doubt && isDoubtful) return notDue;
     if (segments <= reachSegments) return inTime;
     const toSeq = fromSeq + Math.ceil((records * reachSegments) / segments);
     return { left: [{ fromSeq, toSeq }], isSealedInTime: false, isBacklog: true };

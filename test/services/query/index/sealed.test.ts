@@ -178,12 +178,12 @@ describe('beside the sealer, the indexer', () => {
     expect(Math.max(...bench.builds.map(([from, to]) => to - from))).toSatisfy((most: number) => most > 2 && most < 32);
   });
 
-  it('leaves a stream that is due to the sealer, but not for ever', async () => {
-    const bench = await benchWith(60);
+  it('leaves a stream that is clearly due to the sealer, but not for ever', async () => {
+    const bench = await benchWith(75);
     await bench.pass(20);
     await bench.seal(27);
     await bench.pass(20);
-    expect([bench.builds, bench.passes, bench.gauges.get('unindexed_records')]).toEqual([[], 0, 66]);
+    expect([bench.builds, bench.passes, bench.gauges.get('unindexed_records')]).toEqual([[], 0, 96]);
     await bench.pass(12);
     expect([bench.builds.length, bench.gauges.get('unindexed_records')]).toEqual([2, 0]);
     expect(bench.passes).toBeGreaterThan(0);
@@ -194,6 +194,17 @@ describe('beside the sealer, the indexer', () => {
     await bench.seal(27);
     await bench.pass(2);
     expect([bench.builds.length, bench.gauges.get('unindexed_records')]).toEqual([2, 0]);
+  });
+
+  it('waits only briefly for a tail that has grown to be barely due, if the leader begins nothing', async () => {
+    const bench = await benchWith(30);
+    await bench.seal(27);
+    await bench.pass(2);
+    await bench.append(30);
+    await bench.pass(2);
+    expect(bench.gauges.get('unindexed_records')).toBeGreaterThanOrEqual(60);
+    await bench.pass(4);
+    expect(bench.gauges.get('unindexed_records')).toBe(0);
   });
 
   it('builds the newest records of a long backlog, one file at a time', async () => {
