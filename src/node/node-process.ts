@@ -184,6 +184,7 @@ class NodeProcess implements RunningNode {
       logger: this.#environment.logger,
       // It keeps what it has decoded for the next read.
       threads: 1,
+      idleMs: Infinity,
       heapBytes: indexHeapBytesMin,
       timeoutMs: indexTimeoutMsMin,
     });

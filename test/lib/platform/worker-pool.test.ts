@@ -76,8 +76,9 @@ describe.each([false, true])('in processes: %s', (inProcesses) => {
       await setTimeout(5);
       return [first, await pool.run({ name: 'count' }, 0)];
     };
-    expect(await Promise.all([counts(1), counts(60_000)])).toEqual([
+    expect(await Promise.all([counts(1), counts(60_000), counts(Infinity)])).toEqual([
       [1, 1],
+      [1, 2],
       [1, 2],
     ]);
   });
