@@ -1,6 +1,6 @@
 export { onObjectStore } from './common/failures.js';
 export { PartitionArchive } from './archive.js';
-export { isUnusable } from './read/archived-objects.js';
+export { unlessUnusable } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory } from './gc/collector.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';

@@ -1,7 +1,7 @@
 /** Reads the segments of which a replica has no file from the repository, and tells a reader why it cannot. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
-import { isUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
+import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
 import type { RemoteSegments } from '../segments/remote-segments.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivedSegments } from './archived-segments.js';
@@ -109,8 +109,3 @@ const factsOf = ({ id, fromSeq, toSeq }: PlacedSegment): Record<string, number> 
   from_seq: fromSeq,
   to_seq: toSeq - 1,
 });
-
-function unlessUnusable(error: unknown): undefined {
-  if (!isUnusable(error)) throw error;
-  return undefined;
-}

@@ -1,4 +1,5 @@
 /** Strict reader of JSON objects: every field must have the right type, and unknown fields are rejected. */
+import { forEachInSteps, type Steps } from '../../../lib/async/steps.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { corrupt } from '../common/failures.js';
 
@@ -88,15 +89,16 @@ export class Fields {
     return Fields.#of(this.#object, this.#pathOf(name), this.#take(name));
   }
 
-  list<Item>(name: string, parse: (item: Fields) => Item): readonly Item[] {
+  *list<Item>(name: string, parse: (item: Fields) => Item): Steps<readonly Item[]> {
     const value = this.#take(name);
     if (!Array.isArray(value)) throw this.invalid(name, 'not a list');
-    return value.map((item, at) => {
-      const fields = Fields.#of(this.#object, `${this.#pathOf(name)}[${at}]`, item);
-      const parsed = parse(fields);
+    const items: Item[] = [];
+    yield* forEachInSteps(value, (item) => {
+      const fields = Fields.#of(this.#object, `${this.#pathOf(name)}[${items.length}]`, item);
+      items.push(parse(fields));
       fields.end();
-      return parsed;
     });
+    return items;
   }
 
   has(name: string): boolean {

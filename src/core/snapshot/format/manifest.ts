@@ -3,6 +3,7 @@
  * fields, in the order in which `encodeManifest` writes them, so a truncated, edited or corrupt manifest is rejected.
  */
 import { createHash } from 'node:crypto';
+import { atOnce, forEachInSteps, type Steps } from '../../../lib/async/steps.js';
 import { assert } from '../../../lib/base/assert.js';
 import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm, type ReplicaId } from '../../../lib/base/ids.js';
 import type { ConfState } from '../../raft/types.js';
@@ -24,69 +25,75 @@ const chunkNamePattern = /^[0-9a-f]{64}-[0-9a-f]{16}$/;
 const clusterIdPattern = /^[A-Za-z0-9._-]{1,128}$/;
 const anyText = /^[^\p{Cc}]{1,200}$/u;
 
-export function encodeManifest(manifest: Manifest): Uint8Array {
-  const { header, chunks, segments } = plain(manifest);
-  const list = (name: string, items: readonly object[]): string =>
-    `  "${name}": [\n${items.map((item) => `    ${JSON.stringify(item)}`).join(',\n')}\n  ]`;
+export const encodeManifest = (manifest: Manifest): Uint8Array => atOnce(encodingOf(manifest));
+
+/** A manifest of 100,000 segments takes half a second, which would look to the other replicas like a dead leader. */
+export function* encodingOf(manifest: Manifest): Steps<Uint8Array> {
+  const { chunks, segments } = manifest;
   const lines = [
-    ...Object.entries(header).map(([name, value]) => `  ${JSON.stringify(name)}: ${JSON.stringify(value)},`),
-    `  "sha256": ${JSON.stringify(manifestChecksum(manifest))},`,
-    [list('chunks', chunks), ...(segments.length === 0 ? [] : [list('segments', segments)])].join(',\n'),
+    ...Object.entries(headerOf(manifest)).map(
+      ([name, value]) => `  ${JSON.stringify(name)}: ${JSON.stringify(value)},`,
+    ),
+    `  "sha256": ${JSON.stringify(yield* checksumOf(manifest))},`,
   ];
-  return new TextEncoder().encode(`{\n${lines.join('\n')}\n}\n`);
+  const lists = [yield* listOf('chunks', chunks, plainChunk)];
+  if (segments.length > 0) lists.push(yield* listOf('segments', segments, plainSegment));
+  return new TextEncoder().encode(`{\n${[...lines, lists.join(',\n')].join('\n')}\n}\n`);
+}
+
+function* listOf<Item>(name: string, items: readonly Item[], plain: (item: Item) => object): Steps<string> {
+  const lines: string[] = [];
+  yield* forEachInSteps(items, (item) => lines.push(`    ${JSON.stringify(plain(item))}`));
+  return `  "${name}": [\n${lines.join(',\n')}\n  ]`;
 }
 
 /** Caches checksums, because checking a manifest's confirmation needs its checksum again after parsing. */
 const checksums = new WeakMap<Manifest, string>();
-/** Chunks per hash update. One call per 300-byte chunk is slow, and one string for all may take too much memory. */
-const chunksAtOnce = 256;
+/** One update of the hash for each 300-byte chunk is slow, and one string for all may take too much memory. */
+const hashedAtOnce = 2 ** 16;
 
 /** Identifies the content of a manifest, wherever it came from. */
-export function manifestChecksum(manifest: Manifest): string {
-  let checksum = checksums.get(manifest);
-  if (checksum === undefined) {
-    checksum = checksumOf(manifest);
-    checksums.set(manifest, checksum);
-  }
+export const manifestChecksum = (manifest: Manifest): string => atOnce(checksumOf(manifest));
+
+function* checksumOf(manifest: Manifest): Steps<string> {
+  const known = checksums.get(manifest);
+  if (known !== undefined) return known;
+  const hash = createHash('sha256');
+  let text = JSON.stringify(headerOf(manifest));
+  const add = (item: object): void => {
+    text += JSON.stringify(item);
+    if (text.length < hashedAtOnce) return;
+    hash.update(text);
+    text = '';
+  };
+  yield* forEachInSteps(manifest.chunks, (chunk) => add(plainChunk(chunk)));
+  yield* forEachInSteps(manifest.segments, (segment) => add(plainSegment(segment)));
+  const checksum = hash.update(text).digest('hex');
+  checksums.set(manifest, checksum);
   return checksum;
 }
 
-function checksumOf(manifest: Manifest): string {
-  const { header, chunks, segments } = plain(manifest);
-  const hash = createHash('sha256');
-  let text = JSON.stringify(header);
-  for (const [at, item] of [...chunks, ...segments].entries()) {
-    text += JSON.stringify(item);
-    if ((at + 1) % chunksAtOnce > 0) continue;
-    hash.update(text);
-    text = '';
-  }
-  return hash.update(text).digest('hex');
-}
-
 /** The fields as they are written, in their order. */
-function plain(manifest: Manifest): { header: Record<string, unknown>; chunks: object[]; segments: object[] } {
+function headerOf(manifest: Manifest): Record<string, unknown> {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = manifest.confState;
   return {
-    header: {
-      formatVersion: manifest.segments.length === 0 ? versions.withoutSegments : versions.withSegments,
-      clusterId: manifest.clusterId,
-      partition: manifest.partitionId,
-      lsn: manifest.lsn,
-      term: manifest.term,
-      configuration: { voters, votersOutgoing, learners, learnersNext, autoLeave },
-      stateHash: formatStateHash(manifest.stateHash),
-      digest: manifest.digest,
-      createdUnixMs: manifest.createdUnixMs,
-      softwareVersion: manifest.softwareVersion,
-      nodeId: manifest.nodeId,
-      replicaId: manifest.replicaId,
-      ...(manifest.repositoryId !== undefined && { repositoryId: manifest.repositoryId }),
-    },
-    chunks: manifest.chunks.map(plainChunk),
-    segments: manifest.segments.map(({ name, fileBytes, place }) => ({ name, bytes: fileBytes, place })),
+    formatVersion: manifest.segments.length === 0 ? versions.withoutSegments : versions.withSegments,
+    clusterId: manifest.clusterId,
+    partition: manifest.partitionId,
+    lsn: manifest.lsn,
+    term: manifest.term,
+    configuration: { voters, votersOutgoing, learners, learnersNext, autoLeave },
+    stateHash: formatStateHash(manifest.stateHash),
+    digest: manifest.digest,
+    createdUnixMs: manifest.createdUnixMs,
+    softwareVersion: manifest.softwareVersion,
+    nodeId: manifest.nodeId,
+    replicaId: manifest.replicaId,
+    ...(manifest.repositoryId !== undefined && { repositoryId: manifest.repositoryId }),
   };
 }
+
+const plainSegment = ({ name, fileBytes, place }: ManifestSegment): object => ({ name, bytes: fileBytes, place });
 
 function plainChunk(chunk: ManifestChunk): object {
   const { kind, name, bytes, storedBytes, entries } = chunk;
@@ -101,7 +108,10 @@ function plainChunk(chunk: ManifestChunk): object {
  * @param object where it was read, for errors
  * @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_VERSION_UNSUPPORTED
  */
-export function parseManifest(object: string, bytes: Uint8Array): Manifest {
+export const parseManifest = (object: string, bytes: Uint8Array): Manifest => atOnce(parsingOf(object, bytes));
+
+/** @throws as `parseManifest` does */
+export function* parsingOf(object: string, bytes: Uint8Array): Steps<Manifest> {
   const fields = Fields.parse(object, bytes);
   const version = fields.version('formatVersion', versions.withSegments, versions.withoutSegments);
   const manifest: Manifest = {
@@ -118,12 +128,12 @@ export function parseManifest(object: string, bytes: Uint8Array): Manifest {
     replicaId: asReplicaId(fields.integer('replicaId', 1)),
     ...(version === versions.withSegments &&
       fields.has('repositoryId') && { repositoryId: fields.text('repositoryId', /^[0-9a-f]{32}$/) }),
-    chunks: fields.list('chunks', parseChunk),
-    segments: version === versions.withSegments ? fields.list('segments', parseSegment) : [],
+    chunks: yield* fields.list('chunks', parseChunk),
+    segments: version === versions.withSegments ? yield* fields.list('segments', parseSegment) : [],
   };
   const checksum = fields.text('sha256', hex64);
   fields.end();
-  if (checksum !== manifestChecksum(manifest)) throw corrupt(object, 'is damaged: its checksum does not match');
+  if (checksum !== (yield* checksumOf(manifest))) throw corrupt(object, 'is damaged: its checksum does not match');
   requireOrder(object, manifest);
   requireSegmentOrder(object, manifest);
   return manifest;

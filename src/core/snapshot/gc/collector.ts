@@ -190,6 +190,7 @@ class CollectionRun {
     for (const [name, bytes] of this.#named.chunks)
       if (bytes === undefined || there.get(name) !== bytes) lacking.add(parse(name)?.id);
     return [...there.keys()].filter((name) => {
+      if (this.#named.chunks.has(name)) return false;
       if (!name.startsWith(segmentsFolder)) return true;
       const { id, snapshotLsn = Infinity } = parse(name) ?? {};
       return hasArchived && snapshotLsn <= confirmedLsn && !lacking.has(id);

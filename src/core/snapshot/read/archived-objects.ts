@@ -1,3 +1,4 @@
+import { inTurns } from '../../../lib/async/steps.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
@@ -6,7 +7,7 @@ import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
-import { manifestBytesMax, parseManifest } from '../format/manifest.js';
+import { manifestBytesMax, parsingOf } from '../format/manifest.js';
 import {
   manifestPrefix,
   parseManifestName,
@@ -24,6 +25,12 @@ export const isUnusable = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
   isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
   isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
+
+/** For `catch`. */
+export function unlessUnusable(error: unknown): undefined {
+  if (!isUnusable(error)) throw error;
+  return undefined;
+}
 
 /**
  * Read access to one partition's objects in the repository. All methods can reject with LogboomError
@@ -196,7 +203,7 @@ export class ArchivedObjects implements ChunkSource {
     }
     const { store } = this.tools;
     const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
-    const manifest = parseManifest(object, bytes);
+    const manifest = await inTurns(this.tools.clock, parsingOf(object, bytes));
     if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
       const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
       throw corrupt(object, `belongs to ${owner}`);

@@ -1,10 +1,9 @@
 /** Copies the segments that a restore leaves in the repository under the new cluster's prefix, because the old one may be deleted. */
 import { linkAbort } from '../../../lib/async/abort.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
 import { readAhead } from '../common/in-flight.js';
 import type { Manifest, ManifestSegment, SnapshotProgress } from '../common/types.js';
 import { fileBytesOf } from '../format/manifest.js';
-import type { ArchivedObjects } from '../read/archived-objects.js';
+import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { storeSegment } from '../write/segment-objects.js';
 
 export interface RemoteCopyParts {
@@ -56,12 +55,9 @@ async function copy(
   segment: ManifestSegment,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if ((await target.copiesOf(segment, { signal })).length > 0) return true;
-  const read = (): Promise<Uint8Array | undefined> =>
-    source.readSegment(segment, signal).catch((error: unknown) => {
-      if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
-      return undefined;
-    });
+  // Its last byte shows that another node, or an earlier attempt, has copied it.
+  if (await target.readSegmentRange(segment, segment.fileBytes - 1, 1, signal).catch(unlessUnusable)) return true;
+  const read = (): Promise<Uint8Array | undefined> => source.readSegment(segment, signal).catch(unlessUnusable);
   // The second attempt rules out a transfer error.
   const bytes = (await read()) ?? (await read());
   if (bytes !== undefined) await storeSegment(target, segment, bytes, signal);

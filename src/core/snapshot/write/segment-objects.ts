@@ -1,4 +1,5 @@
 /** Finds the objects that hold a snapshot's segments already, and stores the others. gc/collector.ts says why that is safe. */
+import { forEachInSteps, inTurns } from '../../../lib/async/steps.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { NamedSegment } from '../../../lib/base/state-machine.js';
@@ -59,16 +60,22 @@ export async function findObjects(
       if (!isUnusable(error)) throw error;
     }
   }
-  const named = new Map(newest?.segments.map((segment) => [segmentPrefix(segment), segment]));
+  const { clock } = archive.tools;
+  const named = new Map<string, ManifestSegment>();
+  await inTurns(
+    clock,
+    forEachInSteps(newest?.segments ?? [], (segment) => named.set(segmentPrefix(segment), segment)),
+  );
   const sizes = await archive.sizesBelow(archive.prefixes.segments, { signal });
   const pending = new Map<string, string>();
   const copied = new Set<number>();
-  for (const name of sizes.keys()) {
+  const sort = (name: string): void => {
     const parsed = parseSegmentName(name);
     if (parsed !== undefined) copied.add(parsed.id);
-    if (parsed === undefined || parsed.snapshotLsn <= confirmedLsn) continue;
+    if (parsed === undefined || parsed.snapshotLsn <= confirmedLsn) return;
     if (checked.has(name) || !pending.has(segmentPrefix(parsed))) pending.set(segmentPrefix(parsed), name);
-  }
+  };
+  await inTurns(clock, forEachInSteps(sizes.keys(), sort));
   const usable = new Set(pending.values());
   for (const name of checked) if (!usable.has(name)) checked.delete(name);
   const isOwnRepository = newest?.repositoryId !== undefined && newest.repositoryId === archive.tools.repositoryId;

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import { linkAbort } from '../../../lib/async/abort.js';
+import { inTurns } from '../../../lib/async/steps.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
 import type { IndexEntry, LogicalView, NamedSegment } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
@@ -16,7 +18,7 @@ import { TasksInFlight } from '../common/in-flight.js';
 import { KeyCuts } from './key-cuts.js';
 import { listAll } from '../common/listing.js';
 import { isLiveEntry, isLiveRecord, isOfMachine } from '../common/liveness.js';
-import { contentHashOf, encodeManifest, fileBytesOf, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
+import { contentHashOf, encodingOf, fileBytesOf, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
 import { chunkName, manifestName, segmentName } from '../format/names.js';
 import { Pace } from './pace.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
@@ -238,7 +240,7 @@ export class SnapshotWriter {
       const isRemote = loadSegment === undefined ? tieredLsn <= remoteLsn : tieredLsn !== Infinity;
       const segment: ManifestSegment = { id, sha256, fileBytes, name, ...(isRemote && { place: 'remote' }) };
       segments.push(segment);
-      if (at % pageEntries === pageEntries - 1) await this.#pace.rest(signal);
+      if (at % pageEntries === pageEntries - 1) await sleep(this.#archive.tools.clock, 0);
       if (loadSegment === undefined || found.state === 'sound') {
         this.#reusedBytes += fileBytes;
         this.#progress(fileBytes);
@@ -388,9 +390,10 @@ export class SnapshotWriter {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#fresh.forget();
       throw error;
     }
+    const bytes = await inTurns(tools.clock, encodingOf(manifest));
     this.#abort.signal.throwIfAborted();
     this.#requireTime();
-    await this.#put(object, encodeManifest(manifest));
+    await this.#put(object, bytes);
     // The upload may have finished after the deadline. Failing here leaves the manifest unconfirmed.
     this.#requireTime();
     this.#fresh.forget();

@@ -1,0 +1,31 @@
+/** Long computations on the main thread, written as generators that yield where other work may have a turn. */
+import { sleep, type Clock } from '../base/ports/clock.js';
+
+export type Steps<Result> = Generator<void, Result, void>;
+
+/** So many small items take a few milliseconds. */
+const itemsInStep = 2000;
+
+export function atOnce<Result>(steps: Steps<Result>): Result {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+export async function inTurns<Result>(clock: Clock, steps: Steps<Result>): Promise<Result> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    await sleep(clock, 0);
+  }
+}
+
+/** Few items make a single step. */
+export function* forEachInSteps<Item>(items: Iterable<Item>, visit: (item: Item) => void): Steps<void> {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    if ((count += 1) % itemsInStep === 0) yield;
+  }
+}
