@@ -76,6 +76,7 @@ export const slow = [
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
+  'services/query/{in-repository,index/remote}',
   'services/query/{columns/against-rows,segment/segment-file}',
   'services/sql/{against-duckdb,archive,container-memory,guard,limits,segments,tables}',
   'tooling/{layers,lint}',

@@ -45,6 +45,9 @@ const summed = [
   'recordsScanned',
   'recordsUnindexed',
   'bytesScanned',
+  'remoteRequests',
+  'remoteBytes',
+  'cachedBytes',
 ] as const;
 
 const progressDelayMs = 100;
@@ -154,6 +157,7 @@ export class QueryRun {
       `blocks   ${count('blocksSkipped')} skipped, ${count('blocksCounted')} counted, ${count('blocksScanned')} scanned`,
       `records  ${count('recordsScanned')} scanned, ${count('recordsUnindexed')} of them without an index`,
       `bytes    ${formatBytes(work.bytesScanned)} scanned`,
+      ...remoteLines(work),
       `time     ${timeText(work.serverMs)} on the server, ${timeText(work.totalMs)} in all` +
         (work.requests > 1 ? `; sums of ${count('requests')} requests` : ''),
     ];
@@ -182,6 +186,14 @@ export class QueryRun {
     const { io, messagePalette } = this.context;
     this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
   }
+}
+
+/** For `--explain`. None if all records were on the disks. */
+export function remoteLines(work: Pick<QueryStats, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'>): string[] {
+  const { remoteRequests, remoteBytes, cachedBytes } = work;
+  if (remoteRequests + cachedBytes === 0) return [];
+  const fetched = `${formatCount(remoteRequests)} requests, ${formatBytes(remoteBytes)} fetched`;
+  return [`remote   ${fetched}, ${formatBytes(cachedBytes)} from the cache`];
 }
 
 const harmless = (text: string): string => escapeControls(text);

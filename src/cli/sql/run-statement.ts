@@ -14,7 +14,7 @@ import {
   plural,
 } from '../common/format.js';
 import { suggestName } from '../common/stream-names.js';
-import { pointAt } from '../search/query-run.js';
+import { pointAt, remoteLines } from '../search/query-run.js';
 import { printTable } from './table.js';
 
 export interface SqlCommandOptions extends CommonOptions {
@@ -82,6 +82,7 @@ function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats |
     `shards   ${formatCount(stats.shards)}`,
     `records  ${formatCount(stats.recordsScanned)} scanned, ${formatCount(stats.recordsSkipped)} skipped by the index`,
     `bytes    ${formatBytes(stats.bytesScanned)} scanned`,
+    ...remoteLines(stats),
     `time     ${formatDuration(stats.elapsedMs)} on the server`,
   ];
   context.note(lines.join('\n'));

@@ -33,7 +33,7 @@ export const querySettings = {
       min: 1,
       max: 1024,
       description:
-        'Maximum number of concurrent queries on the node. Further queries are queued, and run ahead while they hold little memory.',
+        'Maximum number of concurrent queries on the node, and as many again that read the snapshot repository. Further queries are queued, and run ahead while they hold little memory.',
     }),
     waiting: integer({
       default: 256,

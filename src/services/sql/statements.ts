@@ -6,6 +6,7 @@ import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { limitExceeded } from '../query/common/errors.js';
+import { remoteWorkOf } from '../query/common/shard-search.js';
 import { withTimeLimit } from '../query/fan-out/time-limit.js';
 import { invalidStatement } from './common/errors.js';
 import type { Job, Outcome, Question } from './common/messages.js';
@@ -75,7 +76,8 @@ export class Statements {
       const { gaps } = tables;
       if (gaps.length > 0) label = 'partial';
       if (outcome.type === 'executed') {
-        await emitInTime({ type: 'done', stats: { ...tables.work, rows: outcome.rows, elapsedMs: elapsedMs() }, gaps });
+        const stats = { ...tables.work, ...remoteWorkOf(tables.usage), rows: outcome.rows, elapsedMs: elapsedMs() };
+        await emitInTime({ type: 'done', stats, gaps });
       }
       return outcome;
     };

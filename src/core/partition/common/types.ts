@@ -136,6 +136,7 @@ export interface ReadableSegments {
     /** Whether the file is here, and not known to be damaged. */
     has(segment: SegmentRef): boolean;
     pathOf(segment: SegmentRef): string;
+    problemOf(segment: SegmentRef): string | undefined;
     /** Has it repaired. */
     noteDamage(segment: SegmentRef, problem: string): void;
     /** Undefined if the file is not here, or has another hash, which is noted as damage. */

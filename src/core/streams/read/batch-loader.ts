@@ -1,4 +1,5 @@
 /** Reads the values of batches that a cursor found. */
+import { asSeq } from '../../../lib/base/ids.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { HistoryReader } from './history.js';
 import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
@@ -52,7 +53,9 @@ export async function readBatches(
   if (fromSeq < stream.firstSeq) throw trimmed(fromSeq, stream);
   if (fromSeq >= stream.nextSeq) throw beyondEnd(fromSeq, stream);
   try {
-    const cursor = new ForwardCursor(reader, stream, fromSeq);
+    // The cursor looks ahead, and a later segment may be in the repository, or lost.
+    const nextSeq = asSeq(Math.min(stream.nextSeq, Math.max(toSeq, fromSeq + 1)));
+    const cursor = new ForwardCursor(reader, { id: streamId, nextSeq }, fromSeq);
     const refs = await cursor.take(toSeq - fromSeq, storedBytesMax, batchesMax);
     // The cursor counts the whole first batch even if `fromSeq` is inside it, so it may stop early but never late.
     return (await loadBatches(reader, stream, refs)).map(({ records }) => records);

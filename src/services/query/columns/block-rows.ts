@@ -1,7 +1,7 @@
 /** The rows of one block, and how far a search has got with each. A thread searches one block at a time. */
 import type { RecordView, SeqRange } from '../common/records.js';
 import { probedRoom } from '../filter/byte-probe.js';
-import { groupRowsMax, type Block } from '../segment/directory.js';
+import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
 import type { SegmentFile } from '../segment/segment-file.js';
@@ -50,7 +50,13 @@ export class BlockRows {
    */
   get text(): Buffer {
     if (!this.#file.directory.hasText) throw new TextMissing();
+    if (this.#text === undefined) this.requireText();
     return (this.#text ??= this.#file.readInto(this.block.text, probedRoom));
+  }
+
+  /** Says that the text is about to be read, and these columns too. */
+  requireText(parts: readonly GroupPart[] = []): void {
+    this.group.require(['lengths', ...parts], this.block.text);
   }
 
   /** Where `text` begins in the group's `bounds`. */

@@ -27,7 +27,7 @@ const gathered = new Float64Array(groupRowsMax);
 /** By class; all 0 between intervals. */
 const counts = new Uint32Array(2 ** 16);
 const sums = new Float64Array(2 ** 16);
-/** A query was refused in the middle of an interval. */
+/** A query was refused, or has lacked a column, in the middle of an interval. */
 let isDirty = false;
 
 export class ColumnSamples {
@@ -41,7 +41,6 @@ export class ColumnSamples {
     this.#pipeline = pipeline;
     this.#unwrap = unwrap;
     this.#intervals = new Intervals((nanos) => collector.intervalAt(nanos));
-    if (isDirty) for (const array of [counts, sums]) array.fill(0);
   }
 
   /** Makes the rows unsure that it cannot add. @throws LogboomError QUERY_LIMIT_EXCEEDED */
@@ -111,6 +110,7 @@ export class ColumnSamples {
   ): void {
     if (key === undefined) return;
     const { table, countsBytes } = this.#collector;
+    if (isDirty) for (const array of [counts, sums]) array.fill(0);
     isDirty = true;
     const classCount = count(rows.states, from, to, ids);
     if (numbers !== undefined) gather(rows.states, from, to, ids, classCount, numbers);

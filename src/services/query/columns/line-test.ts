@@ -38,10 +38,12 @@ export class LineTest {
   }
 
   /** Before any test reads the block's text. */
-  prepare({ group, runs }: BlockRows): void {
+  prepare(rows: BlockRows): void {
+    const { group, runs } = rows;
     const finder = this.#finder;
     this.#marks = undefined;
     if (finder === undefined || !this.#looksAtFields) return;
+    rows.requireText(['shapes']);
     const shapes = this.#shapeMarks.get(group) ?? markShapes(finder, group);
     this.#shapeMarks.set(group, shapes);
     const isFound = rangeFinder(finder, group.labelBytes);

@@ -1,13 +1,15 @@
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { historyReader, readBatches, requireStreamById } from '../../../core/streams/index.js';
-import type { LocalShard } from './shard-search.js';
+import { historyReader, indexAbove, readBatches, requireStreamById } from '../../../core/streams/index.js';
+import type { ArchivedFile, LocalShard } from './shard-search.js';
 
 /** The stream with this id, in whatever state the replica has: whoever needs the newest awaits that first. */
 export function localShard(replica: StreamsReplica, streamId: number): LocalShard {
   return {
     stream: () => requireStreamById(replica.machine, streamId),
-    async load(range, storedBytesMax) {
-      const batches = await readBatches(replica.machine, historyReader(replica), streamId, {
+    archivedAt: (seq) => archivedAt(replica, streamId, seq),
+    rangeOfSealed: (id) => replica.machine.segments.byId(id),
+    async load(range, storedBytesMax, options) {
+      const batches = await readBatches(replica.machine, historyReader(replica, options), streamId, {
         ...range,
         storedBytesMax,
       });
@@ -20,6 +22,23 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
         payload: alone(payload),
       }));
     },
+  };
+}
+
+function archivedAt(replica: StreamsReplica, streamId: number, seq: number): ArchivedFile | undefined {
+  const all = replica.machine.segments.of(streamId);
+  const sealed = all[indexAbove(all, seq)];
+  if (sealed === undefined || seq < sealed.fromSeq) return undefined;
+  const { cold, files } = replica.segments;
+  const { fromSeq, toSeq, fileBytes } = sealed;
+  if (!cold.holds(sealed) || (historyReader(replica).sealed?.storedFrom(streamId) ?? 0) <= fromSeq) return undefined;
+  return {
+    fromSeq,
+    toSeq,
+    fileBytes,
+    isLocal: files.has(sealed),
+    ranges: (ranges, options) => cold.ranges(sealed, ranges, options),
+    mend: (signal) => cold.mend(sealed, signal),
   };
 }
 

@@ -1,8 +1,23 @@
 /** Searching one shard: what the node that was asked wants from the node that has the replica. */
+import type { ByteRange, ColdReadOptions, ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
 import type { Batch, EncodedHit, SeqRange, TimeRange } from './records.js';
+
+/** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
+export interface ArchivedFile extends SeqRange {
+  readonly fileBytes: number;
+  /** Whether the replica has the file too. */
+  readonly isLocal: boolean;
+  ranges(ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
+  mend(signal: AbortSignal): Promise<void>;
+}
+
+export interface LoadOptions {
+  readonly signal?: AbortSignal;
+  readonly usage?: ColdUsage | undefined;
+}
 
 /** The records of a stream in a replica on this node. */
 export interface LocalShard {
@@ -12,10 +27,17 @@ export interface LocalShard {
    * Whole batches, ascending, from the one that holds `fromSeq`: up to the one that holds `toSeq - 1`, or fewer that have about
    * `storedBytesMax`; one at least.
    *
-   * @throws LogboomError RECORD_TRIMMED, STREAM_NOT_FOUND, DATA_CORRUPT
+   * @throws LogboomError RECORD_TRIMMED, STREAM_NOT_FOUND, DATA_CORRUPT, SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE
    */
-  load(range: SeqRange, storedBytesMax: number): Promise<Batch[]>;
+  load(range: SeqRange, storedBytesMax: number, options?: LoadOptions): Promise<Batch[]>;
+  /** The file with this record, unless the replica's store still has its batches. */
+  archivedAt(seq: number): ArchivedFile | undefined;
+  /** Undefined for one that is retired. */
+  rangeOfSealed(id: number): SeqRange | undefined;
 }
+
+/** Whether the record has to be read from the repository. */
+export const isRemoteAt = (shard: LocalShard, seq: number): boolean => shard.archivedAt(seq)?.isLocal === false;
 
 /** A metric query is evaluated at `firstNanos`, `firstNanos + stepNanos` ...: `count` times. */
 export interface Steps {
@@ -76,7 +98,22 @@ export const noWork: Work = {
   bytesScanned: 0,
   recordsDone: 0,
   recordsTotal: 0,
+  remoteRequests: 0,
+  remoteBytes: 0,
+  cachedBytes: 0,
 };
+
+export const remoteWorkOf = (usage: ColdUsage): Pick<Work, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'> => ({
+  remoteRequests: usage.requests,
+  remoteBytes: usage.bytes,
+  cachedBytes: usage.cachedBytes,
+});
+
+/** Records of sealed segments that cannot be read. The result may have some of them. */
+export interface ShardGap extends SeqRange {
+  readonly reason: string;
+  readonly message: string;
+}
 
 export interface ShardResult {
   /** In the search's direction. */
@@ -90,6 +127,7 @@ export interface ShardResult {
   readonly work: Work;
   /** Parts of the range that retention deleted before they were searched. */
   readonly trimmed: readonly SeqRange[];
+  readonly gaps: readonly ShardGap[];
 }
 
 export interface ShardSearchOptions {
@@ -98,6 +136,10 @@ export interface ShardSearchOptions {
   readonly workers?: Workers;
   /** With the work so far. */
   readonly onProgress: (work: Work) => void;
+  /** Called before each wait for the repository. */
+  readonly onRemote?: () => void;
+  /** A sealed segment that cannot be read for one of these reasons is a gap. For another it fails the search. */
+  readonly gapReasons?: readonly string[];
 }
 
 export interface ShardSearcher {

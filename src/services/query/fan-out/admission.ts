@@ -8,6 +8,7 @@ import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { Share } from '../../../lib/async/fair-queue.js';
 import { Semaphore, type WaitingLimit } from '../../../lib/async/semaphore.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
+import { RemoteTurn, type Attempt } from './remote-turn.js';
 
 /** A query's, or a search's for another node. */
 export interface Turn {
@@ -16,12 +17,17 @@ export interface Turn {
   readonly workers: Workers;
   /** Notes bytes that the query has got otherwise than from `workers`. */
   readonly hold: (bytes: number) => void;
-  /** Runs `work`, and once more if its signal was aborted to make room. It must send nothing that cannot be sent twice. */
-  readonly attempt: <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
+  readonly attempt: Attempt;
+  /** Says within `attempt` that the query waits for the repository. */
+  readonly onRemote: () => void;
 }
+
+/** @param leave gives up the turn, or the place in the queue */
+type LocalWork<Result> = (turn: Omit<Turn, 'onRemote'>, leave: () => void) => Promise<Result>;
 
 export interface AdmissionOptions {
   readonly workers: Workers;
+  /** There are as many again for those that read the repository. */
   readonly turns: number;
   readonly waiting: WaitingLimit;
   /** Of all that run ahead. */
@@ -46,32 +52,50 @@ interface Ahead {
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #turns: Semaphore;
+  readonly #remoteTurns: Semaphore;
   readonly #ahead = new Set<Ahead>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
     this.#turns = new Semaphore(options.turns, options.waiting);
+    this.#remoteTurns = new Semaphore(options.turns, options.waiting);
   }
 
   /** @throws LogboomError QUEUE_FULL; the signal's reason */
   async run<Result>(signal: AbortSignal, work: (turn: Turn) => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
+    const remote = new RemoteTurn(this.#remoteTurns, signal, () => this.#report());
+    try {
+      return await this.#runLocal(signal, (turn, leave) =>
+        work({ ...turn, attempt: (once) => remote.attempt(turn.attempt, once), onRemote: () => remote.change(leave) }),
+      );
+    } finally {
+      remote.end();
+      this.#report();
+    }
+  }
+
+  async #runLocal<Result>(signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
     const share = new Share();
-    const release = this.#turns.tryAcquire(1);
+    let release = this.#turns.tryAcquire(1);
     if (release === undefined) return this.#runAhead(share, signal, work);
+    const leave = (): void => {
+      release?.();
+      release = undefined;
+      this.#report();
+    };
     this.#report();
     try {
       const workers: Workers = {
         run: (task, input, moved, stop) => this.#options.workers.run(task, input, moved, stop, share),
       };
-      return await work({ share, workers, hold() {}, attempt: (once) => once(signal) });
+      return await work({ share, workers, hold() {}, attempt: (once) => once(signal) }, leave);
     } finally {
-      release();
-      this.#report();
+      leave();
     }
   }
 
-  async #runAhead<Result>(share: Share, signal: AbortSignal, work: (turn: Turn) => Promise<Result>): Promise<Result> {
+  async #runAhead<Result>(share: Share, signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
     const refusal = this.#turns.refusal();
     if (refusal !== undefined) throw refusal;
     const ahead: Ahead = { share, bytes: 0, stop: undefined };
@@ -101,7 +125,7 @@ export class Admission {
         return output;
       },
     };
-    const attempt: Turn['attempt'] = async (again) => {
+    const attempt: Attempt = async (again) => {
       const stop = new AbortController();
       setMaxListeners(0, stop.signal);
       const unlink = linkAbort(stop, signal);
@@ -119,13 +143,18 @@ export class Admission {
       await orAborted(granted, signal);
       return again(signal);
     };
-    try {
-      return await work({ share, workers, hold, attempt });
-    } finally {
+    let leaving: Promise<void> | undefined;
+    const leave = (): void => {
       this.#ahead.delete(ahead);
+      share.allowanceMs = Infinity;
       left.abort();
-      (await granted)?.();
-      this.#report();
+      leaving ??= granted.then((release) => release?.()).then(() => this.#report());
+    };
+    try {
+      return await work({ share, workers, hold, attempt }, leave);
+    } finally {
+      leave();
+      await leaving;
     }
   }
 
@@ -145,7 +174,7 @@ export class Admission {
   }
 
   #report(): void {
-    this.#options.onRunning?.(this.#turns.used);
+    this.#options.onRunning?.(this.#turns.used + this.#remoteTurns.used);
   }
 }
 

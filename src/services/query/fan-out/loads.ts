@@ -1,6 +1,6 @@
 /** Searches take turns at loading stored batches. */
 import { FairQueue } from '../../../lib/async/fair-queue.js';
-import type { LocalShard } from '../common/shard-search.js';
+import { isRemoteAt, type LocalShard } from '../common/shard-search.js';
 import type { Turn } from './admission.js';
 
 /**
@@ -16,16 +16,17 @@ export class Loads {
   inTurns(shard: LocalShard, turn: Pick<Turn, 'share' | 'hold'>, signal: AbortSignal): LocalShard {
     return {
       ...shard,
-      load: async (range, storedBytesMax) => {
-        const release = await this.#queue.acquire(turn.share, signal);
+      load: async (range, storedBytesMax, options) => {
+        // Loads from the repository have their own budget, and would keep these turns while they wait for it.
+        const release = isRemoteAt(shard, range.fromSeq) ? undefined : await this.#queue.acquire(turn.share, signal);
         let bytes = 0;
         try {
-          const batches = await shard.load(range, storedBytesMax);
+          const batches = await shard.load(range, storedBytesMax, options);
           bytes = batches.reduce((sum, { payload }) => sum + payload.length, 0);
           turn.hold(bytes);
           return batches;
         } finally {
-          release(bytes / loadedBytesPerMs);
+          release?.(bytes / loadedBytesPerMs);
         }
       },
     };

@@ -23,7 +23,7 @@ import { withTimeLimit } from './time-limit.js';
 /** Of one query. */
 export const shardsAtOnce = 4;
 
-export interface SearchInTurn extends Pick<ShardSearchOptions, 'signal' | 'onProgress'> {
+export interface SearchInTurn extends Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons'> {
   readonly turn: Turn;
 }
 
@@ -58,12 +58,13 @@ export class LocalSearches {
   }
 
   async search(shard: PinnedShard, search: ShardSearch, options: SearchInTurn): Promise<ShardResult> {
-    const { signal, onProgress, turn } = options;
+    const { signal, onProgress, gapReasons = [], turn } = options;
+    const { workers, onRemote } = turn;
     const local = this.#loads.inTurns(await openShard(this.#parts, shard, signal), turn, signal);
     const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
     this.#runningGauge.set(++this.#running);
     try {
-      return await this.#searcher.search(local, range, search, { signal, onProgress, workers: turn.workers });
+      return await this.#searcher.search(local, range, search, { signal, onProgress, gapReasons, workers, onRemote });
     } finally {
       this.#runningGauge.set(--this.#running);
     }
@@ -77,16 +78,22 @@ export class LocalSearches {
       const search = shardSearchOf(request, configuration.query);
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
-      let stats = noWork;
+      let [stats, readsRepository] = [noWork, false];
       const onProgress = (work: Work): void => void (stats = work);
-      await this.#admission.run(signal, async (turn) => {
+      const { gapReasons } = request;
+      await this.#admission.run(signal, async (given) => {
+        const onRemote = (): void => {
+          readsRepository = true;
+          given.onRemote();
+        };
+        const turn = { ...given, onRemote };
         const result = await withProgress(
           { clock: environment.clock, signal },
-          () => write({ stats }),
+          () => write({ stats, readsRepository }),
           () =>
             turn.attempt(async (attempt) => {
               await this.#check(search, turn, attempt);
-              const found = await this.search(shard, search, { signal: attempt, onProgress, turn });
+              const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, turn });
               if (search.type !== 'samples' || request.samples?.binary === true) return found;
               const input = { ...search, limits: configuration.query, partials: [found.partial], asJson: true };
               return { ...found, partial: await turn.workers.run(mergeSamplesTask, input, [], attempt) };

@@ -33,6 +33,9 @@ export interface Answer {
   readonly tailToken?: string;
 }
 
+/** With partial results, a sealed segment that fails for one of these leaves the rest of its shard in the answer. */
+const segmentReasons: readonly string[] = ['DATA_CORRUPT', 'REPOSITORY_UNAVAILABLE'];
+
 const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
 
 export class QueryRun {
@@ -86,8 +89,8 @@ export class QueryRun {
   }
 
   /** Notes a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
-  miss(gap: Gap): void {
-    if (!this.#allowsPartial) throw failureOf(gap);
+  miss(gap: Gap, cause?: LogboomError): void {
+    if (!this.#allowsPartial) throw failureOf(gap, cause);
     this.#note(gap);
   }
 
@@ -121,13 +124,15 @@ export class QueryRun {
     const search = job.search();
     const onProgress = this.#tally.track();
     const { turn } = this;
-    const call = { shard, search, signal, turn, onProgress, authorization, deadlineUnixMs, failed: this.#failed };
+    const how = { authorization, deadlineUnixMs, gapReasons: this.#allowsPartial ? segmentReasons : [] };
+    const call = { ...how, shard, search, signal, turn, onProgress, failed: this.#failed };
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#fail(shard, error);
     });
     onProgress({ ...(result?.work ?? noWork), recordsDone: recordsOf(shard) });
     if (result === undefined) return;
+    for (const gap of result.gaps) this.miss({ ...gapOf(shard, gap), fromSeq: gap.fromSeq, toSeq: gap.toSeq });
     // A count that lacks only the beginning of a shard is what it would have been a moment later. Pages judge for themselves.
     for (const range of search.type === 'hits' ? [] : result.trimmed) {
       if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
@@ -138,13 +143,13 @@ export class QueryRun {
   #fail(shard: PinnedShard, error: unknown): void {
     if (!isLogboomError(error)) throw error;
     const { reason } = error;
-    const isOfShard: boolean = reason === 'UNIMPLEMENTED' || reason === 'DATA_CORRUPT' || isUnreachable(error);
+    const isOfShard: boolean = reason === 'UNIMPLEMENTED' || segmentReasons.includes(reason) || isUnreachable(error);
     if (reason === 'STREAM_NOT_FOUND' || reason === 'STREAM_EPOCH_MISMATCH') {
       this.#deleted.add(shard);
       const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
       this.#note(gapOf(shard, { reason: 'STREAM_NOT_FOUND', message }));
     } else if (isOfShard) {
-      this.miss(gapOf(shard, error));
+      this.miss(gapOf(shard, error), error);
     } else throw error;
   }
 

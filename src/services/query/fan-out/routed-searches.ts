@@ -13,6 +13,7 @@ import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadershi
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, Work } from '../common/shard-search.js';
+import { isOfSegment } from '../shard/failures.js';
 import type { LocalSearches, SearchInTurn } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
@@ -59,6 +60,10 @@ export class RoutedSearches {
         if (isUnreachable(error)) {
           untilMs ??= clock.monotonicMs() + leaderWaitMs;
           if (clock.monotonicMs() >= untilMs) {
+            const { gapReasons = [] } = call;
+            // No other copy has come, and a partial result is better with the rest of the shard.
+            if (isOfSegment(error) && gapReasons.length > 0)
+              return this.#attempt({ ...call, gapReasons: [...gapReasons, error.reason] }, partition);
             const last = lastWordOn(partition, error);
             failed.set(partition, last);
             throw last;
@@ -111,14 +116,16 @@ export class RoutedSearches {
       silence.cancel();
       silence = watch();
       call.turn.hold(message.length);
-      responses.add(response.decode(message));
+      const decoded = response.decode(message);
+      if (decoded.readsRepository) call.turn.onRemote();
+      responses.add(decoded);
       call.onProgress(responses.work);
       return Promise.resolve();
     };
     // The replica has the range whoever leads, so a change of leaders ends no search.
     const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
     try {
-      const bytes = request.encode(shardRequestOf(call.shard, call.search));
+      const bytes = request.encode({ ...shardRequestOf(call.shard, call.search), gapReasons: call.gapReasons ?? [] });
       await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
     } finally {
       silence.cancel();

@@ -89,7 +89,7 @@ export function shardSearchOf(
 }
 
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {
-  const { partial, hasMore, restFromSeq, trimmed, work } = result;
+  const { partial, hasMore, restFromSeq, trimmed, gaps, work } = result;
   for (const hits of inMessages(result.hits)) {
     yield {
       hits: hits.map(({ timeNanos, seq, bytes }) => ({ timeUnixNanos: String(timeNanos), seq, hit: asBuffer(bytes) })),
@@ -97,7 +97,7 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
   }
   for (let at = 0; at < partial.length; at += messageBytes)
     yield { partial: asBuffer(partial.subarray(at, at + messageBytes)) };
-  yield { done: true, hasMore, restFromSeq, trimmed, stats: work };
+  yield { done: true, hasMore, restFromSeq, trimmed, gaps, stats: work };
 }
 
 /** Puts a result together from its messages. */
@@ -108,7 +108,7 @@ export class ShardResponses {
   /** Undefined before the last message. */
   result: ShardResult | undefined;
 
-  add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed }: SearchShardResponse): void {
+  add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed, gaps }: SearchShardResponse): void {
     for (const { timeUnixNanos, seq, hit } of hits)
       this.#hits.push({ timeNanos: BigInt(timeUnixNanos), seq, bytes: hit });
     this.#partial.push(partial);
@@ -121,6 +121,7 @@ export class ShardResponses {
       partial: Buffer.concat(this.#partial),
       work: this.work,
       trimmed,
+      gaps,
     };
   }
 }

@@ -62,12 +62,13 @@ export function gapOf({ topic, index }: ShardName, { reason, message }: Pick<Gap
 }
 
 /** It has no hint of a leader, which a client would follow: no other node is better to ask. */
-export function failureOf({ topic, shard, reason, message }: Gap): LogboomError {
+export function failureOf({ topic, shard, reason, message }: Gap, cause?: LogboomError): LogboomError {
   const what = topic === '' ? 'Some topics' : `Shard ${shard} of topic ${JSON.stringify(topic)}`;
   const advice = reason === 'DATA_CORRUPT' ? 'Search another time range, or allow' : 'Try again later, or allow';
+  const seqs = Object.entries(cause?.facts ?? {}).filter(([name]) => name === 'from_seq' || name === 'to_seq');
   return new LogboomError(
     reason as Reason,
     `${what} cannot be searched: ${message.replace(/\.$/, '')}. ${advice} partial results.`,
-    { facts: topic === '' ? {} : { topic, shard } },
+    { facts: topic === '' ? {} : { topic, shard, ...Object.fromEntries(seqs) } },
   );
 }

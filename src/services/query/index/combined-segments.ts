@@ -13,7 +13,7 @@ export function usesOf(segment: Segment, { ranges }: Pick<SealedView, 'ranges'>)
 }
 
 export function combined(sealed: SealedView, derived: readonly Segment[]): readonly Segment[] {
-  if (sealed.segments.length + sealed.unsound.length === 0) return derived;
+  if (sealed.ranges.length + sealed.unsound.length === 0) return derived;
   // A range without a segment may have any time, so one lost file would otherwise fail every search of its stream.
   const lastResorts = sealed.unsound.flatMap((segment) => usesOf(segment, { ranges: derived }));
   const uses = [...derived.flatMap((segment) => usesOf(segment, sealed)), ...lastResorts].sort(bySeq);

@@ -13,7 +13,7 @@ import { resumeMarkBytes } from '../../../server/cluster/common/partition-option
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { SealedSegment, StreamView } from '../../../core/streams/index.js';
+import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
 import { combined } from './combined-segments.js';
@@ -60,6 +60,8 @@ interface FollowedReplica {
   readonly replica: StreamsReplica;
   /** By id. */
   readonly streams: Map<number, Followed>;
+  /** Likewise, of the streams that get no derived segments and have been searched. */
+  readonly unindexed: Map<number, SealedView>;
   /** The state in which all its streams were last looked at. */
   walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
 }
@@ -80,8 +82,6 @@ export class Indexer implements SegmentIndex {
   readonly #streamParts: StreamIndexParts;
   readonly #forecastParts: ForecastParts;
   readonly #sealedChecks = new SealedChecks();
-  /** Of the streams that get no derived segments, by their sealed ones. */
-  readonly #unindexed = new WeakMap<readonly SealedSegment[], SealedView>();
   readonly #root: string;
   readonly #intervalMs: number;
   readonly #growthBytes: number;
@@ -179,9 +179,9 @@ export class Indexer implements SegmentIndex {
   #sealedOnly(replica: StreamsReplica, id: number, epoch: number): readonly Segment[] {
     const stream = replica.machine.streamById(id);
     if (stream?.epoch !== epoch) return [];
-    const sealed = replica.machine.segments.of(id);
-    const view = sealedViewOf(replica, stream, this.#unindexed.get(sealed));
-    this.#unindexed.set(sealed, view);
+    const { unindexed } = this.#followReplica(replica);
+    const view = sealedViewOf(replica, stream, unindexed.get(id));
+    if (view.sealed.length > 0) unindexed.set(id, view);
     return combined(view, []);
   }
 
@@ -244,8 +244,14 @@ export class Indexer implements SegmentIndex {
     const { replica, streams } = own;
     const { reader, machine } = replica;
     const lsn = replica.lsns.applied;
-    const hasDamage = machine.segments.count > 0 && replica.segments.files.damaged.length > 0;
-    if (own.walked?.lsn === lsn && own.walked.reader === reader && !hasDamage) return;
+    // Files are damaged, and leave the disk, without an entry in the log.
+    const mayHaveNews =
+      machine.segments.count > 0 && (replica.segments.files.damaged.length > 0 || this.#sweepAtMs <= nowMs);
+    if (own.walked?.lsn === lsn && own.walked.reader === reader && !mayHaveNews) return;
+    for (const id of own.unindexed.keys()) {
+      const stream = machine.streamById(id);
+      if (stream === undefined || !isDisabled(stream)) own.unindexed.delete(id);
+    }
     const isSameStore = own.walked?.reader === reader;
     let [records, looked, found] = [0, 0, 0];
     for (const stream of machine.streams()) {
@@ -300,7 +306,7 @@ export class Indexer implements SegmentIndex {
     const known = this.#replicas.get(replica.partitionId);
     if (known?.replica === replica) return known;
     if (known !== undefined) this.#unfollowReplica(known);
-    const own = { replica, streams: new Map<number, Followed>() };
+    const own = { replica, streams: new Map<number, Followed>(), unindexed: new Map<number, SealedView>() };
     this.#replicas.set(replica.partitionId, own);
     return own;
   }

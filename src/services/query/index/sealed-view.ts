@@ -1,56 +1,95 @@
-/** The sealed segments of one stream that this replica can search by their columns. */
+/** The sealed segments of one stream that this replica can search by their columns, on its disk or in the repository. */
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { indexAbove, type SealedSegment, type StreamView } from '../../../core/streams/index.js';
+import {
+  firstIndexWhere,
+  indexAbove,
+  isTiered,
+  type SealedSegment,
+  type StreamView,
+} from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
 import type { Segment } from '../common/segments.js';
+import { overlap, overlaps, recordsIn } from '../common/spans.js';
 import { derivedVersion } from '../segment/directory.js';
 
 export interface SealedView {
   /** Ascending. */
   readonly segments: readonly Segment[];
   /** What they cover, in as few ranges as can be. */
+  readonly covered: readonly SeqRange[];
+  /** The records below it have left the disk. */
+  readonly localSeq: number;
+  /** Both of those together: what gets no derived segment. */
   readonly ranges: readonly SeqRange[];
   readonly blockCount: number;
-  /** Those that could be searched if the replica had a sound file. */
+  /** Those that could be searched if the replica or the repository had a sound file. */
   readonly absent: readonly SealedSegment[];
   /** The same ones as a search takes them. Their times are still true, and most of a damaged file can be read. */
   readonly unsound: readonly Segment[];
   /** What the view was made from. */
   readonly sealed: readonly SealedSegment[];
+  /** That of the first of them. */
+  readonly ordinal: number;
   readonly timeResets: StreamView['timeResets'];
 }
 
 export const noSealedView: SealedView = {
   segments: [],
+  covered: [],
+  localSeq: 0,
   ranges: [],
   blockCount: 0,
   absent: [],
   unsound: [],
   sealed: [],
+  ordinal: 0,
   timeResets: [],
 };
 
 type Replica = Pick<StreamsReplica, 'machine' | 'segments'>;
 
-/** Answers `known` while that is true. A seal or a retirement looks only at the segments that it adds or removes. */
+/** Answers `known` while that is true. It looks only at the segments from the first that has changed on, and at those that were retired. */
 export function sealedViewOf(replica: Replica, stream: StreamView, known = noSealedView): SealedView {
   const sealed = replica.machine.segments.of(stream.id);
-  if (sealed.length === 0) return noSealedView;
+  if (sealed[0] === undefined) return noSealedView;
   const last = known.sealed.at(-1);
-  const knownCount = last === undefined ? 0 : indexAbove(sealed, last.toSeq);
   const isKept =
-    sealed[knownCount - 1] === last && known.timeResets === stream.timeResets && hasSameFiles(replica, stream, known);
-  if (isKept && sealed === known.sealed) return known;
-  const kept = isKept ? withoutRetired(known, (sealed[0] as SealedSegment).fromSeq) : noSealedView;
-  return { ...extended(kept, sealed.slice(isKept ? knownCount : 0), replica, stream), sealed };
+    last !== undefined && sealed[indexAbove(sealed, last.toSeq) - 1] === last && known.timeResets === stream.timeResets;
+  const changedSeq = isKept ? Math.min(last.toSeq, firstChangedSeq(replica, stream, known)) : 0;
+  const localSeq = localSeqOf(replica, stream, sealed);
+  const isSame = sealed === known.sealed && changedSeq === last?.toSeq;
+  if (isSame && localSeq === known.localSeq) return known;
+  const kept = isKept ? within(known, { fromSeq: sealed[0].fromSeq, toSeq: changedSeq }) : noSealedView;
+  const view = isSame ? known : extended({ ...kept, sealed }, indexAbove(sealed, changedSeq), replica, stream);
+  const left = localSeq === 0 ? [] : [{ fromSeq: 0, toSeq: localSeq }];
+  return { ...view, localSeq, ranges: [...left, ...cut(view.covered, { fromSeq: localSeq, toSeq: Infinity })] };
 }
 
-function hasSameFiles({ machine, segments: { files } }: Replica, stream: StreamView, { absent }: SealedView): boolean {
-  if (absent.some((segment) => files.has(segment))) return false;
-  return files.damaged.every(({ segment: { id } }) => {
-    const sealed = machine.segments.byId(id);
-    return sealed?.streamId !== stream.id || !isSearchable(sealed, stream) || absent.includes(sealed);
-  });
+const isReadable = ({ segments }: Replica, sealed: SealedSegment): boolean =>
+  segments.cold.holds(sealed) || segments.files.has(sealed);
+
+function firstChangedSeq(replica: Replica, stream: StreamView, { absent }: SealedView): number {
+  let seq = absent.find((sealed) => isReadable(replica, sealed))?.fromSeq ?? Infinity;
+  for (const { segment } of replica.segments.files.damaged) {
+    const sealed = replica.machine.segments.byId(segment.id);
+    if (sealed?.streamId !== stream.id || !isSearchable(sealed, stream) || isReadable(replica, sealed)) continue;
+    if (absent[indexAbove(absent, sealed.fromSeq)] !== sealed) seq = Math.min(seq, sealed.fromSeq);
+  }
+  return seq;
+}
+
+/** The oldest files leave the disk first, and come back last. */
+function localSeqOf(
+  { segments: { files, cold } }: Replica,
+  { config }: StreamView,
+  sealed: readonly SealedSegment[],
+): number {
+  const stays = (index: number): boolean => {
+    const segment = sealed[index] as SealedSegment;
+    return files.has(segment) || files.problemOf(segment) !== undefined || !cold.holds(segment);
+  };
+  if (!isTiered(config) && stays(0)) return 0;
+  return sealed[firstIndexWhere(sealed.length, stays) - 1]?.toSeq ?? 0;
 }
 
 /** A sealed file has the append times as they were stored, and a record without a time of its own is searched by that one. */
@@ -59,52 +98,55 @@ function isSearchable({ search, fromSeq, appendTimeMsMax }: SealedSegment, { tim
   return search?.version === derivedVersion && !isReset;
 }
 
-function withoutRetired(view: SealedView, fromSeq: number): SealedView {
-  const count = indexAbove(view.segments, fromSeq);
-  const isLeft = ({ toSeq }: SeqRange): boolean => toSeq > fromSeq;
+const cut = (ranges: readonly SeqRange[], to: SeqRange): SeqRange[] =>
+  ranges.map((range) => overlap(range, to)).filter((range) => recordsIn(range) > 0);
+
+/** @param range begins and ends where segments do */
+function within(view: SealedView, range: SeqRange): SealedView {
+  const { segments } = view;
+  const from = indexAbove(segments, range.fromSeq);
+  const to = Math.max(from, indexAbove(segments, range.toSeq));
+  const dropped = [...segments.slice(0, from), ...segments.slice(to)];
+  const isLeft = (each: SeqRange): boolean => overlaps(each, range);
   return {
     ...view,
-    segments: count === 0 ? view.segments : view.segments.slice(count),
-    ranges: view.ranges.filter(isLeft).map((range) => ({ ...range, fromSeq: Math.max(range.fromSeq, fromSeq) })),
-    blockCount: view.segments.slice(0, count).reduce((left, { blockCount }) => left - blockCount, view.blockCount),
+    segments: dropped.length === 0 ? segments : segments.slice(from, to),
+    covered: cut(view.covered, range),
+    blockCount: dropped.reduce((left, { blockCount }) => left - blockCount, view.blockCount),
     absent: view.absent.filter(isLeft),
     unsound: view.unsound.filter(isLeft),
+    ordinal: view.ordinal + indexAbove(view.sealed, range.fromSeq),
   };
 }
 
-function extended(
-  view: SealedView,
-  added: readonly SealedSegment[],
-  { segments: { files } }: Replica,
-  stream: StreamView,
-): Omit<SealedView, 'sealed'> {
-  const [segments, ranges, absent, unsound] = [[] as Segment[], [...view.ranges], [...view.absent], [...view.unsound]];
-  for (const sealed of added) {
+/** With those of `view.sealed` from this index on. */
+function extended(view: SealedView, from: number, replica: Replica, stream: StreamView): SealedView {
+  const [segments, covered, absent, unsound] = [
+    [] as Segment[],
+    [...view.covered],
+    [...view.absent],
+    [...view.unsound],
+  ];
+  for (let at = from; at < view.sealed.length; at += 1) {
+    const sealed = view.sealed[at] as SealedSegment;
     const { search, fromSeq, toSeq } = sealed;
     if (search === undefined || !isSearchable(sealed, stream)) continue;
     const { minNanos, maxNanos, blockCount, weight } = search;
-    const segment = {
-      path: files.pathOf(sealed),
-      fromSeq,
-      toSeq,
-      minNanos,
-      maxNanos,
-      blockCount,
-      weight,
-      hasText: true,
-    };
-    if (files.has(sealed)) {
+    const [path, ordinal] = [replica.segments.files.pathOf(sealed), view.ordinal + at];
+    const segment = { path, ordinal, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true };
+    if (isReadable(replica, sealed)) {
       segments.push(segment);
-      const before = ranges.at(-1)?.toSeq === fromSeq ? ranges.pop() : undefined;
-      ranges.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
+      const before = covered.at(-1)?.toSeq === fromSeq ? covered.pop() : undefined;
+      covered.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
     } else {
       absent.push(sealed);
       unsound.push(segment);
     }
   }
   return {
+    ...view,
     segments: view.segments.concat(segments),
-    ranges,
+    covered,
     blockCount: segments.reduce((sum, { blockCount }) => sum + blockCount, view.blockCount),
     absent,
     unsound,

@@ -124,7 +124,7 @@ export class StreamIndex {
     return dueMs <= nowMs || awaitsFile || this.#checkedFor(stream) === undefined || this.hasSealedNews(stream);
   }
 
-  /** Whether a segment was sealed, retired, fetched or found damaged since the last `nextBuild`. */
+  /** Whether a segment was sealed, retired, fetched, given up or found damaged since the last `nextBuild`. */
   hasSealedNews(stream: StreamView): boolean {
     return this.sealed(stream) !== this.#caredFor;
   }

@@ -4,14 +4,15 @@ import { instantOf } from '../columns/period.js';
 import type { EncodedHit, QueryPipeline } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { encodeHit } from '../records/hit.js';
-import type { GroupReader, Run } from '../segment/group-reader.js';
+import { recordParts, type GroupReader, type Run } from '../segment/group-reader.js';
 import type { HitPage } from './hit-page.js';
 
 /** Rejects the rows that were on earlier pages, and those that come after this one. */
 export function narrowToPage(rows: BlockRows, page: HitPage, { after, direction }: HitsSearch): void {
   const { bound } = page;
-  if (after === undefined && bound === undefined) return;
+  if ((after === undefined && bound === undefined) || rows.runs.length === 0) return;
   const { group, states } = rows;
+  group.require(['times', 'seqs']);
   const sign = direction === 'forward' ? 1 : -1;
   const [fromAfter, fromBound] = [after && comparedTo(group, after), bound && comparedTo(group, bound)];
   rows.runs = rows.runs.filter((run) => {
@@ -40,6 +41,7 @@ export function addHits(
   { pipeline, shard }: { readonly pipeline: QueryPipeline; readonly shard: number },
 ): void {
   if (rows.runs.length === 0) return;
+  rows.requireText(recordParts);
   const { group, states, runs } = rows;
   const { times, seqs } = group;
   const order: number[] = [];

@@ -4,6 +4,7 @@ import type { Period } from '../columns/period.js';
 import type { QueryPipeline, SeqRange } from '../common/records.js';
 import { BlockFilters } from '../segment/block-filters.js';
 import type { Block, Group } from '../segment/directory.js';
+import { bytesLacking, unlessLacking } from '../segment/fetched-bytes.js';
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
@@ -39,19 +40,24 @@ export class SegmentBlocks {
     return block;
   }
 
-  /** The numbers of those that neither their bounds nor their filters rule out. */
+  /** The numbers of those that neither their bounds nor their filters rule out. @throws bytesLacking, after it has looked at all */
   select(pipeline: QueryPipeline, range: SeqRange, period: Period): number[] {
     const filters = new BlockFilters(this.#file);
     const numbers: number[] = [];
-    this.all.forEach((block, number) => {
+    let isLacking = false;
+    for (const [number, block] of this.all.entries()) {
       if (block.toSeq <= range.fromSeq || block.fromSeq >= range.toSeq || !period.touches(block.minMs, block.maxMs))
-        return;
-      const mayMatch = pipeline.mayMatch({
-        mayMeet: (requirements) => filters.mayMeet(block, requirements),
-        mayHaveAttribute: (name) => this.#readerOf(number).mayHaveAttribute(name),
+        continue;
+      const isDecided = unlessLacking(() => {
+        const mayMatch = pipeline.mayMatch({
+          mayMeet: (requirements) => filters.mayMeet(block, requirements),
+          mayHaveAttribute: (name) => this.#readerOf(number).mayHaveAttribute(name),
+        });
+        if (mayMatch) numbers.push(number);
       });
-      if (mayMatch) numbers.push(number);
-    });
+      isLacking ||= !isDecided;
+    }
+    if (isLacking) throw bytesLacking;
     return numbers;
   }
 

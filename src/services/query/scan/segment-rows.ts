@@ -5,7 +5,9 @@ import { Period } from '../columns/period.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import { recordsIn } from '../common/spans.js';
 import { readTable } from '../segment/batch-table.js';
-import { groupRowsMax } from '../segment/directory.js';
+import { groupRowsMax, type GroupPart } from '../segment/directory.js';
+import { bytesLacking, FetchedBytes, unlessLacking } from '../segment/fetched-bytes.js';
+import type { Fetched, Lack, Unread } from '../segment/fetched-bytes.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
@@ -23,11 +25,20 @@ export interface RowsInput extends SegmentWork {
   readonly wanted: WantedColumns;
   /** After this time, the task ends with the block that it is at. */
   readonly budgetMs: number;
+  /** For a segment in the repository. */
+  readonly fetched?: Fetched | undefined;
 }
 
 export type RowsOutput =
-  | { readonly type: 'read'; readonly rows: readonly RowColumns[]; readonly left: readonly number[] }
-  | { readonly type: 'unreadable' | 'textless' };
+  | {
+      readonly type: 'read';
+      readonly rows: readonly RowColumns[];
+      readonly left: readonly number[];
+      /** What some of those blocks need. */
+      readonly lack: Lack | undefined;
+    }
+  | { readonly type: 'textless' }
+  | Unread;
 
 /** From this share of a block's text on, it is cheaper to pass all of it on compressed than to pass on the lines alone. */
 const wholeTextShare = 1 / 4;
@@ -35,9 +46,11 @@ const wholeTextShare = 1 / 4;
 const chosenRoom = new Uint16Array(groupRowsMax);
 
 export function readRows(input: RowsInput): RowsOutput {
+  const fetched = input.fetched && new FetchedBytes(input.fetched);
   try {
-    return withSegmentFile(input.segment, (file) => new RowsReader(file, input).read());
+    return withSegmentFile(input.segment, (file) => new RowsReader(file, input).read(fetched), fetched);
   } catch (error) {
+    if (fetched !== undefined && error === bytesLacking) return { type: 'lacking', lack: fetched.lack };
     if (error instanceof TextMissing) return { type: 'textless' };
     if (error instanceof SegmentUnreadable) return { type: 'unreadable' };
     throw error;
@@ -55,28 +68,36 @@ class RowsReader {
     this.#input = input;
   }
 
-  read(): RowsOutput {
+  read(fetched: FetchedBytes | undefined): RowsOutput {
     const { query, topic, range, time, budgetMs } = this.#input;
     const untilMs = performance.now() + budgetMs;
     const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
     const period = new Period(time);
     const blocks = new SegmentBlocks(this.#file, topic);
     const numbers = this.#input.blocks ?? blocks.select(pipelineOf(query), range, period);
+    fetched?.leaveIndex();
     const found: RowColumns[] = [];
-    let at = 0;
-    while (at < numbers.length && (at === 0 || performance.now() < untilMs)) {
-      const rows = blocks.rowsOf(numbers[at++] as number);
+    const readBlock = (number: number): void => {
+      const rows = blocks.rowsOf(number);
       columns.select(rows, range, period);
       columns.filterLines(rows);
       if (rows.runs.length > 0) found.push(this.#columnsOf(rows));
-    }
+    };
+    const left = numbers.filter(
+      (number, at) => (at > 0 && performance.now() >= untilMs) || !unlessLacking(() => readBlock(number)),
+    );
     blocks.close();
-    return { type: 'read', rows: found, left: numbers.slice(at) };
+    const lack = fetched !== undefined && fetched.lackingBytes > 0 ? fetched.lack : undefined;
+    return { type: 'read', rows: found, left, lack };
   }
 
   #columnsOf(rows: BlockRows): RowColumns {
     const { wanted, range } = this.#input;
     const { group } = rows;
+    const parts: GroupPart[] = wanted.time ? ['seqs', 'times', 'nanos'] : ['seqs'];
+    if (wanted.attributes) parts.push(wanted.attributeNames === undefined ? 'shapes' : 'fields');
+    if (wanted.line) rows.requireText(parts);
+    else group.require(parts);
     const chosen = notRejected(rows);
     const seqs = new Uint32Array(chosen.length);
     const all = group.seqs;

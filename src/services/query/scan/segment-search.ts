@@ -8,6 +8,7 @@ import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard
 import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
+import { bytesLacking, FetchedBytes, unlessLacking, type Fetched, type Lack } from '../segment/fetched-bytes.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { readSummary } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
@@ -29,6 +30,8 @@ export interface SegmentsInput extends Subject {
   readonly bound?: HitKey | undefined;
   /** After this time, the task ends with the block that it is at. */
   readonly budgetMs: number;
+  /** For a segment in the repository, which is then the only work. */
+  readonly fetched?: Fetched | undefined;
 }
 
 /** Blocks that are left of a segment. */
@@ -44,6 +47,8 @@ export type SegmentsOutput =
       readonly begun: number;
       /** Of the last of them. */
       readonly left: readonly LeftBlocks[];
+      /** What some of those need. */
+      readonly lack: Lack | undefined;
       readonly hits: PackedHits;
       /** As in HitPage. */
       readonly restFromSeq: number;
@@ -53,10 +58,16 @@ export type SegmentsOutput =
       readonly time: TimeRange;
     }
   /** Nothing of the task counts. */
-  | { readonly type: 'unreadable' | 'textless'; readonly at: number };
+  | { readonly type: 'unreadable'; readonly at: number }
+  | { readonly type: 'textless'; readonly at: number }
+  | { readonly type: 'lacking'; readonly lack: Lack };
+
+/** The first blocks mostly fill a page, so its search asks for so much at first, and then for as much as it has. */
+const pageLackBytesMin = 256 * 2 ** 10;
 
 export function searchSegments(input: SegmentsInput): SegmentsOutput {
-  const search = new SegmentSearch(input);
+  const fetched = input.fetched && new FetchedBytes(input.fetched);
+  const search = new SegmentSearch(input, fetched);
   let begun = 0;
   let left: LeftBlocks[] = [];
   for (const work of input.works) {
@@ -64,13 +75,15 @@ export function searchSegments(input: SegmentsInput): SegmentsOutput {
     try {
       left = search.search(work);
     } catch (error) {
+      if (fetched !== undefined && error === bytesLacking) return { type: 'lacking', lack: fetched.lack };
       if (error instanceof TextMissing) return { type: 'textless', at: begun };
       if (error instanceof SegmentUnreadable) return { type: 'unreadable', at: begun };
       throw error;
     }
     begun += 1;
   }
-  return { type: 'searched', begun, left, ...search.finish() };
+  const lack = fetched !== undefined && fetched.lackingBytes > 0 ? fetched.lack : undefined;
+  return { type: 'searched', begun, left, lack, ...search.finish() };
 }
 
 class SegmentSearch {
@@ -83,10 +96,14 @@ class SegmentSearch {
   readonly #untilMs: number;
   /** The seqs to search in the segment that it is at. */
   #range: SeqRange;
+  readonly #fetched: FetchedBytes | undefined;
+  /** Blocks that the collector has begun and not finished. */
+  #halfCollected = 0;
 
-  constructor(input: SegmentsInput) {
+  constructor(input: SegmentsInput, fetched: FetchedBytes | undefined) {
     const { search } = input;
     this.#input = input;
+    this.#fetched = fetched;
     this.#range = input.range;
     this.#goal = goalOf(input);
     this.#columns = this.#goal.columns();
@@ -99,23 +116,14 @@ class SegmentSearch {
     return performance.now() >= this.#untilMs;
   }
 
-  /** Leaves blocks only when it is late. */
+  /** Leaves blocks only when it is late, or when they lack bytes. */
   search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
     this.#range = overlap(usedRangeOf(segment), this.#input.range);
     if (given === undefined && !(touches(segment, this.#goal.time) && this.#isWanted(segment))) {
       this.#work.blocksSkipped += segment.blockCount;
       return [];
     }
-    return withSegmentFile(segment, (file) => {
-      if (given === undefined && this.#countsWhole(file)) {
-        this.#work.blocksCounted += segment.blockCount;
-        return [];
-      }
-      const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
-      const left = this.#searchBlocks(blocks, given ?? this.#choose(blocks));
-      blocks.close();
-      return left;
-    });
+    return withSegmentFile(segment, (file) => this.#searchFile(file, given), this.#fetched);
   }
 
   finish(): Pick<SegmentsOutput & { type: 'searched' }, 'hits' | 'restFromSeq' | 'partial' | 'work' | 'time'> {
@@ -148,13 +156,35 @@ class SegmentSearch {
     return counted.length > 0;
   }
 
+  #searchFile(file: SegmentFile, given: readonly number[] | undefined): LeftBlocks[] {
+    const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
+    try {
+      if (given !== undefined || !this.#countsWhole(file))
+        return this.#searchBlocks(blocks, given ?? this.#choose(blocks));
+      this.#work.blocksCounted += blocks.all.length;
+      return [];
+    } finally {
+      blocks.close();
+    }
+  }
+
   #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
+    this.#fetched?.leaveIndex();
+    const left: number[] = [];
     for (const [at, number] of numbers.entries()) {
       if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
-      else if (at > 0 && this.isLate) return this.#leave(blocks, numbers.slice(at));
-      else this.#searchBlock(blocks.rowsOf(number));
+      else if (at > 0 && (this.isLate || this.#lacksEnough)) left.push(number);
+      else if (!unlessLacking(() => this.#searchBlock(blocks.rowsOf(number)))) left.push(number);
     }
-    return [];
+    // A collector cannot take back a part of a block.
+    if (this.#halfCollected > 0) throw bytesLacking;
+    return this.#leave(blocks, left);
+  }
+
+  get #lacksEnough(): boolean {
+    const fetched = this.#fetched;
+    if (fetched === undefined || this.#hits === undefined) return false;
+    return fetched.lackingBytes > Math.max(pageLackBytesMin, fetched.fetchedBytes);
   }
 
   /** For a page, the most promising come first. */
@@ -180,9 +210,9 @@ class SegmentSearch {
     return false;
   }
 
-  /** In two halves, so that two threads can go on. */
+  /** In two halves, so that two threads can go on, unless they need the ranges that were fetched. */
   #leave(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
-    const middle = Math.ceil(numbers.length / 2);
+    const middle = this.#fetched === undefined ? Math.ceil(numbers.length / 2) : 0;
     return [numbers.slice(0, middle), numbers.slice(middle)]
       .filter((half) => half.length > 0)
       .map((half) => ({
@@ -211,6 +241,7 @@ class SegmentSearch {
   #collect(rows: BlockRows, collector: Collector): void {
     const { pipeline } = this.#goal;
     const { states } = rows;
+    this.#halfCollected += 1;
     for (const run of rows.runs) {
       collector.addRun(rows, run);
       const own = states.subarray(run.from, run.to);
@@ -219,5 +250,6 @@ class SegmentSearch {
         if (entry !== undefined) collector.add(entry);
       }
     }
+    this.#halfCollected -= 1;
   }
 }

@@ -24,6 +24,9 @@ export interface Run {
   readonly labelsEnd: number;
 }
 
+/** Those that make a record, with the text and the lengths. */
+export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
+
 export class GroupReader {
   readonly rowCount: number;
   readonly #file: SegmentFile;
@@ -55,6 +58,11 @@ export class GroupReader {
   /** From now on, `seqs`, `times` and `bounds` need only have the rows of this block. */
   focusOn(block: Block): void {
     this.#focus = this.#group.blocks.indexOf(block);
+  }
+
+  /** As `PartFile.require`. */
+  require(names: readonly GroupPart[], ...others: Part[]): void {
+    this.#file.require([...names.map((name) => this.#group.parts[name]), ...others]);
   }
 
   /** One at least. */
@@ -124,6 +132,7 @@ export class GroupReader {
 
   /** Sets all of the view but its value. */
   show(view: RowView, run: Run, row: number): void {
+    if (this.#nanos === undefined) this.require(recordParts);
     const { codes, bytes, bounds } = this.shapes;
     const shape = codes[row] as number;
     view.seq = this.seqs[row] as number;

@@ -10,6 +10,8 @@ export interface FileBytes {
   readonly size: number;
   /** Answers how many bytes it has put into `target`. */
   read(target: Buffer, offset: number): number;
+  /** For bytes that are fetched. All of the parts are about to be read. */
+  require?(parts: readonly Part[]): void;
 }
 
 export const bytesInMemory = (bytes: Uint8Array): FileBytes => ({
@@ -32,6 +34,11 @@ export class PartFile {
     if (word(2) !== formatVersion) throw unreadable('it is no segment of this version');
     const [length, crc] = [word(0), word(1)];
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
+  }
+
+  /** Says that all of them are about to be read, so that those of a file in the repository are fetched at once. */
+  require(parts: readonly Part[]): void {
+    this.#bytes.require?.(parts.filter(({ offset, length }) => offset + length <= this.#bytes.size));
   }
 
   /** In bytes of its own. */

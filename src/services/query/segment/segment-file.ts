@@ -5,6 +5,7 @@ import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { Segment } from '../common/segments.js';
 import { cachedDirectory } from './directory-cache.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
+import type { FetchedBytes } from './fetched-bytes.js';
 import { PartFile, type FileBytes } from './part-file.js';
 import { unreadable } from './part.js';
 
@@ -25,10 +26,21 @@ export function withFileBytes<Result>(path: string, use: (bytes: FileBytes) => R
   }
 }
 
-/** Opens a file for a search. @throws as `withFileBytes` */
-export function withSegmentFile<Result>(segment: Segment, use: (file: SegmentFile) => Result): Result {
+/**
+ * Opens a file for a search.
+ *
+ * @param fetched is read in place of the disk
+ * @throws as `withFileBytes`; bytesLacking
+ */
+export function withSegmentFile<Result>(
+  segment: Segment,
+  use: (file: SegmentFile) => Result,
+  fetched?: FetchedBytes,
+): Result {
   try {
-    return withFileBytes(segment.path, (bytes) => use(new SegmentFile(bytes, segment)));
+    if (fetched === undefined) return withFileBytes(segment.path, (bytes) => use(new SegmentFile(bytes, segment)));
+    fetched.requireEnd(segment);
+    return use(new SegmentFile(fetched, segment));
   } catch (error) {
     // Labels and attributes are kept as a batch has them, and are read by the same code.
     const isMalformed = error instanceof ProtobufError || isLogboomError(error, 'DATA_CORRUPT');

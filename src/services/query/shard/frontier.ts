@@ -49,10 +49,11 @@ export class Frontier {
     return this.#parts.pop();
   }
 
-  /** The next parts as long as they are of segments, so many at most. */
-  takeSegments(countMax: number): SegmentPart[] {
+  /** The next parts as long as they are of such segments, so many at most. */
+  takeSegments(countMax: number, fits: (part: SegmentPart) => boolean): SegmentPart[] {
     const taken: SegmentPart[] = [];
     for (let part = this.next; part?.type === 'segment' && taken.length < countMax; part = this.next) {
+      if (!fits(part)) break;
       this.#parts.pop();
       taken.push(part);
     }

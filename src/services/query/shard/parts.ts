@@ -46,8 +46,9 @@ export function* partsOf(range: SeqRange, segments: readonly Segment[]): Generat
   let seq = range.fromSeq;
   let at = firstIndexWhere(segments.length, (index) => usedAt(index).toSeq > seq);
   while (at < segments.length && seq < range.toSeq && usedAt(at).fromSeq < range.toSeq) {
-    const bundle = at % bundleSegments === 0 ? bundleAt(segments, at, range) : undefined;
-    const part = bundle ?? segmentPart(segments[at] as Segment, range);
+    const segment = segments[at] as Segment;
+    const bundle = (segment.ordinal ?? at) % bundleSegments === 0 ? bundleAt(segments, at, range) : undefined;
+    const part = bundle ?? segmentPart(segment, range);
     if (seq < part.fromSeq) yield batchesPart({ fromSeq: seq, toSeq: part.fromSeq });
     yield part;
     seq = part.toSeq;

@@ -1,24 +1,30 @@
 /** One pass over a range of a local shard. The main thread chooses, and loads batches; workers read segments and records. */
+import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { firstIndexWhere } from '../../../core/streams/index.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { Batch, SeqRange, TimeRange } from '../common/records.js';
 import type { Segment, SegmentIndex } from '../common/segments.js';
-import { noWork } from '../common/shard-search.js';
-import type { LocalShard, ShardResult, ShardSearch, Work } from '../common/shard-search.js';
-import { overlap, recordsIn, touches } from '../common/spans.js';
+import { isRemoteAt, noWork, remoteWorkOf } from '../common/shard-search.js';
+import type { HitKey, LocalShard, ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
+import { overlap, overlaps, recordsIn, touches } from '../common/spans.js';
 import type { ScanOutput } from '../scan/batch-scan.js';
 import type { Subject } from '../scan/goal.js';
 import { firstKey, HitPage, isBehind, keyOrder } from '../scan/hit-page.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
-import type { LeftBlocks } from '../scan/segment-search.js';
+import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
+import type { Fetched, Lack } from '../segment/fetched-bytes.js';
+import { Failures, isOfSegment } from './failures.js';
 import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
 import { batchesPart, partsOf, type BatchesPart, type Part, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
+import { archivedFileOf, SegmentReading } from './segment-reading.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -34,7 +40,11 @@ const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
 /** Of one task. The first task of a page gets few, which are mostly enough. */
 const segmentsMax = { first: 16, later: 64 };
+/** Segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
+const remoteJobsMax = 32;
 const progressMs = 100;
+
+type Searched = SegmentsOutput & { readonly type: 'searched' };
 
 /** Some blocks of the segment are in the result already, and the others are no range of seqs that could be scanned instead. */
 export class SegmentFailed extends Error {
@@ -54,15 +64,21 @@ export class Search {
   readonly #subject: Subject;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
-  readonly #onProgress: (work: Work) => void;
+  readonly #caller: Pick<ShardSearchOptions, 'onProgress' | 'onRemote'>;
   readonly #frontier: Frontier;
   readonly #page: HitPage | undefined;
   readonly #partials: Partials;
   readonly #trimmed: SeqRange[] = [];
   readonly #work: Record<keyof Work, number> = { ...noWork };
+  readonly #usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
+  readonly #failures: Failures;
+  /** Local files that could not be read, and that the repository has too. */
+  readonly #failedFiles = new Set<Segment>();
   #range: SeqRange = { fromSeq: 0, toSeq: 0 };
   #jobs = 0;
   #segmentJobs = 0;
+  /** They are not among `#jobs`. */
+  readonly #remoteJobs = { running: 0, ended: 0 };
   /**
    * Jobs that came to an end. A page often needs one block only, so a search for hits begins with one small job at a time, and
    * takes more and larger ones as this grows.
@@ -80,7 +96,7 @@ export class Search {
     shard: LocalShard,
     search: ShardSearch,
     stop: AbortController,
-    onProgress: (work: Work) => void,
+    caller: ShardSearchOptions,
   ) {
     const { name } = shard.stream();
     const { series, resultBytes } = options.configuration.query;
@@ -88,7 +104,8 @@ export class Search {
     this.#shard = shard;
     this.#subject = { search, topic: topicOfStream(name), shard: shardIndexOf(name), limits: { series, resultBytes } };
     this.#stop = stop;
-    this.#onProgress = onProgress;
+    this.#caller = caller;
+    this.#failures = new Failures(caller.gapReasons ?? []);
     this.#frontier = new Frontier(search);
     this.#page = search.type === 'hits' ? new HitPage(search) : undefined;
     this.#partials = partialsOf(options.workers, this.#subject, stop.signal);
@@ -114,8 +131,9 @@ export class Search {
     signal.throwIfAborted();
 
     const page = this.#page;
-    for (const { fromSeq } of this.#skip(() => true)) page?.leaveOut(fromSeq);
+    for (const { fromSeq } of [...this.#skip(() => true), ...this.#failures.parts]) page?.leaveOut(fromSeq);
     const hits = page?.settle() ?? [];
+    const gaps = this.#failures.gaps((part) => this.#mayImprovePage(part) && this.#isOfTime(part));
     const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
     const partial = await this.#partials.finish();
     return {
@@ -123,9 +141,18 @@ export class Search {
       hasMore: page?.isFull === true && restFromSeq < range.toSeq,
       restFromSeq,
       partial,
-      work: this.#work,
+      work: this.#workSoFar,
       trimmed: joined(this.#trimmed),
+      gaps,
     };
+  }
+
+  get #workSoFar(): Work {
+    return { ...this.#work, ...remoteWorkOf(this.#usage) };
+  }
+
+  #isOfTime(part: Part): boolean {
+    return this.#time === undefined || touches(part, this.#time);
   }
 
   /** Most of a long history is of other times, and is not put in order. */
@@ -133,80 +160,189 @@ export class Search {
     const { search } = this.#subject;
     const wanted: Part[] = [];
     for (const part of parts) {
-      const isOfOtherTime = this.#time !== undefined && !touches(part, this.#time);
       const lacksText = part.type === 'segment' && this.#needsText && !part.segment.hasText;
-      if (isOfOtherTime || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
+      if (!this.#isOfTime(part) || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
       else wanted.push(lacksText ? batchesPart(part, part) : part);
     }
     this.#frontier.add(wanted);
   }
 
   #startJobs(): void {
-    // One more than there are threads, so that a job loads while the others are scanned.
-    const jobsMax = Math.min(this.#options.configuration.query.threads + 1, Math.max(1, this.#effort));
-    while (this.#jobs < jobsMax && !this.#stop.signal.aborted) {
+    while (!this.#stop.signal.aborted) {
       const { next } = this.#frontier;
-      if (next === undefined || !this.#mayImprovePage(next)) break;
-      if (next.type === 'bundle') {
+      if (next === undefined || !this.#mayImprovePage(next) || this.#comesAfterFailure(next)) break;
+      const isRemote = this.#isRemote(next);
+      const { outage } = this.#failures;
+      if (isRemote && outage !== undefined) this.#giveUpRemote(this.#frontier.take() as Part, outage);
+      else if (!this.#hasRoom(next, isRemote)) break;
+      else if (next.type === 'bundle') {
         this.#frontier.take();
         this.#addWanted(next.open());
-        continue;
-      }
-      this.#jobs += 1;
-      const job = next.type === 'segment' ? this.#searchSegments() : this.#scan(this.#frontier.take() as BatchesPart);
-      void job
-        .then(() => this.#report())
-        .catch((error: unknown) => this.#stop.abort(error))
-        .then(() => {
-          this.#jobs -= 1;
-          this.#startJobs();
-        });
+      } else this.#start(next, isRemote);
     }
-    if (this.#jobs === 0) this.#onIdle();
+    if (this.#jobs + this.#remoteJobs.running === 0) this.#onIdle();
+  }
+
+  #hasRoom(part: Part, isRemote: boolean): boolean {
+    const { running, ended } = this.#remoteJobs;
+    // A page that the disks can fill costs no request.
+    if (isRemote && this.#page !== undefined && ended === 0) return this.#jobs + running === 0;
+    if (isRemote && part.type !== 'batches')
+      return running < (this.#page === undefined ? remoteJobsMax : Math.min(remoteJobsMax, 2 * ended));
+    // One more than there are threads, so that a job loads while the others are scanned.
+    return this.#jobs < Math.min(this.#options.configuration.query.threads + 1, Math.max(1, this.#effort));
+  }
+
+  #start(next: SegmentPart | BatchesPart, isRemote: boolean): void {
+    const isRemoteJob = isRemote && next.type === 'segment';
+    if (isRemoteJob) this.#remoteJobs.running += 1;
+    else this.#jobs += 1;
+    if (isRemote || next.type === 'batches') this.#frontier.take();
+    const job =
+      next.type === 'batches'
+        ? this.#scan(next, isRemote)
+        : isRemote
+          ? this.#searchRemote(next)
+          : this.#searchSegments();
+    void job
+      .then(() => this.#report())
+      .catch((error: unknown) => this.#stop.abort(error))
+      .then(() => {
+        if (isRemoteJob) this.#remoteJobs.running -= 1;
+        else this.#jobs -= 1;
+        if (isRemote) this.#remoteJobs.ended += 1;
+        this.#startJobs();
+      });
+  }
+
+  /** Whether the part begins in the repository. */
+  #isRemote(part: Part): boolean {
+    if (part.type !== 'segment') return isRemoteAt(this.#shard, part.fromSeq);
+    const file = archivedFileOf(this.#shard, part.segment);
+    return file !== undefined && (!file.isLocal || this.#failedFiles.has(part.segment));
   }
 
   #mayImprovePage(part: Part): boolean {
+    return this.#comesBefore(part, this.#page?.bound);
+  }
+
+  /** Its hits could not keep the failed part from mattering. */
+  #comesAfterFailure(part: Part): boolean {
     const { search } = this.#subject;
-    const bound = this.#page?.bound;
     return (
-      search.type !== 'hits' || bound === undefined || keyOrder(search.direction)(firstKey(part, search), bound) < 0
+      search.type === 'hits' &&
+      this.#failures.fatal.some((failed) => !this.#comesBefore(part, firstKey(failed, search)))
     );
   }
 
+  #comesBefore(part: Part, key: HitKey | undefined): boolean {
+    const { search } = this.#subject;
+    return search.type !== 'hits' || key === undefined || keyOrder(search.direction)(firstKey(part, search), key) < 0;
+  }
+
+  /** A page may turn out not to need the part. @throws the error if it is certain to fail the search */
+  #fail(part: Part, error: LogboomError): void {
+    this.#failures.add(part, error);
+    this.#work.recordsDone += part.records;
+    if (this.#page === undefined && this.#failures.fatal.length > 0) throw error;
+  }
+
+  /** The oldest records leave the disks first, so those of a long part that are in the repository are found by halving. */
+  #giveUpRemote(part: Part, outage: LogboomError): void {
+    const isLocal = (index: number): boolean => !isRemoteAt(this.#shard, part.fromSeq + index);
+    const count = part.type === 'segment' ? recordsIn(part) : Math.max(1, firstIndexWhere(recordsIn(part), isLocal));
+    const toSeq = part.fromSeq + count;
+    if (toSeq === part.toSeq) this.#fail(part, outage);
+    else if (part.type === 'bundle') this.#addWanted(part.open());
+    else this.#failWithin(part, { fromSeq: part.fromSeq, toSeq }, outage);
+  }
+
+  #failWithin(part: Part, { fromSeq, toSeq }: SeqRange, error: LogboomError): void {
+    const within = (range: SeqRange): BatchesPart => batchesPart(range, { ...part, blockCount: 0 });
+    this.#frontier.add([
+      within({ fromSeq: part.fromSeq, toSeq: fromSeq }),
+      within({ fromSeq: toSeq, toSeq: part.toSeq }),
+    ]);
+    this.#fail(within({ fromSeq, toSeq }), error);
+  }
+
   async #searchSegments(): Promise<void> {
-    const { workers, configuration } = this.#options;
-    const share = Math.ceil(this.#frontier.size / Math.max(1, configuration.query.threads - this.#segmentJobs));
+    const share = Math.ceil(
+      this.#frontier.size / Math.max(1, this.#options.configuration.query.threads - this.#segmentJobs),
+    );
     const parts = this.#frontier.takeSegments(
       this.#effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share),
+      (part) => !this.#isRemote(part),
     );
-    const works = parts.map(({ segment, blocks }) => ({ segment, blocks }));
-    const input = { ...this.#subject, works, range: this.#range, bound: this.#page?.bound, budgetMs: taskMs };
     this.#segmentJobs += 1;
-    const output = await workers.run(searchSegmentsTask, input, [], this.#stop.signal);
+    const output = await this.#runTask(parts, undefined);
     this.#segmentJobs -= 1;
     this.#effort += 1;
+    assert(output.type !== 'lacking', () => 'a local file lacks bytes');
     if (output.type !== 'searched') return this.#replace(parts, output.at, output.type);
 
     const begun = parts.slice(0, output.begun);
     const left = leftParts(begun.at(-1) as SegmentPart, output.left);
     this.#frontier.add([...left, ...parts.slice(output.begun)]);
+    await this.#take(output, begun, left);
+  }
+
+  /** The blocks that a task leaves stay with this job, which has their ranges. */
+  async #searchRemote(whole: SegmentPart): Promise<void> {
+    const { signal } = this.#stop;
+    const parts = { ...this.#caller, shard: this.#shard, index: this.#options.index, signal, usage: this.#usage };
+    const reading = new SegmentReading(parts, whole.segment, true);
+    let part = whole;
+    try {
+      for (let lack: Lack | undefined; this.#mayImprovePage(part);) {
+        const output: SegmentsOutput | undefined = await reading.run((fetched) => this.#runTask([part], fetched), lack);
+        if (output?.type !== 'searched') return this.#scanInstead(part, 'unreadable');
+        const left = leftParts(part, output.left);
+        await this.#take(output, [part], left);
+        if (left[0] === undefined) return;
+        [part, lack] = [left[0], output.lack];
+      }
+      this.#frontier.add([part]);
+    } catch (error) {
+      if (!isOfSegment(error)) throw error;
+      this.#fail(part, error);
+    } finally {
+      reading.close();
+    }
+  }
+
+  #runTask(parts: readonly SegmentPart[], fetched: Fetched | undefined): Promise<SegmentsOutput> {
+    const works = parts.map(({ segment, blocks }) => ({ segment, blocks }));
+    const input = { ...this.#subject, works, fetched, range: this.#range, bound: this.#page?.bound, budgetMs: taskMs };
+    return this.#options.workers.run(searchSegmentsTask, input, [], this.#stop.signal);
+  }
+
+  async #take(output: Searched, begun: readonly SegmentPart[], left: readonly SegmentPart[]): Promise<void> {
     for (const name of Object.keys(noWork) as (keyof Work)[]) this.#work[name] += output.work[name];
     for (const { records } of begun) this.#work.recordsDone += records;
     for (const { records } of left) this.#work.recordsDone -= records;
     this.#addHits(output);
     if (this.#time === undefined) this.#skip((part) => !touches(part, output.time));
     this.#time ??= output.time;
-    await this.#partials.add(parts[0]?.fromSeq ?? 0, output.partial);
+    await this.#partials.add(begun[0]?.fromSeq ?? 0, output.partial);
   }
 
-  /** One of the parts has failed its task, and its batches take its place. */
+  /** One of the parts has failed its task. The repository's copy takes its place, or else its batches. */
   #replace(parts: readonly SegmentPart[], at: number, why: SegmentFailed['why']): void {
     const failed = parts[at] as SegmentPart;
     if (why === 'unreadable') this.#options.index.discard(failed.segment);
-    if (failed.blocks !== undefined) throw new SegmentFailed(failed.segment, why);
-    this.#frontier.add(
-      parts.map((part) => (part !== failed ? part : batchesPart(part, why === 'textless' ? part : undefined))),
-    );
+    this.#frontier.add(parts.filter((part) => part !== failed));
+    if (archivedFileOf(this.#shard, failed.segment) === undefined) return this.#scanInstead(failed, why);
+    this.#failedFiles.add(failed.segment);
+    this.#frontier.add([failed]);
+  }
+
+  #scanInstead(part: SegmentPart, why: SegmentFailed['why']): void {
+    if (part.blocks !== undefined) throw new SegmentFailed(part.segment, why);
+    // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
+    const known =
+      why === 'textless' ? part : part.segment.ordinal === undefined ? undefined : { ...part, blockCount: 0 };
+    this.#frontier.add([batchesPart(part, known)]);
   }
 
   #addHits({ hits, restFromSeq }: Pick<ScanOutput, 'hits' | 'restFromSeq'>): void {
@@ -215,17 +351,14 @@ export class Search {
     this.#page?.leaveOut(restFromSeq);
   }
 
-  async #scan(part: BatchesPart): Promise<void> {
+  async #scan(part: BatchesPart, isRemote: boolean): Promise<void> {
+    const { signal } = this.#stop;
     let batches: Batch[];
     try {
-      batches = await orAborted(this.#shard.load(part, loadBytes), this.#stop.signal);
+      if (isRemote) this.#caller.onRemote?.();
+      batches = await orAborted(this.#shard.load(part, loadBytes, { signal, usage: this.#usage }), signal);
     } catch (error) {
-      if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
-      const rest = batchesPart(this.#retained(part), part);
-      if (rest.fromSeq === part.fromSeq) throw error;
-      if (recordsIn(rest) === 0) this.#work.blocksSkipped += part.blockCount;
-      this.#frontier.add([rest]);
-      return;
+      return this.#goOnWithout(part, error);
     }
     this.#work.blocksScanned += part.blockCount;
     const loaded = overlap(part, rangeOf(batches));
@@ -236,6 +369,20 @@ export class Search {
     const isBackward = search.type === 'hits' && search.direction === 'backward';
     while (batches.length > 0) await this.#scanBatches(takeBatches(batches, this.#taskBytes, isBackward), part);
     this.#effort += 1;
+  }
+
+  /** @throws the error of the load, unless it is of some records only */
+  #goOnWithout(part: BatchesPart, error: unknown): void {
+    if (isOfSegment(error)) {
+      const lost = this.#shard.rangeOfSealed(Number(error.facts['segment']));
+      if (lost === undefined || !overlaps(lost, part)) throw error;
+      return this.#failWithin(part, overlap(lost, part), error);
+    }
+    if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
+    const rest = batchesPart(this.#retained(part), part);
+    if (rest.fromSeq === part.fromSeq) throw error;
+    if (recordsIn(rest) === 0) this.#work.blocksSkipped += part.blockCount;
+    this.#frontier.add([rest]);
   }
 
   async #scanBatches(batches: readonly Batch[], part: BatchesPart): Promise<void> {
@@ -287,7 +434,7 @@ export class Search {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#reportedMs < progressMs) return;
     this.#reportedMs = nowMs;
-    this.#onProgress({ ...this.#work });
+    this.#caller.onProgress(this.#workSoFar);
   }
 }
 

@@ -1,4 +1,5 @@
 /** Searches a range of one local shard, and begins again where a segment fails it halfway. */
+import { setMaxListeners } from 'node:events';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import type { SeqRange } from '../common/records.js';
 import type {
@@ -24,8 +25,9 @@ export class Searcher implements ShardSearcher {
     shard: LocalShard,
     range: SeqRange,
     search: ShardSearch,
-    { signal, onProgress, workers = this.#options.workers }: ShardSearchOptions,
+    options: ShardSearchOptions,
   ): Promise<ShardResult> {
+    const { signal, workers = this.#options.workers } = options;
     const unreadable = new Set<string>();
     let needsText = search.type === 'hits';
     for (let restarts = 0; ; restarts += 1) {
@@ -33,9 +35,11 @@ export class Searcher implements ShardSearcher {
       const all = restarts > restartsMax ? [] : await orAborted(this.#options.index.segmentsOf(shard.stream()), signal);
       const segments = unreadable.size === 0 ? all : all.filter(({ path }) => !unreadable.has(path));
       const stop = new AbortController();
+      // Each job listens, and a search of the repository has many.
+      setMaxListeners(0, stop.signal);
       const unlink = linkAbort(stop, signal);
       try {
-        const pass = new Search({ ...this.#options, workers }, shard, search, stop, onProgress);
+        const pass = new Search({ ...this.#options, workers }, shard, search, stop, options);
         return await pass.run(range, segments, needsText);
       } catch (error) {
         if (!(error instanceof SegmentFailed)) throw error;

@@ -1,6 +1,8 @@
 /** SelectShardRanges and LoadShardRange on this node's replicas. */
 import { orAborted } from '../../../lib/async/abort.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
+import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type {
   LoadShardRangeRequest,
   LoadShardRangeResponse,
@@ -14,8 +16,9 @@ import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
 import { overlap, recordsIn, touches } from '../../query/common/spans.js';
-import { partsAt } from '../../query/shard/parts.js';
+import { partsAt, type SegmentPart } from '../../query/shard/parts.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
+import { SegmentReading } from '../../query/shard/segment-reading.js';
 import { encodeBatches } from '../common/batches.js';
 import { SegmentFeed } from './segment-feed.js';
 
@@ -34,41 +37,49 @@ export class LocalShards {
   }
 
   /** For one statement. */
-  segmentFeed(signal: AbortSignal): SegmentFeed {
-    return new SegmentFeed(this.#parts, this.#index, signal);
+  segmentFeed(signal: AbortSignal, usage: ColdUsage): SegmentFeed {
+    return new SegmentFeed(this.#parts, this.#index, signal, usage);
   }
 
-  async select(request: SelectShardRangesRequest, signal: AbortSignal): Promise<SelectShardRangesResponse> {
+  async select(
+    request: SelectShardRangesRequest,
+    signal: AbortSignal,
+    usage?: ColdUsage,
+  ): Promise<SelectShardRangesResponse> {
     const pinned = pinnedShardOf(request);
     const time = timeOf(request);
     const shard = await openShard(this.#parts, pinned, signal);
     const ranges: SeqRange[] = [];
     let nextSeq = request.fromSeq;
-    let selected = 0;
+    const selected: SegmentPart[] = [];
     const segments = await orAborted(this.#index.segmentsOf(shard.stream()), signal);
     for (const part of partsAt(request, segments, time)) {
-      if (selected === selectedSegmentsMax) break;
+      if (selected.length === selectedSegmentsMax) break;
       const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
       if (part.type === 'batches') ranges.push(range);
-      else if (part.type === 'segment' && touches(part, time)) {
-        selected += 1;
-        const input = { query: request.query, topic: pinned.topic, segment: part.segment, range, time };
-        const found = await this.#parts.workers.run(selectSeqsTask, input, [], signal);
-        if (found === undefined) this.#index.discard(part.segment);
-        ranges.push(...(found ?? [range]));
-      }
+      else if (part.type === 'segment' && touches(part, time)) selected.push(part);
     }
-    return { ranges: joined(ranges), nextSeq };
+    const found = await inParallel(selected, { width: selectedSegmentsMax, signal }, async (part, stop) => {
+      const { segment, fromSeq, toSeq } = part;
+      const input = { query: request.query, topic: pinned.topic, segment, range: { fromSeq, toSeq }, time };
+      const reading = new SegmentReading({ shard, index: this.#index, signal: stop, usage }, segment);
+      const output = await reading
+        .run((fetched) => this.#parts.workers.run(selectSeqsTask, { ...input, fetched }, [], stop))
+        .finally(() => reading.close());
+      return output?.ranges ?? [input.range];
+    });
+    return { ranges: joined([...ranges, ...found.flat()]), nextSeq };
   }
 
-  async load(request: LoadShardRangeRequest, signal: AbortSignal): Promise<LoadShardRangeResponse> {
+  async load(request: LoadShardRangeRequest, signal: AbortSignal, usage?: ColdUsage): Promise<LoadShardRangeResponse> {
     const shard = await openShard(this.#parts, pinnedShardOf(request), signal);
     for (;;) {
       const { toSeq } = request;
       const fromSeq = Math.min(toSeq, Math.max(request.fromSeq, shard.stream().firstSeq));
       const range = { fromSeq, toSeq };
       try {
-        const batches = recordsIn(range) === 0 ? [] : await orAborted(shard.load(range, loadBytes), signal);
+        const batches =
+          recordsIn(range) === 0 ? [] : await orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
         const last = batches.at(-1);
         const loaded =
           last === undefined ? range : overlap(range, { fromSeq, toSeq: last.firstSeq + last.recordCount });

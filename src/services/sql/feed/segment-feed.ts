@@ -2,15 +2,20 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import { Share } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { Segment, SegmentIndex } from '../../query/common/segments.js';
+import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js';
 import { recordsIn, touches } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
+import type { RowsOutput } from '../../query/scan/segment-rows.js';
+import type { Fetched, Lack } from '../../query/segment/fetched-bytes.js';
 import { partsAt } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
+import { SegmentReading } from '../../query/shard/segment-reading.js';
 import type { Filter } from '../common/messages.js';
 
 export interface Stretch extends SeqRange {
@@ -42,6 +47,7 @@ const stretchBytesMax = { sent: 16 * mib, decoded: 64 * mib };
  * which keep little.
  */
 const scansMax = 4;
+/** For local files it is one a thread at most. Those in the repository mostly wait. */
 const aheadMax = 8;
 
 export class SegmentFeed {
@@ -50,14 +56,15 @@ export class SegmentFeed {
   readonly #signal: AbortSignal;
   readonly #share = new Share();
   readonly #scans = new Semaphore(scansMax);
-  /** How many more stretches may be read before a scan asks for them. */
-  #aheadLeft: number;
+  readonly #usage: ColdUsage;
+  /** Stretches that are read before a scan asks for them. */
+  #ahead = 0;
 
-  constructor(parts: QueryParts, index: SegmentIndex, signal: AbortSignal) {
+  constructor(parts: QueryParts, index: SegmentIndex, signal: AbortSignal, usage: ColdUsage) {
     this.#parts = parts;
     this.#index = index;
     this.#signal = signal;
-    this.#aheadLeft = Math.min(aheadMax, parts.configuration.query.threads);
+    this.#usage = usage;
   }
 
   /** They cover the range, in its order. Nothing of a stretch is given before all of it is read, so batches can take its place. */
@@ -66,43 +73,60 @@ export class SegmentFeed {
     if (release === undefined) return yield range;
     const ahead: Promise<Stretch>[] = [];
     try {
-      const stream = (await openShard(this.#parts, wish.shard, this.#signal)).stream();
-      const plan = planOf(range, await orAborted(this.#index.segmentsOf(stream), this.#signal), wish);
-      for (const [at, planned] of plan.entries()) {
-        if (ahead.length > 0) this.#aheadLeft += 1;
-        const reading = ahead.shift() ?? this.#read(planned, wish);
+      const local = await openShard(this.#parts, wish.shard, this.#signal);
+      const plan = planOf(range, await orAborted(this.#index.segmentsOf(local.stream()), this.#signal), wish);
+      let next = plan.next();
+      for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first stretches, so more are read ahead as more have been taken.
-        for (const next of plan.slice(at + 1 + ahead.length, at + 1 + Math.min(at, ahead.length + this.#aheadLeft))) {
-          const early = this.#read(next, wish);
+        for (; next.done !== true && ahead.length <= taken; next = plan.next()) {
+          if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value, local)) break;
+          const early = this.#read(next.value, local, wish);
           // Its failure counts only if it is asked for.
           early.catch(() => {});
           ahead.push(early);
-          this.#aheadLeft -= 1;
+          this.#ahead += 1;
         }
-        yield await reading;
+        this.#ahead -= 1;
+        yield await (ahead.shift() as Promise<Stretch>);
       }
     } finally {
-      this.#aheadLeft += ahead.length;
+      this.#ahead -= ahead.length;
       release();
     }
   }
 
-  async #read({ segment, isOfOtherTime, ...range }: Planned, { shard, filter, wanted }: Wish): Promise<Stretch> {
+  #aheadMaxFor({ fromSeq }: Planned, local: LocalShard): number {
+    return isRemoteAt(local, fromSeq) ? aheadMax : Math.min(aheadMax, this.#parts.configuration.query.threads);
+  }
+
+  async #read(
+    { segment, isOfOtherTime, ...range }: Planned,
+    local: LocalShard,
+    { shard, filter, wanted }: Wish,
+  ): Promise<Stretch> {
     if (isOfOtherTime === true) return { ...range, rows: [] };
     if (segment === undefined) return range;
     // Batches tell of what retention has deleted.
     if ((wanted.line && !segment.hasText) || !(await this.#isRetained(shard, range))) return range;
     const { query, time } = filter;
     const input = { query, time, wanted, topic: shard.topic, segment, range, budgetMs: taskMs };
+    const signal = this.#signal;
+    const reading = new SegmentReading({ shard: local, index: this.#index, signal, usage: this.#usage }, segment);
     let rows: RowColumns[] = [];
-    for (let blocks: readonly number[] | undefined; blocks?.length !== 0;) {
-      const output = await this.#parts.workers.run(readRowsTask, { ...input, blocks }, [], this.#signal, this.#share);
-      if (output.type === 'unreadable') this.#index.discard(segment);
-      if (output.type !== 'read') return range;
-      rows = rows.concat(output.rows);
-      const { sent, decoded } = bytesOf(rows);
-      if (sent > stretchBytesMax.sent || decoded > stretchBytesMax.decoded) return range;
-      blocks = output.left;
+    let [blocks, lack]: [(readonly number[])?, (Lack | undefined)?] = [];
+    const task = (fetched: Fetched | undefined): Promise<RowsOutput> =>
+      this.#parts.workers.run(readRowsTask, { ...input, blocks, fetched }, [], signal, this.#share);
+    try {
+      while (blocks?.length !== 0) {
+        const output: RowsOutput | undefined = await reading.run(task, lack);
+        if (output?.type !== 'read') return range;
+        rows = rows.concat(output.rows);
+        const { sent, decoded } = bytesOf(rows);
+        if (sent > stretchBytesMax.sent || decoded > stretchBytesMax.decoded) return range;
+        [blocks, lack] = [output.left, output.lack];
+      }
+    } finally {
+      reading.close();
     }
     return { ...range, rows };
   }
@@ -113,19 +137,25 @@ export class SegmentFeed {
   }
 }
 
-function planOf(range: SeqRange, segments: readonly Segment[], { filter, wanted, mayEndEarly }: Wish): Planned[] {
-  const parts = [...partsAt(range, segments, filter.time)];
+function* planOf(
+  range: SeqRange,
+  segments: readonly Segment[],
+  { filter, wanted, mayEndEarly }: Wish,
+): Generator<Planned, void, void> {
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
-  const needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
-  const ofBatches = needsFirstLines ? parts.find((part) => touches(part, filter.time)) : undefined;
-  return parts.flatMap((part): Planned[] => {
+  let needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
+  for (const part of partsAt(range, segments, filter.time)) {
     const { fromSeq, toSeq } = part;
-    if (part.type !== 'batches' && !touches(part, filter.time)) return [{ fromSeq, toSeq, isOfOtherTime: true }];
-    if (part.type !== 'segment' || part === ofBatches) return [{ fromSeq, toSeq }];
-    const length = Math.ceil(recordsIn(part) / stretchRecordsMax);
-    const seqAt = (index: number): number => part.fromSeq + Math.floor((index * recordsIn(part)) / length);
-    return Array.from({ length }, (_, at) => ({ segment: part.segment, fromSeq: seqAt(at), toSeq: seqAt(at + 1) }));
-  });
+    const isOfTime = touches(part, filter.time);
+    if (part.type !== 'batches' && !isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };
+    else if (part.type !== 'segment' || needsFirstLines) yield { fromSeq, toSeq };
+    else {
+      const length = Math.ceil(recordsIn(part) / stretchRecordsMax);
+      const seqAt = (index: number): number => fromSeq + Math.floor((index * recordsIn(part)) / length);
+      for (let at = 0; at < length; at += 1) yield { segment: part.segment, fromSeq: seqAt(at), toSeq: seqAt(at + 1) };
+    }
+    needsFirstLines &&= !isOfTime;
+  }
 }
 
 export const countOf = (rows: readonly RowColumns[]): number => rows.reduce((sum, { seqs }) => sum + seqs.length, 0);

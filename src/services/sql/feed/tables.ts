@@ -1,6 +1,7 @@
 /** The tables of one statement, with the caller's rights and with the ends that they had when it began. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
+import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import { shardName } from '../../../lib/base/shards.js';
 import type { Archive, Archives } from '../../export/archive/types.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -28,6 +29,7 @@ const tablesMax = 256;
 
 export class Tables {
   readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, bytesScanned: 0 };
+  readonly usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
   readonly #parts: TableParts;
   readonly #local: LocalShards;
   readonly #segments: SegmentFeed;
@@ -40,7 +42,7 @@ export class Tables {
   constructor(parts: TableParts, local: LocalShards, context: CallContext) {
     this.#parts = parts;
     this.#local = local;
-    this.#segments = local.segmentFeed(context.signal);
+    this.#segments = local.segmentFeed(context.signal, this.usage);
     this.#context = context;
   }
 
@@ -170,7 +172,7 @@ export class Tables {
       };
       const { ranges, nextSeq } = await this.#onReplica(
         shard,
-        () => this.#local.select(request, this.#context.signal),
+        () => this.#local.select(request, this.#context.signal, this.usage),
         () => this.#parts.api.call('SelectShardRanges', request, this.#context),
       );
       this.work.recordsSkipped += ranges.reduce((left, range) => left - recordsIn(range), nextSeq - fromSeq);
@@ -183,7 +185,7 @@ export class Tables {
     const request = { stream: shard.stream, epoch: shard.epoch, ...range };
     return this.#onReplica(
       shard,
-      () => this.#local.load(request, this.#context.signal),
+      () => this.#local.load(request, this.#context.signal, this.usage),
       () => this.#parts.api.call('LoadShardRange', request, this.#context),
     );
   }

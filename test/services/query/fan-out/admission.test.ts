@@ -88,3 +88,34 @@ test('few run ahead, fewer than may wait, and those who leave give their place b
   await first.done;
   expect(state.running).toBe(0);
 });
+
+test('queries that wait for the repository leave their turns to others, and take turns among themselves', async () => {
+  const { admission, state, start } = admissionOf();
+  const ends: (() => void)[] = [];
+  const remote = (): Promise<number> => {
+    let attempts = 0;
+    return admission.run(new AbortController().signal, (turn) =>
+      turn.attempt(async (signal) => {
+        attempts += 1;
+        turn.onRemote();
+        signal.throwIfAborted();
+        await new Promise<void>((resolve) => ends.push(resolve));
+        return attempts;
+      }),
+    );
+  };
+  const early = [remote(), remote()];
+  const local = start(100 * mib);
+  // This one runs ahead.
+  const late = remote();
+  await setImmediate();
+  expect([ends.length, state.running]).toEqual([1, 2]);
+  local.end();
+  expect(await local.done).toBe(1);
+  for (const [at, query] of [...early, late].entries()) {
+    await expect.poll(() => ends.length).toBe(at + 1);
+    ends[at]!();
+    expect(await query).toBe(at === 0 ? 1 : 2);
+  }
+  expect(state.running).toBe(0);
+});

@@ -9,6 +9,7 @@ test('all searches together load a few runs of batches at a time, and a newcomer
   const begun: number[] = [];
   let [loading, most, held] = [0, 0, 0];
   const shard = {
+    archivedAt: (seq) => (seq >= 100 ? { isLocal: false } : undefined),
     async load({ fromSeq }) {
       begun.push(fromSeq);
       most = Math.max(most, ++loading);
@@ -23,4 +24,8 @@ test('all searches together load a few runs of batches at a time, and a newcomer
       .load({ fromSeq, toSeq: fromSeq + 1 }, 1);
   await Promise.all(Array.from({ length: 10 }, (_, seq) => load(seq)));
   expect([most, held, begun.slice(0, 4)]).toEqual([3, 10_000, [0, 1, 2, 9]]);
+
+  // Loads from the repository take none of the turns.
+  await Promise.all([100, 101, 102, 103, 0].map(load));
+  expect(most).toBe(5);
 });

@@ -11,7 +11,11 @@ import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environm
 import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
 import { localShard } from '../../../../src/services/query/common/local-shard.js';
 import { usedRangeOf } from '../../../../src/services/query/common/segments.js';
-import type { ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
+import type {
+  ShardResult,
+  ShardSearch,
+  ShardSearchOptions,
+} from '../../../../src/services/query/common/shard-search.js';
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { scanTasks } from '../../../../src/services/query/scan/tasks.js';
@@ -22,6 +26,7 @@ import { testCompressor } from '../../../core/streams/support/records.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { FakeRepository } from './fake-repository.js';
 import { randomHex } from '../segment/support.js';
 
 const { disk, sha256 } = nodeEnvironmentParts;
@@ -43,8 +48,10 @@ export class SealedBench {
   /** By seq. */
   readonly lines: { text: string; timeMs: number }[] = [];
   readonly files: SegmentFiles;
+  readonly repository: FakeRepository;
   indexer: Indexer;
   isSealing = true;
+  hasOtherCopies = true;
   passes = 0;
   buildsAtOnceMax = 0;
   /** Runs before each task of a search. */
@@ -57,21 +64,25 @@ export class SealedBench {
   static async open(config: Parameters<TestPartition['create']>[1] = {}): Promise<SealedBench> {
     const directory = await temporaryDirectory();
     const files = await SegmentFiles.open({ disk, sha256, logger: noLogger }, `${directory}/1.segments`);
-    const bench = new SealedBench(directory, files);
+    const objects = await SegmentFiles.open({ disk, sha256, logger: noLogger }, `${directory}/objects`);
+    const bench = new SealedBench(directory, files, objects);
     bench.partition.create('web', config);
     return bench;
   }
 
-  private constructor(directory: string, files: SegmentFiles) {
+  private constructor(directory: string, files: SegmentFiles, objects: SegmentFiles) {
     const { partition } = this;
     [this.#directory, this.files] = [directory, files];
+    const readsOf = (own: SegmentFiles) =>
+      new SegmentReads(own, new SegmentCache(this.clock, codec), () => this.hasOtherCopies);
+    const cold = (this.repository = new FakeRepository(objects, readsOf(objects)));
     partition.featureLevel = 3;
     partition.timeMs = 1_800_000_000_000;
     this.#replica = {
       partitionId: 1,
       machine: partition.machine,
       reader: partition.store,
-      segments: { files, reads: new SegmentReads(files, new SegmentCache(this.clock, codec), () => true) },
+      segments: { files, cold, reads: cold.behind(files, readsOf(files)) },
       get lsns() {
         return { applied: partition.log.length };
       },
@@ -156,6 +167,15 @@ export class SealedBench {
     return this.files.store(segment, { bytes: () => Promise.resolve(this.#built.get(segment.id)!) });
   }
 
+  /** Puts all segments into the repository, and gives up the files of the oldest so many. */
+  async giveUp(count: number): Promise<void> {
+    for (const segment of this.sealed) await this.repository.put(segment, this.#built.get(segment.id)!);
+    await this.release();
+    const { clearing } = this.partition.machine;
+    for (const segment of this.sealed.slice(0, count))
+      if (segment.toSeq <= clearing.storedFrom(segment.streamId)) await this.files.giveUp(segment);
+  }
+
   /** @param where as a share of the file */
   flip(segment: SealedSegment, where: number): void {
     const bytes = readFileSync(this.files.pathOf(segment));
@@ -196,7 +216,7 @@ export class SealedBench {
     return names.filter((name) => name.endsWith('.seg'));
   }
 
-  search(search: ShardSearch): Promise<ShardResult> {
+  search(search: ShardSearch, more: Partial<ShardSearchOptions> = {}): Promise<ShardResult> {
     const inline = inlineWorkers(scanTasks);
     const run: typeof inline.run = async (task, input) => {
       await this.duringSearch();
@@ -205,6 +225,10 @@ export class SealedBench {
     const configuration = { query: { threads: 1, series: 1000, resultBytes: 2 ** 20 } };
     const searcher = new Searcher({ workers: { run }, index: this.indexer, configuration, clock: this.clock });
     const { id, firstSeq: fromSeq, nextSeq: toSeq } = this.stream;
-    return searcher.search(localShard(this.#replica, id), { fromSeq, toSeq }, search, { signal, onProgress() {} });
+    return searcher.search(localShard(this.#replica, id), { fromSeq, toSeq }, search, {
+      signal,
+      onProgress() {},
+      ...more,
+    });
   }
 }

@@ -231,6 +231,7 @@ const changes = {
   seal: (bench, at) => seal(bench, at, 'stored'),
   sealOther: (bench, at) => seal(bench, at, pick(['absent', 'plain', 'of another version'] as const, at)),
   release: (bench) => bench.release(),
+  giveUp: (bench, at) => bench.giveUp(Math.round(at * bench.sealed.length)),
   index: (bench, at) => bench.pass(at < 0.5 ? 1 : 7),
   restart: (bench) => bench.restart(),
   repair: (bench) => Promise.all(bench.sealed.map((segment) => bench.repair(segment))),
@@ -273,7 +274,7 @@ const step = fc.record({
     minLength: 2,
     maxLength: 6,
   }),
-  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage'), { maxLength: 4 }),
+  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage', 'giveUp'), { maxLength: 4 }),
   from: share,
 });
 

@@ -13,7 +13,15 @@ import { type NewBatch, firstMs, randomBatches, spanMs, times } from './random-r
 import { logQuery } from './stages.js';
 
 type Attributes = { key: string; value: string }[];
-const counters = ['blocksSkipped', 'blocksCounted', 'blocksScanned', 'recordsScanned', 'recordsUnindexed'] as const;
+const counters = [
+  'blocksSkipped',
+  'blocksCounted',
+  'blocksScanned',
+  'recordsScanned',
+  'recordsUnindexed',
+  'remoteBytes',
+  'cachedBytes',
+] as const;
 type Work = Record<(typeof counters)[number], number>;
 type Stats = Record<keyof Work, string>;
 

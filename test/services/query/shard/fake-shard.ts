@@ -96,6 +96,10 @@ export class FakeShard implements LocalShard, SegmentIndex {
     return this.#batches.slice(first, Math.min(first + batchesMax, Math.ceil(toSeq / batchRecords)));
   }
 
+  archivedAt(): undefined {}
+
+  rangeOfSealed(): undefined {}
+
   segmentsOf(): Promise<readonly Segment[]> {
     return Promise.resolve(this.segments);
   }

@@ -55,11 +55,11 @@ export interface Gap {
   readonly shard: number;
   /**
    * RECORD_TRIMMED when retention deleted them, STREAM_NOT_FOUND when the topic was deleted, otherwise the reason of the error
-   * that the shard failed with.
+   * that the shard, or a sealed segment of it, failed with.
    */
   readonly reason: string;
   readonly message: string;
-  /** With RECORD_TRIMMED: the positions from from_seq up to, but not including, to_seq. */
+  /** The positions from from_seq up to, but not including, to_seq. Both are 0 when the whole shard is missing. */
   readonly fromSeq: number;
   readonly toSeq: number;
 }
@@ -81,6 +81,11 @@ export interface QueryStats {
   readonly recordsDone: number;
   readonly recordsTotal: number;
   readonly elapsedMs: number;
+  /** For records that have left the disks: the requests to the snapshot repository, and the bytes that they fetched. */
+  readonly remoteRequests: number;
+  readonly remoteBytes: number;
+  /** Bytes of such records that a node's cache had. */
+  readonly cachedBytes: number;
 }
 
 export interface QueryRequest {
@@ -220,7 +225,11 @@ export interface SearchShardRequest {
   readonly endUnixNanos?: string | undefined;
   readonly hits?: ShardHitsSearch | undefined;
   readonly samples?: ShardSamplesSearch | undefined;
-  readonly sources?: ShardSourcesSearch | undefined;
+  readonly sources?:
+    | ShardSourcesSearch
+    | undefined;
+  /** A sealed segment that cannot be read for one of these reasons is a gap, and does not fail the search. */
+  readonly gapReasons: readonly string[];
 }
 
 export interface ShardHitsSearch {
@@ -259,6 +268,8 @@ export interface SearchShardResponse {
   readonly stats:
     | QueryStats
     | undefined;
+  /** The search waits for the snapshot repository, or has done so. */
+  readonly readsRepository: boolean;
   /** The fields from here on are set in the last message only. */
   readonly done: boolean;
   /** The hits reached limit or max_bytes, and there may be further ones. */
@@ -267,6 +278,8 @@ export interface SearchShardResponse {
   readonly trimmed: readonly ShardSeqRange[];
   /** No hit that was left out has a lower seq. */
   readonly restFromSeq: number;
+  /** Without their topic and shard. */
+  readonly gaps: readonly Gap[];
 }
 
 export interface ShardHit {
@@ -663,6 +676,9 @@ function createBaseQueryStats(): QueryStats {
     recordsDone: 0,
     recordsTotal: 0,
     elapsedMs: 0,
+    remoteRequests: 0,
+    remoteBytes: 0,
+    cachedBytes: 0,
   };
 }
 
@@ -697,6 +713,15 @@ export const QueryStats: MessageFns<QueryStats> = {
     }
     if (message.elapsedMs !== 0) {
       writer.uint32(81).double(message.elapsedMs);
+    }
+    if (message.remoteRequests !== 0) {
+      writer.uint32(88).uint64(message.remoteRequests);
+    }
+    if (message.remoteBytes !== 0) {
+      writer.uint32(96).uint64(message.remoteBytes);
+    }
+    if (message.cachedBytes !== 0) {
+      writer.uint32(104).uint64(message.cachedBytes);
     }
     return writer;
   },
@@ -794,6 +819,30 @@ export const QueryStats: MessageFns<QueryStats> = {
             message.elapsedMs = reader.double();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.remoteRequests = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.remoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.cachedBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -821,6 +870,9 @@ export const QueryStats: MessageFns<QueryStats> = {
     message.recordsDone = object.recordsDone ?? 0;
     message.recordsTotal = object.recordsTotal ?? 0;
     message.elapsedMs = object.elapsedMs ?? 0;
+    message.remoteRequests = object.remoteRequests ?? 0;
+    message.remoteBytes = object.remoteBytes ?? 0;
+    message.cachedBytes = object.cachedBytes ?? 0;
     return message;
   },
 };
@@ -1863,6 +1915,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     hits: undefined,
     samples: undefined,
     sources: undefined,
+    gapReasons: [],
   };
 }
 
@@ -1897,6 +1950,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     if (message.sources !== undefined) {
       ShardSourcesSearch.encode(message.sources, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.gapReasons) {
+      writer.uint32(90).string(v!);
     }
     return writer;
   },
@@ -1994,6 +2050,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.sources = ShardSourcesSearch.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.gapReasons.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2027,6 +2091,7 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     message.sources = (object.sources !== undefined && object.sources !== null)
       ? ShardSourcesSearch.fromPartial(object.sources)
       : undefined;
+    message.gapReasons = object.gapReasons?.map((e) => e) || [];
     return message;
   },
 };
@@ -2321,10 +2386,12 @@ function createBaseSearchShardResponse(): SearchShardResponse {
     hits: [],
     partial: Buffer.alloc(0),
     stats: undefined,
+    readsRepository: false,
     done: false,
     hasMore: false,
     trimmed: [],
     restFromSeq: 0,
+    gaps: [],
   };
 }
 
@@ -2339,6 +2406,9 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     if (message.stats !== undefined) {
       QueryStats.encode(message.stats, writer.uint32(26).fork()).join();
     }
+    if (message.readsRepository !== false) {
+      writer.uint32(72).bool(message.readsRepository);
+    }
     if (message.done !== false) {
       writer.uint32(32).bool(message.done);
     }
@@ -2350,6 +2420,9 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     }
     if (message.restFromSeq !== 0) {
       writer.uint32(56).uint64(message.restFromSeq);
+    }
+    for (const v of message.gaps) {
+      Gap.encode(v!, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -2391,6 +2464,14 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
             message.stats = QueryStats.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.readsRepository = reader.bool();
+            continue;
+          }
           case 4: {
             if (tag !== 32) {
               break;
@@ -2423,6 +2504,14 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
             message.restFromSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.gaps.push(Gap.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2445,10 +2534,12 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     message.stats = (object.stats !== undefined && object.stats !== null)
       ? QueryStats.fromPartial(object.stats)
       : undefined;
+    message.readsRepository = object.readsRepository ?? false;
     message.done = object.done ?? false;
     message.hasMore = object.hasMore ?? false;
     message.trimmed = object.trimmed?.map((e) => ShardSeqRange.fromPartial(e)) || [];
     message.restFromSeq = object.restFromSeq ?? 0;
+    message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
     return message;
   },
 };

@@ -79,6 +79,10 @@ export interface SqlStats {
   /** After decompression. */
   readonly bytesScanned: number;
   readonly elapsedMs: number;
+  /** As in QueryStats, for the replicas of the node that was asked. */
+  readonly remoteRequests: number;
+  readonly remoteBytes: number;
+  readonly cachedBytes: number;
 }
 
 export interface ExecuteSqlResponse {
@@ -462,7 +466,17 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
 };
 
 function createBaseSqlStats(): SqlStats {
-  return { rows: 0, shards: 0, recordsSkipped: 0, recordsScanned: 0, bytesScanned: 0, elapsedMs: 0 };
+  return {
+    rows: 0,
+    shards: 0,
+    recordsSkipped: 0,
+    recordsScanned: 0,
+    bytesScanned: 0,
+    elapsedMs: 0,
+    remoteRequests: 0,
+    remoteBytes: 0,
+    cachedBytes: 0,
+  };
 }
 
 export const SqlStats: MessageFns<SqlStats> = {
@@ -484,6 +498,15 @@ export const SqlStats: MessageFns<SqlStats> = {
     }
     if (message.elapsedMs !== 0) {
       writer.uint32(49).double(message.elapsedMs);
+    }
+    if (message.remoteRequests !== 0) {
+      writer.uint32(56).uint64(message.remoteRequests);
+    }
+    if (message.remoteBytes !== 0) {
+      writer.uint32(64).uint64(message.remoteBytes);
+    }
+    if (message.cachedBytes !== 0) {
+      writer.uint32(72).uint64(message.cachedBytes);
     }
     return writer;
   },
@@ -549,6 +572,30 @@ export const SqlStats: MessageFns<SqlStats> = {
             message.elapsedMs = reader.double();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.remoteRequests = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.remoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.cachedBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -572,6 +619,9 @@ export const SqlStats: MessageFns<SqlStats> = {
     message.recordsScanned = object.recordsScanned ?? 0;
     message.bytesScanned = object.bytesScanned ?? 0;
     message.elapsedMs = object.elapsedMs ?? 0;
+    message.remoteRequests = object.remoteRequests ?? 0;
+    message.remoteBytes = object.remoteBytes ?? 0;
+    message.cachedBytes = object.cachedBytes ?? 0;
     return message;
   },
 };

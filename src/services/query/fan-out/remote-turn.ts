@@ -1,0 +1,61 @@
+/** A query that reads the repository changes to a turn of another kind, so that a slow bucket holds up no query of local records. */
+import { setMaxListeners } from 'node:events';
+import { linkAbort } from '../../../lib/async/abort.js';
+import type { Semaphore } from '../../../lib/async/semaphore.js';
+
+/** Runs `work`, and once more if its signal was aborted to make room. It must send nothing that cannot be sent twice. */
+export type Attempt = <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
+
+export class RemoteTurn {
+  readonly #turns: Semaphore;
+  readonly #signal: AbortSignal;
+  readonly #onChange: () => void;
+  #isRemote = false;
+  #release: (() => void) | undefined;
+  #stop: AbortController | undefined;
+
+  constructor(turns: Semaphore, signal: AbortSignal, onChange: () => void) {
+    this.#turns = turns;
+    this.#signal = signal;
+    this.#onChange = onChange;
+  }
+
+  /** Where no turn is free, the query loses its work and waits for one. @param leave gives up the turn that it had */
+  change(leave: () => void): void {
+    if (this.#isRemote || this.#stop?.signal.aborted !== false) return;
+    this.#isRemote = true;
+    this.#release = this.#turns.tryAcquire(1);
+    leave();
+    if (this.#release === undefined) this.#stop.abort();
+  }
+
+  /** @throws LogboomError QUEUE_FULL; the signal's reason; as `work` */
+  async attempt<Result>(first: Attempt, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    try {
+      return await first((signal) => this.#stoppable(signal, work));
+    } catch (error) {
+      if (!this.#isRemote || this.#release !== undefined) throw error;
+    }
+    this.#release = await this.#turns.acquire(1, this.#signal);
+    this.#onChange();
+    return work(this.#signal);
+  }
+
+  end(): void {
+    this.#release?.();
+  }
+
+  async #stoppable<Result>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const stop = (this.#stop = new AbortController());
+    setMaxListeners(0, stop.signal);
+    const unlink = linkAbort(stop, signal);
+    try {
+      const result = await work(stop.signal);
+      if (this.#isRemote && this.#release === undefined) stop.signal.throwIfAborted();
+      return result;
+    } finally {
+      this.#stop = undefined;
+      unlink();
+    }
+  }
+}

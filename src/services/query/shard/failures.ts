@@ -1,0 +1,55 @@
+/** The parts of a search whose sealed segments cannot be read. One matters only if the answer could have had records of it. */
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { ShardGap } from '../common/shard-search.js';
+import type { Part } from './parts.js';
+
+interface Failure {
+  readonly part: Part;
+  readonly error: LogboomError;
+}
+
+/** Whether the error is of one sealed segment, so that the rest of its shard can still be searched. */
+export const isOfSegment = (error: unknown): error is LogboomError =>
+  isLogboomError(error) && error.facts['segment'] !== undefined;
+
+export class Failures {
+  /** Once the repository has failed a search, the search does not wait for it again. */
+  outage: LogboomError | undefined;
+  readonly #gapReasons: readonly string[];
+  readonly #all: Failure[] = [];
+  readonly #fatal: Part[] = [];
+
+  constructor(gapReasons: readonly string[]) {
+    this.#gapReasons = gapReasons;
+  }
+
+  get parts(): Part[] {
+    return this.#all.map(({ part }) => part);
+  }
+
+  /** Those that may not be gaps. */
+  get fatal(): readonly Part[] {
+    return this.#fatal;
+  }
+
+  add(part: Part, error: LogboomError): void {
+    this.#all.push({ part, error });
+    if (!this.#gapReasons.includes(error.reason)) this.#fatal.push(part);
+    if (error.reason === 'REPOSITORY_UNAVAILABLE') this.outage ??= error;
+  }
+
+  /** Ascending, and joined where they touch. @throws LogboomError of a part that matters and may not be a gap */
+  gaps(matters: (part: Part) => boolean): ShardGap[] {
+    const gaps: ShardGap[] = [];
+    const failures = this.#all.filter(({ part }) => matters(part)).sort((a, b) => a.part.fromSeq - b.part.fromSeq);
+    for (const { part, error } of failures) {
+      const { reason, message } = error;
+      if (!this.#gapReasons.includes(reason)) throw error;
+      const last = gaps.at(-1);
+      if (last?.reason !== reason || last.toSeq < part.fromSeq)
+        gaps.push({ fromSeq: part.fromSeq, toSeq: part.toSeq, reason, message });
+      else gaps[gaps.length - 1] = { ...last, toSeq: Math.max(last.toSeq, part.toSeq) };
+    }
+    return gaps;
+  }
+}

@@ -1,0 +1,122 @@
+/** Search and SQL in a node whose history has left its disk. */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import type { Gap } from '../../../src/client/index.js';
+import { SeededRandom, testSeed } from '../../integration/support/random.js';
+import { rounds } from '../../support/rounds.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
+import { ask, clientOf, failureOf, metricOf, rowsIn, rowsOf } from '../sql/support.js';
+import { Comparison, appendRandomRecords, indexCaughtUp } from './naive/comparison.js';
+
+async function startTiered(...more: string[]): Promise<{ node: TestNode; repository: string }> {
+  const repository = path.join(await temporaryDirectory(), 'repository');
+  const flags = [
+    '--partitions=1',
+    `--snapshots-repository=${repository}`,
+    '--snapshots-automatic=false',
+    '--sealing-tail-batches=0',
+    '--sealing-interval-ms=10',
+    '--state-store-flush-age-ms=100',
+    '--query-block-bytes=4KiB',
+    '--query-index-interval-ms=10',
+  ];
+  return { node: await startTestNode({ flags: [...flags, ...more] }), repository };
+}
+
+const segmentFilesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.seg'));
+
+/** Resolves when all records of the topics are in the repository alone. */
+async function leaveDisk(node: TestNode, topics: readonly string[]): Promise<void> {
+  const client = clientOf(node);
+  for (const topic of topics) await client.topics.update(topic, { localBytes: 1 });
+  await expect
+    .poll(async () => {
+      await client.cluster.createSnapshot(1);
+      const left = ['sealing_local_bytes', 'sealing_backlog_bytes'].map((name) => metricOf(node, `logboom_${name}`));
+      return [await metricOf(node, 'logboom_sealing_remote_bytes'), ...(await Promise.all(left))].map(Math.sign);
+    })
+    .toEqual([1, 0, 0]);
+}
+
+test('search answers random queries as the naive evaluator does, and SQL as it did from the disk', async () => {
+  const { node } = await startTiered('--sealing-segment-batches=7');
+  const topics = { web: 2, 审计: 1 };
+  const records = await appendRandomRecords(node, new SeededRandom(testSeed()), topics, rounds(200, 600));
+  const statements = [
+    'FROM web ORDER BY shard, seq',
+    'SELECT count(*), max(time), min(append_time) FROM web',
+    "SELECT shard, seq, line FROM web WHERE line LIKE '%e%' ORDER BY ALL",
+    "SELECT attributes->>'app', count(*) FROM web GROUP BY ALL ORDER BY ALL",
+  ];
+  const before = [];
+  for (const statement of statements) before.push(await rowsOf(node, statement));
+  await leaveDisk(node, Object.keys(topics));
+
+  const comparison = new Comparison(node, records);
+  const count = rounds(15, 150);
+  await comparison.run(count);
+  const { hits, series, sources } = comparison.totals;
+  expect(Math.min(hits.answers, series.answers, 3 * sources.answers)).toBeGreaterThan(count / 4);
+  expect(Math.min(...[hits, series, sources].map((work) => work.remoteBytes + work.cachedBytes))).toBeGreaterThan(0);
+  for (const [at, statement] of statements.entries()) {
+    const answer = await ask(node, statement);
+    expect(rowsIn(answer), statement).toEqual(before[at]);
+    expect(answer.stats.remoteBytes + answer.stats.cachedBytes, statement).toBeGreaterThan(0);
+  }
+  await indexCaughtUp(node);
+  expect(await metricOf(node, 'logboom_index_unindexed_records')).toBe(0);
+  await expect.poll(() => segmentFilesIn(node.directory)).toEqual([]);
+});
+
+test('an object that is removed or damaged is an error or a gap that names its seqs, and the rest is answered', async () => {
+  const { node, repository } = await startTiered('--sealing-segment-batches=1');
+  const client = clientOf(node);
+  await client.topics.create('web');
+  const lines = Array.from({ length: 200 }, (_, seq) => `request ${seq} was served. `.repeat(8));
+  for (let seq = 0; seq < lines.length; seq += 50) await node.append('web', lines.slice(seq, seq + 50));
+  await leaveDisk(node, ['web']);
+  const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.includes('segments/'))
+    .map((name) => path.join(repository, name))
+    .sort((a, b) => parseInt(path.basename(a)) - parseInt(path.basename(b)));
+  rmSync(objects[1]!);
+  const damaged = readFileSync(objects[3]!);
+  damaged[0]! ^= 1;
+  writeFileSync(objects[3]!, damaged, { flag: 'r+' });
+
+  expect(await failureOf(client.search.page('{}', { limit: 75 }))).toMatchObject({
+    reason: 'DATA_CORRUPT',
+    message: expect.stringContaining('seqs 50 to 99') as unknown,
+  });
+  expect((await failureOf(ask(node, 'SELECT max(line) FROM web'))).message).toContain('seqs 50 to 99');
+  const gaps: Gap[] = [];
+  const { hits } = await client.search.page('{} |= "served"', { limit: 1000, allowPartial: true, onGap: (gap) => gaps.push(gap) });
+  expect(gaps).toMatchObject([
+    { topic: 'web', reason: 'DATA_CORRUPT', fromSeq: 50, toSeq: 100 },
+    { topic: 'web', reason: 'DATA_CORRUPT', fromSeq: 150, toSeq: 200 },
+  ]);
+  // The sound blocks of the damaged object may be in the answer.
+  const whole = [...lines.slice(0, 50), ...lines.slice(100, 150)];
+  expect(hits.filter(({ seq }) => seq < 150).map(({ seq }) => lines[seq])).toEqual(whole);
+  const { stats } = await client.search.page('{}', { limit: 40 });
+  expect([stats.remoteRequests, stats.cachedBytes > 0]).toEqual([0, true]);
+});
+
+test('the context of a record and a filtered tail are read from it', async () => {
+  const { node } = await startTiered('--sealing-segment-batches=1');
+  const client = clientOf(node);
+  await client.topics.create('web');
+  const append = (from: number) => node.append('web', Array.from({ length: 50 }, (_, at) => `request ${from + at} was served. `.repeat(8)));
+  await append(0);
+  const { tailToken } = await client.search.page('{}');
+  for (const from of [50, 100]) await append(from);
+  await leaveDisk(node, ['web']);
+  const around = await client.search.context({ topic: 'web', shard: 0, seqs: [50] }, { before: 1, after: 1 }).next();
+  expect(around.value).toMatchObject({ hits: [{ seq: 49 }, { seq: 50 }, { seq: 51 }] });
+  const seqs: number[] = [];
+  for await (const { seq } of client.search.tail('{} |~ "request (7|12)3 "', { tailToken })) if (seqs.push(seq) === 2) break;
+  expect(seqs).toEqual([73, 123]);
+});

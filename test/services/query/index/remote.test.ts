@@ -1,0 +1,172 @@
+/** Searches and the indexer, when sealed segments have left the disk. */
+import { rmSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import type { SealedSegment, StreamView } from '../../../../src/core/streams/index.js';
+import { ListSourcesResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
+import { allTime } from '../../../../src/services/query/common/records.js';
+import type { HitsSearch, ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
+import { combined } from '../../../../src/services/query/index/combined-segments.js';
+import { sealedViewOf } from '../../../../src/services/query/index/sealed-view.js';
+import { derivedVersion } from '../../../../src/services/query/segment/directory.js';
+import { partsOf } from '../../../../src/services/query/shard/parts.js';
+import { SealedBench } from './sealed-bench.js';
+
+const nanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;
+const all: HitsSearch = { type: 'hits', query: '{}', time: allTime, direction: 'forward', limit: 1000, bytesMax: 1e9 };
+const sources: ShardSearch = { type: 'sources', selector: '{}', time: allTime, by: [], namesOnly: false, limit: 9 };
+const partial = { gapReasons: ['DATA_CORRUPT', 'REPOSITORY_UNAVAILABLE'] };
+const seqsOf = ({ hits }: ShardResult): number[] => hits.map(({ seq }) => seq);
+const countOf = (result: ShardResult): number => ListSourcesResponse.decode(result.partial).sources[0]?.records ?? 0;
+const between = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
+
+/** Segments of ten records. All but the last two are in the repository alone. */
+async function benchWith(segments: number, how: Parameters<SealedBench['seal']>[1] = 'stored'): Promise<SealedBench> {
+  const bench = await SealedBench.open();
+  await bench.append(5 * segments);
+  for (let count = 0; count < segments; count += 1) await bench.seal(5, how);
+  await bench.giveUp(segments - 2);
+  return bench;
+}
+
+describe('a search of the repository', () => {
+  it('finds all by the columns, in many segments at once, and counts what it has fetched', async () => {
+    const bench = await benchWith(12);
+    const found = await bench.search(all);
+    expect(seqsOf(found)).toEqual(between(0, 120));
+    expect(found.work).toMatchObject({ recordsScanned: 120, recordsUnindexed: 0, recordsDone: 120 });
+    const counted = await bench.search(sources);
+    expect([countOf(counted), bench.repository.callsAtOnceMax]).toEqual([120, 10]);
+    expect(counted.work.remoteRequests).toBeGreaterThanOrEqual(10);
+    expect(counted.work.remoteBytes).toBeLessThan(found.work.remoteBytes);
+  });
+
+  it('asks for no segment of another time, and for none that a page does not need', async () => {
+    const bench = await benchWith(12);
+    const asked = async (search: ShardSearch): Promise<number[]> => {
+      await bench.search(search);
+      return [...new Set(bench.repository.asked.splice(0))].sort((a, b) => a - b);
+    };
+    const [startNanos, endNanos] = [nanos(bench.lines[30]!.timeMs), nanos(bench.lines[50]!.timeMs)];
+    expect(await asked({ ...all, time: { startNanos, endNanos } })).toEqual([30, 40]);
+    const steps = { firstNanos: endNanos - nanos(1), stepNanos: nanos(1), count: 1 };
+    expect(await asked({ type: 'samples', query: 'count_over_time({}[8ms])', leaf: 0, steps })).toEqual([30, 40]);
+    expect(await asked({ ...all, direction: 'backward', limit: 20 })).toEqual([]);
+    expect(await asked({ ...all, direction: 'backward', limit: 25 })).toEqual([90]);
+    expect(await asked({ ...all, limit: 3 })).toEqual([0]);
+  });
+
+  it('goes on from it when a file is given up or damaged in the middle of a segment', async () => {
+    const bench = await benchWith(2);
+    let tasks = 0;
+    bench.flip(bench.sealed[1]!, 0);
+    bench.duringSearch = async () => ++tasks === 2 && bench.giveUp(1);
+    const found = await bench.search(all);
+    expect([seqsOf(found), found.work.recordsScanned, found.work.recordsUnindexed]).toEqual([between(0, 20), 20, 0]);
+    await bench.indexer.stop();
+    expect(bench.files.damaged).toMatchObject([{ segment: { fromSeq: 10 } }]);
+  });
+
+  it('has wrong bytes mended, and counts nothing twice', async () => {
+    const bench = await benchWith(3);
+    bench.repository.spoilt.add(bench.sealed[0]!.id);
+    expect(seqsOf(await bench.search({ ...all, direction: 'backward' }))).toEqual(between(0, 30).reverse());
+    expect(bench.repository.spoilt.size).toBe(0);
+  });
+});
+
+describe.each(['stored', 'plain'] as const)('with %s files', (how) => {
+  it('a repository that is away fails a search, or is one gap that costs few requests', async () => {
+    const bench = await benchWith(80, how);
+    bench.repository.isAway = true;
+    for (const search of [all, sources])
+      await expect(bench.search(search)).rejects.toMatchObject({ reason: 'REPOSITORY_UNAVAILABLE' });
+    bench.repository.asked.length = 0;
+    const [found, counted] = [await bench.search(all, partial), await bench.search(sources, partial)];
+    expect([seqsOf(found), countOf(counted)]).toEqual([between(780, 800), 20]);
+    for (const { gaps } of [found, counted])
+      expect(gaps).toMatchObject([{ fromSeq: 0, toSeq: 780, reason: 'REPOSITORY_UNAVAILABLE' }]);
+    expect(bench.repository.asked.length).toBeLessThan(40);
+  });
+
+  it('lost objects are gaps, and the rest is answered', async () => {
+    const bench = await benchWith(8, how);
+    for (const at of [1, 2, 4]) bench.repository.lost.add(bench.sealed[at]!.id);
+    await expect(bench.search(all)).rejects.toMatchObject({ reason: 'DATA_CORRUPT', message: 'it has lost seq 10' });
+    const [found, counted] = [await bench.search(all, partial), await bench.search(sources, partial)];
+    expect([seqsOf(found), countOf(counted)]).toEqual([
+      [...between(0, 10), ...between(30, 40), ...between(50, 80)],
+      50,
+    ]);
+    for (const { gaps } of [found, counted])
+      expect(gaps.map(({ fromSeq, toSeq }) => `${fromSeq}-${toSeq}`)).toEqual(['10-30', '40-50']);
+  });
+
+  it('a local file without a copy is a gap too', async () => {
+    const bench = await SealedBench.open();
+    bench.hasOtherCopies = false;
+    await bench.append(15);
+    const [, lost] = [await bench.seal(5, how), await bench.seal(5, how), await bench.seal(5, how)];
+    await bench.release();
+    rmSync(bench.files.pathOf(lost));
+    const found = await bench.search(all, partial);
+    expect(seqsOf(found)).toEqual([...between(0, 10), ...between(20, 30)]);
+    expect(found.gaps).toMatchObject([{ fromSeq: 10, toSeq: 20, reason: 'DATA_CORRUPT' }]);
+  });
+
+  it('the indexer keeps and builds nothing of what has left the disk, and misses nothing', async () => {
+    const bench = await SealedBench.open();
+    await bench.append(10);
+    await bench.pass();
+    expect(bench.derivedFiles).toHaveLength(1);
+    for (let count = 0; count < 2; count += 1) await bench.seal(5, how);
+    await bench.pass();
+    await bench.giveUp(2);
+    await bench.pass(40);
+    bench.restart();
+    await bench.pass(40);
+    expect([bench.derivedFiles, bench.builds.length, bench.warnings, bench.repository.asked]).toEqual([[], 1, [], []]);
+    expect([bench.gauges.get('unindexed_records'), bench.files.damaged]).toEqual([0, []]);
+  });
+});
+
+it('a lost object does not fail a page that ends before it', async () => {
+  const bench = await benchWith(8);
+  bench.repository.lost.add(bench.sealed[2]!.id);
+  const page = await bench.search({ ...all, limit: 15 });
+  expect(bench.repository.asked).toContain(20);
+  expect([seqsOf(page), page.gaps, page.hasMore]).toEqual([between(0, 15), [], true]);
+});
+
+it('of 100,000 descriptors, a seal, a retirement and a file that comes late look at few', () => {
+  let looks = 0;
+  const descriptor = (id: number) => {
+    const search = { version: derivedVersion, minNanos: BigInt(id), maxNanos: BigInt(id), blockCount: 1, weight: 1 };
+    return { id, streamId: 1, fromSeq: id, toSeq: id + 1, search } as SealedSegment;
+  };
+  let sealed = between(0, 100_000).map(descriptor);
+  let lateId = -1;
+  const has = ({ id }: SealedSegment): boolean => ++looks > 0 && id >= 99_000 && id !== lateId;
+  const files = { has, problemOf() {}, pathOf: ({ id }: SealedSegment) => `${id}.seg`, damaged: [] };
+  const cold = { holds: ({ id }: SealedSegment) => ++looks > 0 && id < 99_900 };
+  const replica = { machine: { segments: { of: () => sealed } }, segments: { files, cold } } as never;
+  const stream = { id: 1, timeResets: [], config: { localBytes: 1 } } as unknown as StreamView;
+  let view = sealedViewOf(replica, stream);
+  const bundleStarts = (): number[] => {
+    const parts = [...partsOf({ fromSeq: sealed[0]!.fromSeq, toSeq: sealed.at(-1)!.toSeq }, combined(view, []))];
+    expect(parts.length).toBeLessThan(1700);
+    return parts.filter(({ type }) => type === 'bundle').map(({ fromSeq }) => fromSeq);
+  };
+  const before = bundleStarts();
+
+  looks = 0;
+  expect(sealedViewOf(replica, stream, view)).toBe(view);
+  [sealed, lateId] = [[...sealed.slice(3), descriptor(100_000)], 100_000];
+  view = sealedViewOf(replica, stream, view);
+  expect(view.absent).toHaveLength(1);
+  lateId = -1;
+  view = sealedViewOf(replica, stream, view);
+  expect(looks).toBeLessThan(200);
+  expect(view).toMatchObject({ absent: [], localSeq: 99_000, blockCount: 99_998 });
+  // The bounds of a bundle are kept by its first segment.
+  expect(bundleStarts()).toEqual(before.slice(1));
+});
