@@ -480,6 +480,8 @@ paths:
                 index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
                 time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
                 time_zone: { type: string, description: The zone of event times that name none. }
+                local_age_ms: { $ref: '#/components/schemas/LocalAge' }
+                local_bytes: { $ref: '#/components/schemas/LocalBytes' }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -499,7 +501,7 @@ paths:
         4XX: { $ref: '#/components/responses/Refusal' }
     patch:
       operationId: updateTopic
-      summary: Add shards, change the retention, or switch the search index
+      summary: Add shards, change the retention or the local limits, or switch the search index
       requestBody:
         required: true
         description: Fields that are left out stay as they are.
@@ -514,6 +516,8 @@ paths:
                 index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
                 time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
                 time_zone: { type: string, description: The zone of event times that name none. }
+                local_age_ms: { $ref: '#/components/schemas/LocalAge' }
+                local_bytes: { $ref: '#/components/schemas/LocalBytes' }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -1081,6 +1085,18 @@ components:
         index_disabled: { type: boolean, description: Build no search index. }
         time: { type: string, enum: [auto, dmy, mdy, ymd, ''], description: Find the event time in lines. }
         time_zone: { type: string, description: The zone of event times that name none. }
+        local_age_ms: { $ref: '#/components/schemas/LocalAge' }
+        local_bytes: { $ref: '#/components/schemas/LocalBytes' }
+    LocalAge:
+      type: integer
+      minimum: 0
+      description: >-
+        Older history leaves the disks, and the snapshot repository has its only copy. 0 sets no limit, and a new topic without it gets the
+        server's default. Needs a repository and feature level 3.
+    LocalBytes:
+      type: integer
+      minimum: 0
+      description: The same for the oldest history while a shard takes more than this on a disk.
     Shard:
       type: object
       description: The message Stream of streams.proto.
@@ -1101,6 +1117,7 @@ components:
         deleting: { type: boolean }
         sealed_records: { type: integer, format: int64 }
         disk_bytes: { type: integer, format: int64 }
+        remote_bytes: { type: integer, format: int64, description: What is read from the snapshot repository. }
     Export:
       type: object
       description: The message Export of exports.proto, which explains its fields.

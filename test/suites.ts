@@ -65,7 +65,7 @@ export const slow = [
   'node/{many-partitions,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,agents/simulated-cluster}',
   'server/api/streams/sealed-{appends,reads}',
-  'server/api/{local-api,streams/checkpoints,topics/topics,wire/wire}',
+  'server/api/{local-api,streams/checkpoints,topics/local-limits,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/after-restore',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',

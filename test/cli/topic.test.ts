@@ -43,6 +43,7 @@ test('refusals say what to do, and names are suggested and completed without sha
     ['topic create orders', 1, '`logboom topic update`'],
     ['topic update orders --shards 1', 1, 'cannot shrink'],
     ['topic update orders', 2, 'nothing to change'],
+    ['topic update orders --local-age 2d', 1, 'Set snapshots.repository on every node'],
     ['topic create none --shards 0', 2, 'at least 1'],
     ['stream delete orders#1', 1, '`logboom topic delete orders`'],
     ['stream update orders --retention-age 1d', 1, '`logboom topic update orders`'],

@@ -1,18 +1,20 @@
 /** Topics, Cluster and Agents in a browser, on one real node with tokens. The tests build on each other. */
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
+import { runHere } from '../cli/command-runner.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { freePorts } from '../integration/support/free-ports.js';
-import { launcher, ServerProcess } from '../integration/support/server-process.js';
+import { launcher, restlessSettings, ServerProcess } from '../integration/support/server-process.js';
+import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import { isSoak } from '../support/rounds.js';
 import { tokensFileOf } from '../support/secured-node.js';
 import { phone, screenshot } from './browser.js';
 import { expectTotal, linesOf, searchFor } from './explore-page.js';
-import { useBrowser, useNode } from './support.js';
+import { ConsoleNode, useBrowser, useNode } from './support.js';
 
 const node = useNode((directory) => {
   const tokensFile = path.join(directory, 'tokens.json');
@@ -110,6 +112,31 @@ test('Topics shows sizes, rates, retention, shards, groups with their lag, and e
   await rowsOf(page, 'Shards').first().waitFor();
   await client.append('pay/roll#1', Array<string>(500).fill('paid'));
   await textsOf(rowsOf(page, 'Shards')).toEqual([like(/^0 \d 0\/s 0 /), like(/^1 \d [1-9][\d.]*\/s 500 /)]);
+});
+
+test('a topic with local limits shows what is on the disk, and what only the repository has', async () => {
+  const directory = temporaryDirectory();
+  const tiered = new ConsoleNode();
+  onTestFinished(async () => {
+    await tiered.kill();
+    rmSync(tiered.directory, { recursive: true, force: true });
+  });
+  const sealing = { segmentBatches: 1, intervalMs: 20 };
+  await tiered.start({ ...restlessSettings, partitions: 1, sealing, snapshots: { repository: directory } });
+  const client = new LogboomClient({ address: `127.0.0.1:${tiered.port}` });
+  onTestFinished(() => client.close());
+  await client.topics.create('web', { shards: 2, localAgeMs: 2 * 86_400_000, localBytes: 1 });
+  await client.append('web', Array<string>(100).fill('a request was served'));
+  await expect.poll(async () => (await client.streams.get('web')).sealedRecords).toBe(100);
+  expect(await runHere(['snapshot', 'create', '--all', `--address=127.0.0.1:${tiered.port}`])).toMatchObject({
+    code: 0,
+  });
+  const page = await open(`${tiered.url}/#/topics/web`);
+  await textsOf(page.locator('.stats').last()).toEqual([
+    like(/^On disk 0 B Repository only [\d.]+ KiB Kept on disk 2 d, 1 B a shard$/),
+  ]);
+  await textsOf(rowsOf(page, 'Shards')).toEqual([like(/ 0 B [\d.]+ KiB 0 100 /), like(/ 0 B 0 B 0 0 /)]);
+  await screenshot(page, 'tiered-topic');
 });
 
 test('Cluster pictures the LSNs of each partition, and says why trimming is held and what to do', async () => {

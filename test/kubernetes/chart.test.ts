@@ -215,6 +215,15 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     });
   });
 
+  test('tiering becomes the default of new topics, beside their other settings', async () => {
+    const values = { snapshots: { existingClaim: 'backups' }, tiering: { localAge: '2d', localBytes: '10GiB' } };
+    expect(configurationOf(await renderChart({ ...ownTls, ...values }), 1).newTopics).toMatchObject({
+      right: 'append',
+      localAgeMs: 2 * 86_400_000,
+      localBytes: 10 * 2 ** 30,
+    });
+  });
+
   test('with cert-manager and tokens of its own, the chart makes no Secret', async () => {
     const tls = { certManager: { enabled: true }, extraNames: ['logs.example'] };
     const chart = await renderChart({ tls, tokens: { existingSecret: 'own' } });
@@ -336,6 +345,8 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     [{ snapshots: { repository: '/var/snapshots' } }, '/snapshots/repository'],
     [{ snapshots: { repository: 's3://a/b', existingClaim: 'c' } }, 'not both'],
     [{ tls: { existingSecret: 'own', certManager: { enabled: true } } }, 'not both'],
+    [{ tiering: { localAge: '2d' } }, 'tiering needs snapshots.repository'],
+    [{ tiering: { localBytes: '10Gi' } }, '/tiering/localBytes'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40 characters'],
   ])('%j is refused', async (values, said) => {
     await expect(renderChart({ ...ownTls, ...values })).rejects.toThrow(said);

@@ -12,7 +12,20 @@ import { Text } from '../ui/text.js';
 import { ExportsCard } from './exports-card.js';
 import { GroupsCard } from './groups-card.js';
 import { Rate } from './rate.js';
-import { bytesOf, formatRate, Rates, recordsOf, refreshMs, retentionOf, type Shard, type Topic } from './topics.js';
+import {
+  bytesOf,
+  diskBytesOf,
+  formatRate,
+  isTiered,
+  localLimitsOf,
+  Rates,
+  recordsOf,
+  refreshMs,
+  remoteBytesOf,
+  retentionOf,
+  type Shard,
+  type Topic,
+} from './topics.js';
 
 export function TopicPage({ name }: { readonly name: string }): JSX.Element {
   const rates = useMemo(() => new Rates(), []);
@@ -44,8 +57,15 @@ export function TopicPage({ name }: { readonly name: string }): JSX.Element {
               <Stat label="Rate" value={formatRate(rates.of(topic.shards))} />
               <Stat label="Retention" value={retentionOf(topic)} />
             </div>
+            {isTiered(topic) && (
+              <div class="stats">
+                <Stat label="On disk" value={formatBytes(diskBytesOf(topic.shards))} />
+                <Stat label="Repository only" value={formatBytes(remoteBytesOf(topic.shards))} />
+                <Stat label="Kept on disk" value={localLimitsOf(topic) || 'All'} />
+              </div>
+            )}
             <Card title="Shards" flush>
-              <Table label="Shards" items={topic.shards} columns={columnsOf(rates)} />
+              <Table label="Shards" items={topic.shards} columns={columnsOf(rates, isTiered(topic))} />
             </Card>
             <GroupsCard topic={name} />
             <ExportsCard topic={name} />
@@ -56,13 +76,20 @@ export function TopicPage({ name }: { readonly name: string }): JSX.Element {
   );
 }
 
-const columnsOf = (rates: Rates): Column<Shard>[] => [
+const remoteColumn: Column<Shard> = {
+  title: 'Repository only',
+  class: 'number wide-only',
+  cell: (shard) => formatBytes(shard.remote_bytes),
+};
+
+const columnsOf = (rates: Rates, showsRemote: boolean): Column<Shard>[] => [
   { title: 'Shard', cell: ({ name }) => /#(\d+)$/.exec(name)?.[1] ?? 0 },
   { title: 'Partition', class: 'wide-only', cell: (shard) => shard.partition },
   { title: 'Rate', class: 'number', cell: (shard) => <Rate rates={rates} shards={[shard]} /> },
   { title: 'Records', class: 'number', cell: (shard) => formatCount(recordsOf([shard])) },
   { title: 'Stored', class: 'number', cell: (shard) => formatBytes(shard.stored_bytes) },
-  { title: 'On disk', class: 'number wide-only', cell: (shard) => formatBytes(shard.disk_bytes || shard.stored_bytes) },
+  { title: 'On disk', class: 'number wide-only', cell: (shard) => formatBytes(diskBytesOf([shard])) },
+  ...(showsRemote ? [remoteColumn] : []),
   { title: 'First seq', class: 'number wide-only', cell: (shard) => formatCount(shard.first_seq) },
   { title: 'Next seq', class: 'number wide-only', cell: (shard) => formatCount(shard.next_seq) },
   {

@@ -10,12 +10,18 @@ export interface Shard {
   readonly next_seq: number;
   readonly stored_bytes: number;
   readonly disk_bytes: number;
+  readonly remote_bytes: number;
   readonly last_append_unix_ms: number;
 }
 
 export interface Topic {
   readonly name: string;
-  readonly config: { readonly retention_age_ms: number; readonly retention_bytes: number };
+  readonly config: {
+    readonly retention_age_ms: number;
+    readonly retention_bytes: number;
+    readonly local_age_ms?: number;
+    readonly local_bytes?: number;
+  };
   readonly shard_count: number;
   readonly shards: readonly Shard[];
   readonly deleting: boolean;
@@ -28,11 +34,25 @@ export const bytesOf = (shards: readonly Shard[]): number => sumOf(shards, (one)
 export const lastAppendOf = (shards: readonly Shard[]): number =>
   Math.max(0, ...shards.map((one) => one.last_append_unix_ms));
 
-export function retentionOf({ config }: Topic): string {
-  const age = config.retention_age_ms > 0 ? [formatDuration(config.retention_age_ms)] : [];
-  const size = config.retention_bytes > 0 ? [`${formatBytes(config.retention_bytes)} a shard`] : [];
-  return [...age, ...size].join(', ') || 'Forever';
+export const remoteBytesOf = (shards: readonly Shard[]): number => sumOf(shards, (one) => one.remote_bytes);
+/** Servers that do not seal send no `disk_bytes`. */
+export const diskBytesOf = (shards: readonly Shard[]): number =>
+  sumOf(shards, (one) => (one.remote_bytes > 0 ? one.disk_bytes : one.disk_bytes || one.stored_bytes));
+
+function limitsText(ageMs = 0, bytes = 0): string {
+  const age = ageMs > 0 ? [formatDuration(ageMs)] : [];
+  const size = bytes > 0 ? [`${formatBytes(bytes)} a shard`] : [];
+  return [...age, ...size].join(', ');
 }
+
+export const retentionOf = ({ config }: Topic): string =>
+  limitsText(config.retention_age_ms, config.retention_bytes) || 'Forever';
+
+/** Empty without limits. */
+export const localLimitsOf = ({ config }: Topic): string => limitsText(config.local_age_ms, config.local_bytes);
+
+/** History may still be returning after the limits were removed. */
+export const isTiered = (topic: Topic): boolean => localLimitsOf(topic) !== '' || remoteBytesOf(topic.shards) > 0;
 
 export const formatRate = (rate: number | undefined): string =>
   rate === undefined ? '…' : `${formatCompact(Number(rate.toFixed(1)))}/s`;

@@ -47,6 +47,13 @@ snapshots:
   # A ReadWriteMany claim, instead of a bucket.
   existingClaim: ''
 
+# The default for new topics: history beyond these limits leaves the volumes, and the repository has its only copy. See docs/operate/tiering.md.
+tiering:
+  # Such as 2d. Empty: no limit.
+  localAge: ''
+  # Of each shard, such as 10GiB. Empty: no limit.
+  localBytes: ''
+
 server:
   # 1, or 3 to 16. Change it with `helm upgrade`, which drains the nodes that leave. `kubectl scale` does not.
   replicas: 3

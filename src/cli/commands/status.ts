@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, LogboomClient, StreamInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
+import { diagnoseCluster, findingsText, requireNoLoss } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { formatBytes, formatDuration, formatFields, formatTime, plural } from '../common/format.js';
@@ -13,7 +13,8 @@ import { streamTable } from './stream.js';
 const examples = `
 Shows the nodes, the LSNs of their partitions (trim point <= persisted <=
 applied <= commit <= durable), each replica's lag in entries, and the positions
-of the streams. Problems are listed with their cause and what to do.
+of the streams. Problems are listed with their cause and what to do. The exit
+code is 1 if no sound copy of some records is found.
 
 Examples:
   logboom status
@@ -41,6 +42,7 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
       await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams }));
     } else await context.output.write(statusText(context, look, streams));
+    requireNoLoss(look.findings);
   });
 }
 

@@ -17,8 +17,17 @@ import { NameArgument } from '../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
 import { forecastRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
+import {
+  changeNotes,
+  changesLocalLimits,
+  creationNotes,
+  localLimitsOf,
+  localRows,
+  withLocalLimits,
+} from './stream-tiers.js';
+import type { LocalOptions } from './stream-tiers.js';
 
-interface StreamOptions extends CommonOptions, RetentionOptions {
+interface StreamOptions extends CommonOptions, RetentionOptions, LocalOptions {
   readonly fencingToken?: string;
 }
 
@@ -28,7 +37,7 @@ interface UpdateOptions extends StreamOptions {
 }
 
 function withConfiguration(command: Command): Command {
-  return withRetention(command).option(
+  return withLocalLimits(withRetention(command)).option(
     '--fencing-token <token>',
     'accept only appends with this token; empty accepts all',
   );
@@ -78,13 +87,14 @@ Examples:
         const context = makeContext(io, options.output);
         const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, ifNotExists } = options;
         const { signal } = context;
-        const made = { retentionAgeMs, retentionBytes, fencingToken, ifNotExists, signal };
+        const made = { retentionAgeMs, retentionBytes, ...localLimitsOf(options), fencingToken, ifNotExists, signal };
         const info = await client.streams.create(name, made);
         await print(
           context,
           info,
           info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
         );
+        for (const note of creationNotes(info)) context.note(note);
       }),
     );
   withCommonOptions(withConfiguration(command), io, ['text', 'json']);
@@ -180,10 +190,12 @@ export function sealedRows(shards: readonly StreamInfo[]): [string, string][] {
   const records = shards.reduce((sum, { sealedRecords = 0 }) => sum + sealedRecords, 0);
   if (records === 0) return [];
   const bytes = shards.reduce((sum, { diskBytes = 0 }) => sum + diskBytes, 0);
-  return [
-    ['sealed records', formatCount(records)],
-    ['on disk', formatBytes(bytes)],
-  ];
+  return [['sealed records', formatCount(records)], ['on disk', formatBytes(bytes)], ...remoteRows(shards)];
+}
+
+function remoteRows(shards: readonly StreamInfo[]): [string, string][] {
+  const bytes = shards.reduce((sum, { remoteBytes = 0 }) => sum + remoteBytes, 0);
+  return bytes === 0 ? [] : [['repository only', formatBytes(bytes)]];
 }
 
 function description(info: StreamInfo): string {
@@ -200,6 +212,7 @@ function description(info: StreamInfo): string {
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],
     ...retentionRows(info),
+    ...localRows(info),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
   ]).join('\n');
 }
@@ -207,10 +220,10 @@ function description(info: StreamInfo): string {
 function addUpdate(stream: Command, io: CommandIo): void {
   const command = stream
     .command('update')
-    .description('change retention or the fencing token of a stream')
+    .description('change retention, local limits or the fencing token of a stream')
     .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .option('--expected-fencing-token <token>', 'update only if the stream has this token now; empty means none')
-    .option('--dry-run', 'only report how many records retention would delete')
+    .option('--dry-run', 'only report what retention would delete, and what would return to the disks')
     .addHelpText(
       'after',
       `
@@ -237,19 +250,33 @@ async function update(
 ): Promise<void> {
   const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
   const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
-  if (!changesRetention && fencingToken === undefined)
-    throw new UsageError('nothing to change: give --retention-age, --retention-bytes or --fencing-token');
+  if (!changesRetention && !changesLocalLimits(options) && fencingToken === undefined)
+    throw new UsageError(
+      'nothing to change: give --retention-age, --retention-bytes, --local-age, --local-bytes or --fencing-token',
+    );
   const { signal } = context;
-  const change = { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken, signal };
+  const change = {
+    retentionAgeMs,
+    retentionBytes,
+    ...localLimitsOf(options),
+    fencingToken,
+    expectedFencingToken,
+    signal,
+  };
+  const before = changesLocalLimits(options) ? await client.streams.get(name, { signal }) : undefined;
+  const notes = before === undefined ? [] : changeNotes(before, [before], change);
   if (options.dryRun) {
     const { stream, deletes, text } = await forecastRetention(client, name, change, signal);
     const value = { ...stream, dryRun: true, retentionDeletes: deletes };
-    return print(context, value, `nothing was changed; retention would delete ${text}`);
+    await print(context, value, `nothing was changed; retention would delete ${text}`);
+    for (const note of notes) context.note(`with this change, ${note}`);
+    return;
   }
   const forecast = changesRetention ? await orUnknown(forecastRetention(client, name, change, signal)) : undefined;
   const info = await client.streams.update(name, change);
   await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
+  for (const note of notes) context.note(note);
 }
 
 function addDelete(stream: Command, io: CommandIo): void {

@@ -12,9 +12,18 @@ import { suggestName } from '../common/stream-names.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
+import {
+  changeNotes,
+  changesLocalLimits,
+  creationNotes,
+  localLimitsOf,
+  localRows,
+  withLocalLimits,
+} from './stream-tiers.js';
+import type { LocalOptions } from './stream-tiers.js';
 import { lastAppendText, noneText, print, sealedRows, streamTable } from './stream.js';
 
-interface TopicOptions extends CommonOptions, RetentionOptions {
+interface TopicOptions extends CommonOptions, RetentionOptions, LocalOptions {
   readonly shards?: number;
   readonly index?: 'on' | 'off';
   readonly time?: string;
@@ -73,15 +82,15 @@ Examples:
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
     .addOption(indexOption('whether search keeps an index of it (default: on)'))
     .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
-  finish(withTime(withRetention(creating)), create, createHelp);
+  finish(withTime(withLocalLimits(withRetention(creating))), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
   finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
   finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
   const updating = named('update', 'add shards to a topic, or change its settings')
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(indexOption('off deletes the search index, on builds it again'))
-    .option('--dry-run', 'only report how many records retention would delete');
-  finish(withTime(withRetention(updating)), update, updateHelp);
+    .option('--dry-run', 'only report what retention would delete, and what would return to the disks');
+  finish(withTime(withLocalLimits(withRetention(updating))), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
 }
 
@@ -117,24 +126,36 @@ function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: Top
 }
 
 const createHelp = `
---retention-bytes applies to each shard. If the topic already exists, the
-command succeeds only if its shards and retention are the same.
+--retention-bytes and --local-bytes apply to each shard. If the topic already
+exists, the command succeeds only if its shards and retention are the same.
+
+History beyond --local-age or --local-bytes leaves the disks, and is read from
+the snapshot repository, which then has its only copy. They default to the
+server's newTopics.localAgeMs and newTopics.localBytes.
 
 Examples:
   logboom topic create web
   logboom topic create web --shards 4 --retention-bytes 10GiB
+  logboom topic create web --retention-age 365d --local-age 2d
 `;
 
 const create: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes, ifNotExists } = options;
   const config = { retentionAgeMs, retentionBytes, indexDisabled: indexDisabledOf(options), ...timeSettingOf(options) };
-  const info = await client.topics.create(name, { shards, ...config, ifNotExists, signal: context.signal });
+  const info = await client.topics.create(name, {
+    shards,
+    ...config,
+    ...localLimitsOf(options),
+    ifNotExists,
+    signal: context.signal,
+  });
   const shardsText = plural(info.shardCount, 'shard');
   await print(
     context,
     info,
     info.created ? `created topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
   );
+  for (const note of creationNotes(info)) context.note(note);
 };
 
 const listHelp = `
@@ -189,6 +210,7 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ['stored', formatBytes(storedOf(info))],
     ...sealedRows(info.shards),
     ...retentionRows(info, ' per shard'),
+    ...localRows(info, ' per shard'),
     ['search index', info.indexDisabled ? 'off' : 'on'],
     ['event time', [info.time ?? 'as sent', info.timeZone].filter(Boolean).join(', ')],
   ]).join('\n');
@@ -197,14 +219,18 @@ function description(info: TopicInfo, columns: number | undefined): string {
 
 const updateHelp = `
 The number of shards can only grow. Adding shards maps most keys to a different
-shard. --retention-bytes applies to each shard.
+shard. --retention-bytes and --local-bytes apply to each shard.
 
 When you change retention, the command reports how many records it deletes. They
 are deleted permanently within seconds, so try --dry-run first.
 
+History beyond --local-age or --local-bytes leaves the disks, and the snapshot
+repository has its only copy. Setting both to 0 brings it back.
+
 Examples:
   logboom topic update web --shards 8
   logboom topic update web --retention-age 30d --dry-run
+  logboom topic update web --local-age 2d --local-bytes 50GiB
   logboom topic update web --index off
   logboom topic update web --time auto --time-zone Europe/Berlin
 `;
@@ -213,22 +239,46 @@ const update: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes } = options;
   const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
   const indexDisabled = indexDisabledOf(options);
-  if (!changesRetention && (shards ?? indexDisabled ?? options.time ?? options.timeZone) === undefined)
+  const changesLimits = changesLocalLimits(options);
+  if (
+    !changesRetention &&
+    !changesLimits &&
+    (shards ?? indexDisabled ?? options.time ?? options.timeZone) === undefined
+  )
     throw new UsageError(
-      'nothing to change: give --shards, --retention-age, --retention-bytes, --index, --time or --time-zone',
+      'nothing to change: give --shards, --retention-age, --retention-bytes, --local-age, --local-bytes, --index, --time or --time-zone',
     );
   const { signal } = context;
-  const change = { shards, retentionAgeMs, retentionBytes, indexDisabled, ...timeSettingOf(options), signal };
+  const change = {
+    shards,
+    retentionAgeMs,
+    retentionBytes,
+    indexDisabled,
+    ...timeSettingOf(options),
+    ...localLimitsOf(options),
+    signal,
+  };
+  // A topic that lacks a shard cannot be described, and the update mends that.
+  const before = changesLimits ? await client.topics.get(name, { signal }).catch(unlessShardMissing) : undefined;
+  const notes = before === undefined ? [] : changeNotes(before, before.shards, change);
   if (options.dryRun) {
     const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
     const value = { ...topic, dryRun: true, retentionDeletes: deletes };
-    return print(context, value, `nothing was changed; retention would delete ${text}`);
+    await print(context, value, `nothing was changed; retention would delete ${text}`);
+    for (const note of notes) context.note(`with this change, ${note}`);
+    return;
   }
   const forecast = changesRetention ? await orUnknown(forecastTopicRetention(client, name, change, signal)) : undefined;
   const info = await client.topics.update(name, change);
   await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
+  for (const note of notes) context.note(note);
 };
+
+function unlessShardMissing(error: unknown): undefined {
+  if (isLogboomError(error, 'TOPIC_SHARD_MISSING')) return undefined;
+  throw error;
+}
 
 const deleteHelp = `
 This cannot be undone. Disk space is freed in the background.

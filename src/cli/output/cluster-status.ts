@@ -2,6 +2,7 @@
 import { diagnose } from '../../server/api/diagnosis/diagnose.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Diagnosis, Finding, LogboomClient } from '../../client/index.js';
+import { CommandError } from '../common/failure.js';
 import type { Palette } from '../common/format.js';
 
 export async function diagnoseCluster({ cluster }: LogboomClient, signal: AbortSignal): Promise<Diagnosis> {
@@ -30,6 +31,12 @@ export function verdictText(findings: readonly Finding[], palette: Palette): str
   if (findings.some(({ severity }) => severity === 'blocked')) return palette.red('something is blocked, see below');
   if (findings.some(({ severity }) => severity !== 'note')) return palette.yellow('serving, but needs attention');
   return palette.green('all is well');
+}
+
+/** Scripts that watch only the exit code must not miss records of which no copy is found. @throws CommandError */
+export function requireNoLoss(findings: readonly Finding[]): void {
+  const loss = findings.find(({ code }) => code === 'SEGMENT_LOST' || code === 'SEGMENT_MISSING');
+  if (loss !== undefined) throw new CommandError(loss.code, 'no sound copy of some records is found; see the findings');
 }
 
 /** Below a table. */

@@ -36,6 +36,8 @@ export interface StreamInfo {
   readonly sealedRecords?: number;
   /** What the records take on each replica, after sealing. */
   readonly diskBytes?: number;
+  /** Of the sealed segments that are read from the snapshot repository. They are no part of `diskBytes`. */
+  readonly remoteBytes?: number;
   readonly createdMs: number;
   /** Undefined before the first append. */
   readonly lastAppendMs: number | undefined;
@@ -188,11 +190,11 @@ export function requireLocalLimitsStored(info: LocalLimits & { readonly name: st
 
 export function infoOf(stream: Stream | undefined): StreamInfo {
   if (!stream) throw new ClientError('PROTOCOL', 'an answer without the stream');
-  const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, ...same } = stream;
+  const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, remoteBytes, ...same } = stream;
   return {
     ...same,
     // Servers that do not seal send none.
-    diskBytes: same.diskBytes || same.storedBytes,
+    ...(remoteBytes > 0 ? { remoteBytes } : { diskBytes: same.diskBytes || same.storedBytes }),
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
     indexDisabled: config?.indexDisabled ?? false,

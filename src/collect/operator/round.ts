@@ -26,7 +26,13 @@ export interface RoundOptions {
   readonly perNamespaceMax: number;
 }
 
-const fieldOfSetting = { shards: 'shards', retentionAgeMs: 'retention.age', retentionBytes: 'retention.bytes' };
+const fieldOfSetting = {
+  shards: 'shards',
+  retentionAgeMs: 'retention.age',
+  retentionBytes: 'retention.bytes',
+  localAgeMs: 'retention.localAge',
+  localBytes: 'retention.localBytes',
+};
 const settingNames = Object.keys(fieldOfSetting) as (keyof TopicSettings)[];
 
 export class Round {
@@ -124,7 +130,7 @@ export class Round {
       (await client.topics.create(name, { ...settings, retentionAgeMs, ifNotExists: true, signal }));
     // Shards cannot be taken away, so the number is a least one.
     const next = { ...settings, shards: Math.max(settings.shards ?? 1, topic.shardCount) };
-    const present = { ...topic, shards: topic.shardCount };
+    const present = { localAgeMs: 0, localBytes: 0, ...topic, shards: topic.shardCount };
     if (settingNames.some((key) => next[key] !== undefined && next[key] !== present[key])) {
       topic = await client.topics.update(name, { ...next, signal });
       logger.info('topic updated', { topic: name, ...next });

@@ -13,6 +13,8 @@ export interface TopicSettings {
   readonly shards?: number | undefined;
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
+  readonly localAgeMs?: number | undefined;
+  readonly localBytes?: number | undefined;
 }
 
 export interface Wanted {
@@ -83,7 +85,7 @@ export function wantedBy(resource: Resource, group: string): Wanted {
     return `${topicPrefix}${namespace}.${field.text()}`;
   };
   const topic = inNamespace(spec.topic ?? new Field(name, ['metadata', 'name']));
-  const { age, bytes } = spec.retention?.fields(['age', 'bytes']) ?? {};
+  const { age, bytes, localAge, localBytes } = spec.retention?.fields(['age', 'bytes', 'localAge', 'localBytes']) ?? {};
   const { include, exclude, ...files } =
     spec.containers?.fields(['include', 'exclude', 'paths', 'excludePaths', 'encoding']) ?? {};
   const selector = (field: Field | undefined): object =>
@@ -96,6 +98,8 @@ export function wantedBy(resource: Resource, group: string): Wanted {
       shards: spec.shards?.count(1, shardsMax),
       retentionAgeMs: age?.durationMs(0, Number.MAX_SAFE_INTEGER),
       retentionBytes: bytes?.bytes(0, Number.MAX_SAFE_INTEGER),
+      localAgeMs: localAge?.durationMs(0, Number.MAX_SAFE_INTEGER),
+      localBytes: localBytes?.bytes(0, Number.MAX_SAFE_INTEGER),
     },
     consumerGroup: spec.consumerGroup && inNamespace(spec.consumerGroup),
     definition: {

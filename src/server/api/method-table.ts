@@ -78,7 +78,7 @@ async function pointingToExports<Answer>(
 export const methodTable: MethodTable = {
   CreateStream: {
     requires: onStream('admin'),
-    route: routes.checkingTime(routes.streamLeader({ isIdempotent: false })),
+    route: routes.checkingConfig(routes.streamLeader({ isIdempotent: false })),
     handle: ({ streams }, request) => streams.createStream(request),
   },
   GetStream: {
@@ -95,7 +95,9 @@ export const methodTable: MethodTable = {
   },
   UpdateStream: {
     requires: onStream('admin'),
-    route: routes.checkingDeletion(routes.streamLeader({ isIdempotent: false })),
+    route: routes.checkingConfig<Input<'UpdateStream'>>(
+      routes.checkingDeletion(routes.streamLeader({ isIdempotent: false })),
+    ),
     handle: ({ streams }, request, context) => streams.updateStream(request, context),
   },
   DeleteStream: {
@@ -149,7 +151,7 @@ export const methodTable: MethodTable = {
 
   CreateTopic: {
     requires: onStream('admin'),
-    route: routes.checkingTime(
+    route: routes.checkingConfig(
       routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
     ),
     handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
@@ -173,7 +175,7 @@ export const methodTable: MethodTable = {
   },
   UpdateTopic: {
     requires: onStream('admin'),
-    route: routes.checkingTime(
+    route: routes.checkingConfig(
       routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
     ),
     handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),

@@ -49,14 +49,18 @@ export const topicLeader =
     }
   };
 
-/** Checks a topic's time setting here, before `route` passes the request on. */
-export const checkingTime =
-  <Request extends ConfigChange | { readonly config: ConfigChange | undefined }>(
-    route: Route<Request>,
-  ): Route<Request> =>
+type Configuring = ConfigChange | { readonly config: ConfigChange | undefined };
+
+const configOf = (request: Configuring): ConfigChange | undefined => ('config' in request ? request.config : request);
+
+/** Checks the time setting and the local limits here, before `route` passes the request on. */
+export const checkingConfig =
+  <Request extends Configuring>(route: Route<Request>): Route<Request> =>
   (services, name, local, request) =>
   async (bytes, context) => {
-    requireTimeSetting('config' in request ? request.config : request, services.featureLevel());
+    const change = configOf(request);
+    requireTimeSetting(change, services.featureLevel());
+    services.localLimits.require(change);
     return route(services, name, local, request)(bytes, context);
   };
 

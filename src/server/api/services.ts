@@ -40,6 +40,7 @@ import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
+import { LocalLimits } from './topics/local-limits.js';
 import { NewTopics } from './topics/new-topics.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { ShardSync } from './topics/shard-sync.js';
@@ -56,7 +57,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
-  readonly sealing: Pick<Sealing, 'statusOf' | 'admitAppend'>;
+  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend'>;
   /** Also finds the metadata's replica. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
@@ -111,6 +112,7 @@ interface TopicServices {
   readonly topicCatalog: TopicCatalog;
   readonly topicChanges: TopicChanges;
   readonly newTopics: NewTopics;
+  readonly localLimits: LocalLimits;
   readonly shards: ShardSync;
   readonly releasedLeader: ReleasedLeader;
 }
@@ -191,7 +193,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const bounds = new ReadBounds({ clock, confirm });
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
-  const streams = new StreamMethods({ ...writing, streamsMax: limits.streams, bounds, confirm });
+  const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
   const appender = new Appender({ ...writing, sealing, kafkaBatchRecordsMax: configuration.kafka.batchRecords });
   const localAppends = new LocalAppends(appender, sessionError);
   const sessionOptions = {
@@ -227,8 +229,10 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding, parts.environment.logger);
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
-  const changes = new TopicChanges({ streams, shards, catalog, forwarding });
+  const localLimits = new LocalLimits(parts.configuration, local.featureLevel);
+  const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
   return {
+    localLimits,
     shards,
     releasedLeader: new ReleasedLeader(streams, forwarding),
     topicCatalog: catalog,

@@ -1,6 +1,5 @@
 /** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
-import { topicShardsMax } from '../../lib/base/shards.js';
-import { bytes, durationMs, file, flag, flagOrAuto, integer, oneOf, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
 
 const kib = 2 ** 10;
@@ -8,7 +7,6 @@ const mib = 2 ** 20;
 const gib = 2 ** 30;
 const secondMs = 1000;
 const minuteMs = 60 * secondMs;
-const dayMs = 24 * 60 * minuteMs;
 
 /** Where each listens unless told otherwise: so far above the port of gRPC. */
 export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;
@@ -172,31 +170,6 @@ export const listenerSettings = {
       min: 100,
       max: 60 * minuteMs,
       description: 'Timeout for receiving the rest of a request, message or Lumberjack window once it has begun.',
-    }),
-  },
-  newTopics: {
-    right: oneOf(['append', 'admin'], {
-      default: 'admin',
-      description:
-        'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
-    }),
-    shards: integer({
-      default: 1,
-      min: 1,
-      max: topicShardsMax,
-      description: 'Number of shards for a topic that is created automatically.',
-    }),
-    retentionAgeMs: durationMs({
-      default: 0,
-      min: 0,
-      max: 36_500 * dayMs,
-      description: 'Retention by age for a topic that is created automatically; 0 means no limit.',
-    }),
-    retentionBytes: bytes({
-      default: 0,
-      min: 0,
-      max: 2 ** 50,
-      description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
     }),
   },
   workers: {

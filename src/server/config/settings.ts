@@ -11,6 +11,7 @@ import { querySettings } from './query-settings.js';
 import { coldReadSettings } from './cold-read-settings.js';
 import { sealingSettings } from './sealing-settings.js';
 import { sqlSettings } from './sql-settings.js';
+import { topicSettings } from './topic-settings.js';
 import {
   addresses,
   bytes,
@@ -201,6 +202,7 @@ export const settings = {
     }),
   },
   ...listenerSettings,
+  ...topicSettings,
   ...querySettings,
   ...sqlSettings,
   ...exportSettings,

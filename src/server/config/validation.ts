@@ -86,6 +86,7 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...diskViolations(configuration),
     ...sealingViolations(configuration),
     ...snapshotViolations(configuration),
+    ...tieringViolations(configuration),
     ...exportViolations(configuration),
     ...logViolations(configuration),
     ...clusterViolations(configuration),
@@ -175,6 +176,13 @@ export function hoursKeptOf({ snapshots }: Pick<Configuration, 'snapshots'>): nu
 export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archived' | 'persisted' | 'none' {
   if (trim.mode !== 'auto') return trim.mode;
   return isListed({ cluster }) || snapshots.repository !== '' ? 'archived' : 'persisted';
+}
+
+function tieringViolations({ newTopics, snapshots }: Configuration): Violation[] {
+  const limit = (['localAgeMs', 'localBytes'] as const).find((name) => newTopics[name] > 0);
+  if (limit === undefined || snapshots.repository !== '') return [];
+  const message = `newTopics.${limit} is set, and snapshots.repository is not: history would have nowhere to go. Set it, or leave the limit out`;
+  return [{ keys: [`newTopics.${limit}`, 'snapshots.repository'], message }];
 }
 
 function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violation[] {

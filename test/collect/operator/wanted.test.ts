@@ -51,6 +51,11 @@ test("no spec selects another namespace's containers, or shares a name with one 
   fc.assert(property, { numRuns: rounds(300, 20_000) });
 });
 
+test('the retention of a resource may name local limits', () => {
+  const { settings } = wantedBy(resourceOf('shop', 'web', { retention: { localAge: '2d', localBytes: 0 } }), 'g');
+  expect(settings).toEqual({ localAgeMs: 2 * 86_400_000, localBytes: 0 });
+});
+
 test('the longest names of Kubernetes give valid and different pipelines', () => {
   const [group, namespace] = ['g'.repeat(63), 'n'.repeat(63)];
   const [one, other] = ['a', 'b'].map(

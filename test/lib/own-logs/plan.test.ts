@@ -55,6 +55,22 @@ test('sealed records are stored once, and leave little to reclaim', async () => 
   expect(deleted).toBeLessThan(gib);
 });
 
+test('local limits bound the disks whatever the retention, and the repository holds it all', async () => {
+  const day = 86_400e6;
+  const year = await plan('--retention 365d --local-age 2d');
+  expect((year.data.parts['records'] ?? 0) / day).toBeCloseTo(2, 1);
+  expect(year.data.parts).toMatchObject({ outage: day, unarchived: 1.5 * day, cache: gib });
+  expect(year.data).toEqual((await plan('--local-age 2d')).data);
+  expect(year.snapshots).toEqual((await plan('--retention 365d')).snapshots);
+  expect(await plan('--retention 365d --new-topics-local-age-ms 2d --snapshots-repository /r')).toMatchObject(year);
+  const { records = 0, search_index: index = 0 } = (await plan('--local-bytes 50GiB')).data.parts;
+  expect((records + index) / (8 * 50 * gib)).toBeCloseTo(1, 1);
+  expect((await plan('--local-age 30d')).data).toEqual((await plan()).data);
+  expect((await run('--rate 5MB/s --retention 1d --local-age 1h')).text).toContain(
+    'history beyond 1h only in the repository',
+  );
+});
+
 test.each([
   ['--nodes 6', { records: kept / 2 }],
   ['--nodes 5', { records: (kept * 5) / 8 }],
@@ -72,6 +88,7 @@ test.each([
   ['--rate 5MB/s --retention 0', 'above 0'],
   ['--rate 5MB/s --retention 14', 'has no unit'],
   ['--rate 5MB/s --retention 1d --nodes 2 --replication-factor 3', 'needs as many nodes'],
+  ['--rate 5MB/s --retention 1d --local-age 1h --trim-mode persisted', 'need a snapshot repository'],
   ['--rate 5MB/s --retention 1d --trim-mode none', 'grows for ever'],
   ['--rate 5MB/s --retention 1d --log-total-bytes 20MiB', 'three files'],
   ['--rate 5MB/s --retention 1d --log-file-age-ms 5h', 'must divide'],

@@ -84,6 +84,8 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'newTopics.right': ['append', 'append'],
   'newTopics.shards': ['4', 4],
   'newTopics.retentionAgeMs': ['1h', 3_600_000],
+  'newTopics.localAgeMs': ['2d', 172_800_000],
+  'newTopics.localBytes': ['2GiB', 2 ** 31],
   'newTopics.retentionBytes': ['1GiB', 2 ** 30],
   'ingest.bodyBytes': ['1MiB', 2 ** 20],
   'ingest.nesting': ['8', 8],
@@ -217,6 +219,8 @@ const needed: Readonly<Record<string, readonly string[] | undefined>> = {
   'tls.keyFile': together[1],
   'tls.clientCaFile': together[1],
   'tls.nodeCaFile': together[1],
+  'newTopics.localAgeMs': ['--snapshots-repository=/var/lib/snapshots'],
+  'newTopics.localBytes': ['--snapshots-repository=/var/lib/snapshots'],
 };
 
 describe('each setting', () => {

@@ -51,6 +51,12 @@ spec:
                     bytes:
                       description: Of each shard, such as 10GiB; 0 is no limit.
                       x-kubernetes-int-or-string: true
+                    localAge:
+                      description: Such as 2d. Older history is kept only in the snapshot repository; 0 is no limit.
+                      x-kubernetes-int-or-string: true
+                    localBytes:
+                      description: The same for what a shard would take on a disk beyond this, such as 50GiB.
+                      x-kubernetes-int-or-string: true
                 consumerGroup:
                   description: Creates the consumer group k8s.NAMESPACE.NAME at the oldest record of the topic.
                   type: string

@@ -68,6 +68,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} lacks a sound file of {{ $value }} sealed segments of partition {{ $labels.partition }}.'
           runbook: docs/operate/alerts.md#logboomsegmentmissing
+      - alert: LogboomSegmentLost
+        expr: max by (cluster, namespace, job, partition) (logboom_sealing_lost_files) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The repository has lost the only copy of {{ $value }} sealed segments of partition {{ $labels.partition }}.'
+          runbook: docs/operate/alerts.md#logboomsegmentlost
       - alert: LogboomDiskFilling
         # The WAL grows and shrinks with every snapshot, so the trend is taken over several.
         expr: predict_linear(logboom_disk_free_bytes[6h], 24 * 3600) < 0

@@ -38,6 +38,19 @@ security:
 snapshots:
   repository: {{ quote . }}
 {{- end }}
+{{- $tiering := .Values.tiering | default dict }}
+{{- if or $tiering.localAge $tiering.localBytes }}
+{{- if not (or .Values.snapshots.repository .Values.snapshots.existingClaim) }}
+{{- fail "tiering needs snapshots.repository or snapshots.existingClaim, which then has the only copy of old history" }}
+{{- end }}
+newTopics:
+{{- with $tiering.localAge }}
+  localAgeMs: {{ quote . }}
+{{- end }}
+{{- with $tiering.localBytes }}
+  localBytes: {{ quote . }}
+{{- end }}
+{{- end }}
 log:
   format: json
 {{- if ne .Values.server.logs.claim "none" }}

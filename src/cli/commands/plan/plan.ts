@@ -7,6 +7,7 @@ import { UsageError } from '../../common/failure.js';
 import { formatBytes, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { readServerConfiguration } from '../../common/server-configuration.js';
+import type { Configuration } from '../../../server/config/index.js';
 import { planVolumes } from './volumes.js';
 import type { Volume, Volumes, Workload } from './volumes.js';
 
@@ -18,12 +19,15 @@ docs/operate/plan.md.
 Examples:
   logboom plan --rate 5MB/s --retention 14d
   logboom plan --rate 200GB/d --retention 30d --nodes 5 --compression 8
+  logboom plan --rate 5MB/s --retention 365d --local-age 2d
   logboom plan --rate 5MB/s --retention 14d --config logboom.yaml -o json
 `;
 
 interface PlanOptions {
   readonly rate: number;
   readonly retention: number;
+  readonly localAge?: number;
+  readonly localBytes?: number;
   readonly compression: number;
   readonly nodes?: number;
   readonly replicationFactor?: number;
@@ -39,6 +43,12 @@ export function addPlanCommand(program: Command, io: CommandIo): void {
     .description('calculate the volumes for data, logs and snapshots')
     .requiredOption('--rate <size/time>', 'uncompressed logs that the cluster receives, such as 5MB/s', rateArgument)
     .requiredOption('--retention <duration>', 'how long records are kept', retentionArgument)
+    .option(
+      '--local-age <duration>',
+      'how long records stay on the disks (default: newTopics.localAgeMs)',
+      durationArgument,
+    )
+    .option('--local-bytes <size>', 'what a shard may take on a disk (default: newTopics.localBytes)', sizeArgument)
     .option('--compression <ratio>', 'uncompressed bytes per stored byte', ratioArgument, 5)
     .option('--nodes <n>', 'nodes of the cluster (default: 3)', positiveArgument)
     .option('--replication-factor <n>', 'copies of each record (default: 3, at most one per node)', positiveArgument)
@@ -68,6 +78,7 @@ async function plan(io: CommandIo, options: PlanOptions, flags: readonly string[
   const workload: Workload = {
     bytesPerSecond: options.rate,
     retentionMs: options.retention,
+    ...localLimitsOf(options, configuration),
     compression: options.compression,
     nodes,
     replicationFactor,
@@ -77,6 +88,22 @@ async function plan(io: CommandIo, options: PlanOptions, flags: readonly string[
   const volumes = planVolumes(workload, configuration);
   const { output, format } = makeContext(io, options.output);
   await output.write(format === 'json' ? toJsonLine({ workload, ...volumes }) : planText(workload, volumes));
+}
+
+function localLimitsOf(options: PlanOptions, { newTopics, trim, sealing }: Configuration): Partial<Workload> {
+  const { localAge: localAgeMs = newTopics.localAgeMs, localBytes = newTopics.localBytes } = options;
+  if (localAgeMs === 0 && localBytes === 0) return {};
+  if (trim.mode === 'persisted') throw new UsageError('local limits need a snapshot repository; leave trim.mode out');
+  if (!sealing.enabled) throw new UsageError('only sealed history leaves the disks, and sealing.enabled is false');
+  return { localAgeMs, localBytes };
+}
+
+function localText({ localAgeMs, localBytes }: Workload): string {
+  const limits = [
+    localAgeMs ? formatDurationMs(localAgeMs) : [],
+    localBytes ? `${formatBytes(localBytes)} a shard` : [],
+  ].flat();
+  return limits.length === 0 ? '' : `history beyond ${limits.join(' or ')} only in the repository;\n`;
 }
 
 function planText(workload: Workload, { data, logs, sharedLogs, snapshots }: Volumes): string {
@@ -93,6 +120,8 @@ function planText(workload: Workload, { data, logs, sharedLogs, snapshots }: Vol
     ['data', data.parts.deleted, 'deleted records that are not reclaimed yet'],
     ['data', data.parts.wal, 'write-ahead log'],
     ['data', data.parts.outage, `write-ahead log while the repository is down for ${formatDurationMs(outageMs)}`],
+    ['data', data.parts.unarchived, 'history that cannot leave the disk in that time'],
+    ['data', data.parts.cache, 'cache of what is read from the repository (coldReads.cacheBytes)'],
     ['data', data.parts.install, 'a snapshot that is being installed'],
     ['data', data.parts.lowWaterMark, 'free space (disk.lowWaterMarkBytes)'],
     ['logs', logs.parts.files, 'log files (log.totalBytes)'],
@@ -105,7 +134,7 @@ function planText(workload: Workload, { data, logs, sharedLogs, snapshots }: Vol
   return `${formatTable(['VOLUME', 'SIZE', ''], sizes)}
 ${formatTable(['VOLUME', 'NEEDS', 'FOR'], rows)}
 Assumed: ${formatBytes(bytesPerSecond)}/s for ${formatDurationMs(retentionMs)}, compressed ${compression} to 1, spread evenly over ${plural(shards, 'shard')};
-${plural(nodes, 'node')}, replication factor ${replicationFactor}; a tenth of each volume for its file system.
+${localText(workload)}${plural(nodes, 'node')}, replication factor ${replicationFactor}; a tenth of each volume for its file system.
 `;
 }
 

@@ -6,6 +6,9 @@ export interface Workload {
   /** Before compression, to the whole cluster. */
   readonly bytesPerSecond: number;
   readonly retentionMs: number;
+  /** The local limits of all topics; 0 sets none. */
+  readonly localAgeMs?: number;
+  readonly localBytes?: number;
   /** Bytes that are sent for each byte that is stored. */
   readonly compression: number;
   readonly nodes: number;
@@ -26,7 +29,9 @@ export interface Volume<Part extends string> {
 
 export interface Volumes {
   /** Of each node. */
-  readonly data: Volume<'records' | 'searchIndex' | 'deleted' | 'wal' | 'outage' | 'install' | 'lowWaterMark'>;
+  readonly data: Volume<
+    'records' | 'searchIndex' | 'deleted' | 'wal' | 'outage' | 'unarchived' | 'cache' | 'install' | 'lowWaterMark'
+  >;
   /** Of each node. */
   readonly logs: Volume<'files'>;
   /** In place of those, one for all nodes. */
@@ -71,17 +76,19 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const partitionRate = (clusterRate * Math.ceil(shards / partitions)) / shards;
   const nodeRate = Math.min(clusterRate, partitionRate * replicasPerNode);
   const keptMs = workload.retentionMs + configuration.retention.checkIntervalMs;
-  const records = nodeRate * keptMs;
   const shardsPerNode = (shards * nodeRate) / clusterRate;
   const spareIndexed =
     (shardsPerNode * spareSegments * segmentWeightOf(configuration.query.blockBytes)) / workload.compression;
 
-  const isSealed = configuration.sealing.enabled && workload.retentionMs > unsealedRetentionMs;
+  const logFillsMs = (snapshots.logBytes * partitions) / clusterRate;
+  const snapshotEveryMs = Math.min(scheduleJitter * logFillsMs, snapshots.maxAgeMs);
+  const localMs = Math.min(keptMs, onDiskMs(workload, configuration, snapshotEveryMs));
+  const isTiered = localMs < keptMs;
+  const records = nodeRate * localMs;
+  const isSealed = configuration.sealing.enabled && (isTiered || workload.retentionMs > unsealedRetentionMs);
   const segmentBytes = configuration.sealing.segmentBytes / workload.compression;
   const unsealed = isSealed ? Math.min(records, shardsPerNode * segmentBytes + nodeRate * releaseMs) : records;
 
-  const logFillsMs = (snapshots.logBytes * partitions) / clusterRate;
-  const snapshotEveryMs = Math.min(scheduleJitter * logFillsMs, snapshots.maxAgeMs);
   const isArchived = trim.mode !== 'persisted';
   // Partitions share segments, so an idle one, such as the metadata, holds the entries of the busy ones.
   const entryBytes = isArchived
@@ -103,7 +110,9 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
       deleted: unsealed * garbageShare + replicasPerNode * Math.min(sweep.bytes, partitionRate * sweep.ageMs),
       wal: entryBytes + (2 + wal.spareSegments) * wal.segmentBytes,
       outage: isArchived ? nodeRate * outageMs : 0,
-      install: nodes > 1 ? Math.min(records, partitionRate * keptMs * snapshots.concurrent) : 0,
+      unarchived: nodeRate * Math.min(outageMs, keptMs - localMs) * searchIndexShare,
+      cache: isTiered ? configuration.coldReads.cacheBytes : 0,
+      install: nodes > 1 ? Math.min(records, partitionRate * localMs * snapshots.concurrent) : 0,
       lowWaterMark: 1.25 * disk.lowWaterMarkBytes,
     }),
     logs: volumeOf({ files: log.totalBytes }),
@@ -113,6 +122,15 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
       obsolete: (clusterRate * archivedShare + rewriteRate) * obsoleteMs,
     }),
   };
+}
+
+/** How long local limits let a record stay on a disk. Its segment must fill, and a snapshot must name it, before it can leave. */
+function onDiskMs(workload: Workload, { sealing }: Configuration, snapshotEveryMs: number): number {
+  const { localAgeMs = 0, localBytes = 0, bytesPerSecond, compression, shards } = workload;
+  const shardRate = bytesPerSecond / compression / shards / 1000;
+  const limitMs = Math.min(localAgeMs || Infinity, (localBytes || Infinity) / searchIndexShare / shardRate);
+  const fillMs = sealing.segmentBytes / compression / shardRate;
+  return fillMs + Math.max(limitMs, releaseMs + snapshotEveryMs + snapshotMs);
 }
 
 function volumeOf<Part extends string>(exact: Record<Part, number>): Volume<Part> {

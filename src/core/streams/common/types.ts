@@ -25,7 +25,10 @@ export interface StreamConfig {
 }
 
 /** Whether the user has asked that the repository may be the only copy of the stream's history. */
-export const isTiered = ({ localAgeMs = 0, localBytes = 0 }: StreamConfig): boolean => localAgeMs > 0 || localBytes > 0;
+export const isTiered = ({
+  localAgeMs = 0,
+  localBytes = 0,
+}: Pick<StreamConfig, 'localAgeMs' | 'localBytes'>): boolean => localAgeMs > 0 || localBytes > 0;
 
 /** What a stream of a topic with several shards stores about that topic. */
 export interface Sharding {

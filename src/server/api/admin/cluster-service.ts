@@ -134,6 +134,7 @@ export class ClusterMethods {
               problem: facts.problem,
               repositoryProblem:
                 facts.repositoryProblem ?? (streamCount === 0 ? facts.repositoryProblemIfEmpty : undefined),
+              lacksRepository: configuration.snapshots.repository === '',
               certificateProblems: facts.certificateProblems,
               disconnectedPeers: facts.disconnectedPeers,
               memoryRssBytes: facts.memoryRssBytes,
@@ -251,7 +252,7 @@ export class ClusterMethods {
     const message = await replicaMessage(replica);
     const status = this.#parts.sealing.statusOf(replica.partitionId);
     if (status === undefined) return message;
-    const storeBytes = (message.storeBytes ?? 0) + status.fileBytes;
+    const storeBytes = (message.storeBytes ?? 0) + status.localBytes;
     return { ...message, storeBytes, sealing: sealingMessage(status, replica) };
   }
 

@@ -1,22 +1,32 @@
 /** A replica's sealing, as ListPartitions reports it. */
 import type { SealingStatus } from '../../../core/sealing/sealing.js';
+import { isTiered } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
-const missingMax = 10;
+const namedMax = 10;
 
-export function sealingMessage({ missing, ...same }: SealingStatus, { machine }: StreamsReplica): messages.Sealing {
+export function sealingMessage(
+  { missing, lost, ...same }: SealingStatus,
+  { machine }: StreamsReplica,
+): messages.Sealing {
+  const lostIds = new Set(lost.map(({ segment }) => segment.id));
   // One that has not been asked for yet, or only once, is most likely on its way.
-  const failed = missing.filter(({ failures }) => failures > 1);
-  return {
-    ...same,
-    missingCount: failed.length,
-    missing: failed.slice(0, missingMax).map(({ segment: { id, streamId, fromSeq, toSeq }, problem }) => ({
+  const failed = missing.filter(({ segment, failures }) => failures > 1 && !lostIds.has(segment.id));
+  const named = (all: SealingStatus['lost']): messages.MissingSegment[] =>
+    all.slice(0, namedMax).map(({ segment: { id, streamId, fromSeq, toSeq }, problem }) => ({
       id,
       stream: machine.streamById(streamId)?.name ?? '',
       fromSeq,
       toSeq,
       problem,
-    })),
+    }));
+  return {
+    ...same,
+    missingCount: failed.length,
+    missing: named(failed),
+    lostCount: lost.length,
+    lost: named(lost.toSorted((left, right) => left.segment.id - right.segment.id)),
+    tieredStreams: [...machine.streams()].filter(({ config }) => isTiered(config)).length,
   };
 }

@@ -9,6 +9,7 @@ import { replicaFindings } from './replica-findings.js';
 import { problemOf, runsUnseen } from './reports.js';
 import { repositoryFindings } from './repository-findings.js';
 import { sealingFindings } from './sealing-findings.js';
+import { tieringFindings } from './tiering-findings.js';
 
 /**
  * The worst first.
@@ -29,6 +30,7 @@ export function clusterFindings(
     ...repositoryFindings(nodes),
     ...snapshotFindings(partitions),
     ...sealingFindings(nodes, partitions),
+    ...tieringFindings(nodes, partitions),
     ...logFindings(nodes, partitions),
     ...growthFindings(nodes, partitions),
     ...trimFindings(nodes, partitions),

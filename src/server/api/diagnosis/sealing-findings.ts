@@ -1,7 +1,13 @@
 /** Sealing that is behind or fails, and segments that a replica cannot get. */
 import { formatBytes, plural } from '../../../lib/base/format.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
-import type { Node, Partition, Replica, Sealing } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type {
+  MissingSegment,
+  Node,
+  Partition,
+  Replica,
+  Sealing,
+} from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { idsOf, leaderOf, nameOf, ofLeaders, partitionsText } from './reports.js';
 
@@ -18,31 +24,33 @@ export function sealingFindings(nodes: readonly Node[], partitions: readonly Par
   ];
 }
 
+export function recordsText({ stream, fromSeq, toSeq }: MissingSegment): string {
+  const topic = topicOfStream(stream);
+  return `seqs ${fromSeq} to ${toSeq - 1} of topic ${topic}${topic === stream ? '' : `, shard ${stream}`}`;
+}
+
+export function segmentDetails(
+  { id, stream, fromSeq, toSeq, problem }: MissingSegment,
+  count: number,
+): Finding['details'] {
+  return { segment: `${id}`, stream, from_seq: `${fromSeq}`, to_seq: `${toSeq}`, count: `${count}`, cause: problem };
+}
+
 function missingFindings(nodes: readonly Node[], partition: number, { nodeId, sealing }: Replica): Finding[] {
   const [first] = sealing?.missing ?? [];
   if (sealing === undefined || first === undefined) return [];
-  const { id, stream, fromSeq, toSeq, problem } = first;
-  const topic = topicOfStream(stream);
-  const records = `seqs ${fromSeq} to ${toSeq - 1} of topic ${topic}${topic === stream ? '' : `, shard ${stream}`}`;
   const more = sealing.missingCount > 1 ? `, and of ${plural(sealing.missingCount - 1, 'other segment')}` : '';
   return [
     finding({
       code: 'SEGMENT_MISSING',
       severity: 'degraded',
-      what: `node ${nodeId} (${nameOf(nodes, nodeId)}) has no sound file of ${records}${more}: ${problem}`,
+      what: `node ${nodeId} (${nameOf(nodes, nodeId)}) has no sound file of ${recordsText(first)}${more}: ${first.problem}`,
       action:
         'The node keeps trying. Bring back a node or the repository that has a copy, or free disk space if that is the cause. ' +
         'If there is no copy, see "A damaged segment" in docs/operate/recovery.md.',
       nodes: [nodeId],
       partitions: [partition],
-      details: {
-        segment: `${id}`,
-        stream,
-        from_seq: `${fromSeq}`,
-        to_seq: `${toSeq}`,
-        count: `${sealing.missingCount}`,
-        cause: problem,
-      },
+      details: segmentDetails(first, sealing.missingCount),
     }),
   ];
 }

@@ -13,6 +13,7 @@ import {
   forkSeqOf,
   getProducer,
   historyReader,
+  isTiered,
   requireStream,
   resetTimeCommand,
   restoreTimeMs,
@@ -32,6 +33,7 @@ import { isListed, listAllStreams, userStreamCount } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
+import { streamMessage, type TierSizes } from './stream-message.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
@@ -42,6 +44,7 @@ export interface StreamServiceParts {
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly limits: StreamsLimits;
+  readonly sealing: TierSizes;
   /** The cluster's: what may be written to the log. */
   readonly featureLevel: () => number;
   /** Streams of the whole node. */
@@ -84,7 +87,11 @@ export class StreamMethods {
     await bounds.reached(replica, minLsn, context);
     return bounds.look(replica, minLsn, context, () => {
       const stream = requireStream(replica.machine, name);
-      return { stream: streamMessage(stream, replica), epochs: epochsOf(stream), appliedLsn: replica.lsns.applied };
+      return {
+        stream: streamMessage(stream, replica, this.#parts.sealing),
+        epochs: epochsOf(stream),
+        appliedLsn: replica.lsns.applied,
+      };
     });
   }
 
@@ -97,7 +104,10 @@ export class StreamMethods {
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const isVisible = (name: string): boolean => !isSystemStream(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
-    return { streams: streams.map(({ replica, stream }) => streamMessage(stream, replica)), nextPageToken };
+    return {
+      streams: streams.map(({ replica, stream }) => streamMessage(stream, replica, this.#parts.sealing)),
+      nextPageToken,
+    };
   }
 
   async updateStream(
@@ -134,7 +144,7 @@ export class StreamMethods {
       expectResult(await this.#proposeFor(request.name, cut), 'first-seq-set');
       stream = requireStream(replica.machine, request.name);
     }
-    return { stream: streamMessage(stream, replica) };
+    return { stream: streamMessage(stream, replica, this.#parts.sealing) };
   }
 
   async deleteStream(
@@ -193,7 +203,10 @@ export class StreamMethods {
   }
 
   async update(name: string, command: StreamsCommand): Promise<StreamView> {
-    return expectResult(await this.#proposeFor(name, this.#atThisLevel(name, command)), 'stream-updated').stream;
+    return expectResult(
+      await this.#proposeFor(name, this.#atThisLevel(name, this.#withoutNoLimits(command))),
+      'stream-updated',
+    ).stream;
   }
 
   async remove(name: string, command: StreamsCommand): Promise<messages.DeleteStreamResponse> {
@@ -202,7 +215,7 @@ export class StreamMethods {
   }
 
   messageOf(stream: StreamView): messages.Stream {
-    return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name));
+    return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name), this.#parts.sealing);
   }
 
   /** Undefined if no whole batch is before `seq`. */
@@ -226,6 +239,13 @@ export class StreamMethods {
     return firstSeq > stream.firstSeq
       ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore }
       : undefined;
+  }
+
+  /** Below level 3 no stream has local limits, so there is none to remove. */
+  #withoutNoLimits(command: StreamsCommand): StreamsCommand {
+    if (command.type !== 'update-stream' && command.type !== 'update-shard') return command;
+    if (isTiered(command) || this.#parts.featureLevel() >= thirdFeatureLevel) return command;
+    return { ...command, localAgeMs: undefined, localBytes: undefined };
   }
 
   /** Level 1 has no switch of the index, and needs none to leave the index on. */
@@ -276,36 +296,4 @@ function epochsOf(stream: StreamView): messages.StreamEpoch[] {
     const beganUnixMs = before === undefined ? stream.createdMs : (restoreTimeMs(before.epoch, epoch) ?? 0);
     return { epoch, beganUnixMs, endSeq: forkSeqOf(stream, epoch) ?? stream.nextSeq };
   });
-}
-
-function sealedSizes(
-  stream: StreamView,
-  { machine }: StreamsReplica,
-): Pick<messages.Stream, 'sealedRecords' | 'diskBytes'> {
-  const last = machine.segments.of(stream.id).at(-1);
-  if (last === undefined) return { sealedRecords: 0, diskBytes: stream.storedBytes };
-  // The view may be older than the segments.
-  return {
-    sealedRecords: Math.min(last.toSeq, stream.nextSeq) - stream.firstSeq,
-    diskBytes: machine.segments.fileBytesOf(stream.id) + Math.max(0, stream.bytesThrough - last.bytesThrough),
-  };
-}
-
-function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {
-  return {
-    name: stream.name,
-    epoch: stream.epoch,
-    partition: replica.partitionId,
-    config: { indexDisabled: false, ...stream.config },
-    firstSeq: stream.firstSeq,
-    nextSeq: stream.nextSeq,
-    storedBytes: stream.storedBytes,
-    ...sealedSizes(stream, replica),
-    createdUnixMs: stream.createdMs,
-    lastAppendUnixMs: stream.lastAppendMs,
-    fencingToken: stream.fencingToken,
-    producerCount: stream.producerCount,
-    shardCount: stream.sharding?.shardCount ?? 1,
-    deleting: stream.sharding?.isDeleting ?? false,
-  };
 }

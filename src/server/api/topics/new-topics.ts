@@ -1,23 +1,14 @@
 /** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { agentLogTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
+import { systemTopics } from './system-topics.js';
 import type { TopicCatalog } from './topic-catalog.js';
 import type { TopicChanges } from './topic-changes.js';
 
 type Topics = Pick<TopicCatalog, 'get'> & Pick<TopicChanges, 'create'>;
-
-/** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
-const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
-const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 ** 28 };
-const systemTopics = new Map([
-  [ledgerTopic, ledger],
-  [serverLogTopic, ownLog],
-  [agentLogTopic, ownLog],
-]);
 
 export class NewTopics {
   readonly #topics: Topics;

@@ -15,6 +15,7 @@ import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/i
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
+import { withLimitsOf, type LocalLimits } from './local-limits.js';
 import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
 import { defaultConfig, isOvertaken, type ShardSync } from './shard-sync.js';
 import { requireTopicName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
@@ -24,6 +25,7 @@ export interface TopicChangesParts {
   readonly shards: ShardSync;
   readonly catalog: TopicCatalog;
   readonly forwarding: Forwarding;
+  readonly localLimits: Pick<LocalLimits, 'defaultOf'>;
 }
 
 export class TopicChanges {
@@ -39,14 +41,17 @@ export class TopicChanges {
     requireShards(name, shards);
     const shardingOf = (epoch: number): Sharding | undefined =>
       shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, plannedShards: shards };
+    const withDefault = withLimitsOf(config, this.#parts.localLimits.defaultOf(name));
     for (;;) {
-      const { stream: first, created } = await this.#parts.streams.createShard(name, config, shardingOf);
+      const { stream: first, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf);
       if (first.sharding?.isDeleting === true) {
         await this.#finishDeletion(first, context);
         continue;
       }
       const { shardCount, plannedShards } = first.sharding ?? shardingOfOne(first.epoch);
-      const isSame = (plannedShards === shards || shardCount === shards) && isSameConfig(first.config, config);
+      // The default may have changed since the topic was created, so a limit that is not named matches any.
+      const hasConfig = isSameConfig(first.config, withLimitsOf(config, first.config));
+      const isSame = (plannedShards === shards || shardCount === shards) && hasConfig;
       if (!isSame && !ifNotExists) {
         throw new LogboomError(
           'STREAM_ALREADY_EXISTS',

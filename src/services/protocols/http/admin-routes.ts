@@ -17,6 +17,8 @@ const topicChange = z.strictObject({
   index_disabled: z.boolean().optional(),
   time: z.string().optional(),
   time_zone: z.string().optional(),
+  local_age_ms: z.int().min(0).optional(),
+  local_bytes: z.int().min(0).optional(),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
@@ -66,5 +68,7 @@ function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, '
     indexDisabled: body.index_disabled,
     time: body.time,
     timeZone: body.time_zone,
+    localAgeMs: body.local_age_ms,
+    localBytes: body.local_bytes,
   };
 }

@@ -3,6 +3,7 @@ import { clusterFindings as diagnose } from '../../../../src/server/api/diagnosi
 import { metadataBlock } from '../../../../src/server/api/diagnosis/quorum-findings.js';
 import { leaderOf, replicaLag } from '../../../../src/server/api/diagnosis/reports.js';
 import { asReplicaId } from '../../../../src/lib/base/ids.js';
+import { Sealing } from '../../../../src/lib/proto/generated/logboom/v1/cluster.js';
 import { findingsText } from '../../../../src/cli/output/cluster-status.js';
 import { makePalette } from '../../../../src/cli/common/format.js';
 import type { Cause, NodeInfo, PartitionInfo, ReplicaInfo } from '../../../../src/client/index.js';
@@ -51,6 +52,48 @@ const partition = (id: number, ...replicas: ReplicaInfo[]): PartitionInfo => ({
 });
 const silent = (nodeId: number): ReplicaInfo => replica(nodeId, 'unreachable', { fault: 'node: it does not answer' });
 const unreachable = { code: 'UNREACHABLE', message: 'it does not answer', details: {} };
+
+describe('history that only the repository has', () => {
+  const nodes = [1, 2].map((id) => node(id));
+  const withSealing = (...reports: Partial<Sealing>[]): PartitionInfo =>
+    partition(
+      1,
+      ...reports.map((report, at) =>
+        replica(at + 1, at === 0 ? 'leader' : 'follower', { sealing: Sealing.fromPartial(report) }),
+      ),
+    );
+  const segment = (id: number) => ({ id, stream: 'web#1', fromSeq: 10 * id, toSeq: 10 * id + 10, problem: 'gone' });
+  const findingsOf = (...parts: Parameters<typeof diagnose>) =>
+    diagnose(...parts).filter(({ code }) => /^SEGMENT|^TIERING/.test(code));
+
+  test('a lost segment is named once, and those beyond the first ten are counted', () => {
+    const lost = Array.from({ length: 10 }, (_, at) => segment(at + 1));
+    const found = findingsOf(nodes, [withSealing({ lostCount: 25, lost }, { lostCount: 1, lost: [segment(2)] })]);
+    expect(found.map(({ details }) => details['segment']).join()).toBe('1,2,3,4,5,6,7,8,9,10');
+    expect(found.at(-1)).toMatchObject({
+      code: 'SEGMENT_LOST',
+      severity: 'blocked',
+      what: 'seqs 100 to 109 of topic web, shard web#1, and 15 further segments of the partition cannot be read: gone',
+    });
+  });
+
+  test('segments on their way back are progress, until it pauses', () => {
+    const paused = { returningBytes: 5, returnProblem: 'the disk is nearly full' };
+    expect(findingsOf(nodes, [withSealing({ returningBytes: 2048 }, paused)])).toMatchObject([
+      { code: 'SEGMENTS_RETURNING', severity: 'degraded', nodes: [2], details: { cause: paused.returnProblem } },
+      { code: 'SEGMENTS_RETURNING', severity: 'note', nodes: [1], details: { returning_bytes: '2048' } },
+    ]);
+  });
+
+  test('a node without a repository is named once a topic needs one', () => {
+    const mixed = [node(1), { ...node(2), lacksRepository: true }];
+    expect(findingsOf(mixed, [withSealing({}, {})])).toEqual([]);
+    expect(findingsOf(nodes, [withSealing({ tieredStreams: 1 }, {})])).toEqual([]);
+    expect(findingsOf(mixed, [withSealing({ tieredStreams: 1 }, {})])).toMatchObject([
+      { code: 'TIERING_WITHOUT_REPOSITORY', nodes: [2] },
+    ]);
+  });
+});
 
 describe('what a cluster lacks', () => {
   const whole = partition(1, replica(1, 'leader'), replica(2, 'follower'), replica(3, 'follower'));

@@ -4,12 +4,13 @@ import * as messages from '../../../../src/services/protocols/kafka/cluster/mess
 import { offsetDelete } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { deleteRecordsApi } from '../../../../src/services/protocols/kafka/records/messages.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { commit, committed, joinAlone } from './groups/support.js';
 import { startKafkaNode, startSecuredKafkaNode } from './support/kafka-node.js';
 import { fetchOne, listOffset, produce, textBatch } from './support/record-calls.js';
 import type { KafkaClient } from './support/kafka-client.js';
 
-const { alterConfigs, createTopics, describeLogDirs, incrementalAlterConfigs } = messages;
+const { alterConfigs, createTopics, describeConfigs, describeLogDirs, incrementalAlterConfigs } = messages;
 const [set, remove, append, subtract] = [0, 1, 2, 3];
 
 type Change = readonly [name: string, value: string | null, configOperation?: number];
@@ -88,6 +89,65 @@ test('AlterConfigs replaces the retention, and IncrementalAlterConfigs changes w
     unknownTopicOrPartition,
   ]);
   expect(await retention()).toEqual([9000, 0]);
+});
+
+/** The values of `local.retention.bytes`, `local.retention.ms` and `remote.storage.enable`. */
+const tierValuesOf = (configs: readonly { name: string; value: string | null }[] | null): string =>
+  (configs ?? []).flatMap(({ name, value }) => (/^(local|remote)\./.test(name) ? [value] : [])).join(' ');
+
+test("Kafka's configs of tiered storage set the local limits", async () => {
+  const flags = [`--snapshots-repository=${await temporaryDirectory()}`, '--new-topics-local-bytes=9B'];
+  const { node, connect } = await startKafkaNode(flags);
+  const client = await connect();
+  const [age, bytes, enable] = ['local.retention.ms', 'local.retention.bytes', 'remote.storage.enable'];
+  const created = async (name: string, configs: Record<string, string>, validateOnly = false): Promise<string> => {
+    const topics = [{ name, configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })) }];
+    return tierValuesOf((await client.call(createTopics, { topics, validateOnly })).topics[0]!.configs);
+  };
+  for (const validateOnly of [true, false]) {
+    expect(await created('plain', {}, validateOnly)).toBe('9 -2 true');
+    expect(await created('off', { [enable]: 'false', [age]: '5' }, validateOnly)).toBe('-2 -2 false');
+    expect(await created('web', { [enable]: 'true', [age]: '5', [bytes]: '-2' }, validateOnly)).toBe('-2 5 true');
+  }
+  expect((await node.api.call('GetTopic', { name: 'web' }, {})).topic?.config).toMatchObject({ localAgeMs: 5 });
+
+  const after = async (...changes: Change[]): Promise<string> => {
+    const errorCode = await alter(client, changes);
+    const { results } = await client.call(describeConfigs, { resources: [{ resourceType: 2, resourceName: 'web' }] });
+    return `${errorCode}: ${tierValuesOf(results[0]!.configs)}`;
+  };
+  expect(await after([bytes, '700', set], ['retention.ms', '1', set])).toBe('0: 700 5 true');
+  expect(await after([enable, 'true', set])).toBe('0: 700 5 true');
+  expect(await after([age, '-1', set])).toBe('0: 700 -2 true');
+  expect(await after([age, '-3', set])).toBe(`${ErrorCode.invalidConfig}: 700 -2 true`);
+  expect(await after([enable, 'yes', set])).toBe(`${ErrorCode.invalidConfig}: 700 -2 true`);
+  expect(await after([bytes, null, remove])).toBe('0: -2 -2 false');
+  expect(await after([enable, 'true', set])).toBe('0: -2 -2 true');
+  expect(await after([enable, 'false', set])).toBe('0: -2 -2 false');
+  expect(await after([age, '0'])).toBe('0: -2 1 true');
+  expect(await after([enable, 'true'], [age, '-2'], [bytes, '-2'])).toBe('0: -2 -2 true');
+  expect(await after(['retention.ms', '9000'])).toBe('0: -2 -2 false');
+});
+
+test('without a repository, tiered storage can only be off', async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  for (const validateOnly of [true, false]) {
+    for (const [name, value] of Object.entries({ 'remote.storage.enable': 'true', 'local.retention.ms': '5' })) {
+      expect(await alter(client, [[name, value, set]], {}, validateOnly)).toBe(ErrorCode.invalidConfig);
+      const topics = [{ name: 'new', configs: [{ name, value }] }];
+      expect((await client.call(createTopics, { topics, validateOnly })).topics).toMatchObject([
+        { errorCode: ErrorCode.invalidConfig, errorMessage: expect.stringContaining('snapshots.repository') as string },
+      ]);
+    }
+  }
+  expect(
+    await alter(client, [
+      ['remote.storage.enable', 'false'],
+      ['local.retention.ms', '-2'],
+    ]),
+  ).toBe(0);
 });
 
 test('DeleteRecords deletes whole batches of one partition, and DescribeLogDirs shows what is left', async () => {

@@ -2,10 +2,12 @@
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
+import { requireRepository } from './tier-configs.js';
 import { brokerConfigsOf, configsOf, retentionChangeOf, retentionOf } from './topic-configs.js';
 import { eachTopic, failureOf, findTopic, requireAdmin } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
+import type { LocalLimits } from './tier-configs.js';
 import type { ConfigChange, ConfigEntry, Retention } from './topic-configs.js';
 import type { ClusterParts } from './topics.js';
 
@@ -71,7 +73,7 @@ async function alter(
   parts: ClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
-  changeOf: (configs: readonly ConfigChange[]) => Partial<Retention>,
+  changeOf: (configs: readonly ConfigChange[], present: LocalLimits) => Partial<Retention>,
 ): Promise<{ responses: Resource[] }> {
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
@@ -85,8 +87,8 @@ async function alter(
     }
     requireAdmin(parts, 'UpdateTopic', name, call.context);
     if (counts.get(keyOf(resource)) !== 1) throw new Refusal(ErrorCode.invalidRequest, 'name each topic only once');
-    const change = changeOf(configs);
-    await findTopic(parts, name, call.context);
+    const change = changeOf(configs, (await findTopic(parts, name, call.context)).config ?? {});
+    requireRepository(parts.configuration, change);
     if (!validateOnly) await parts.api.call('UpdateTopic', { name, ...change }, call.context);
     return {};
   });

@@ -4,11 +4,15 @@ import { errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { describeLogDirs } from './messages.js';
 import { listTopics } from './topics.js';
+import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { Handler } from '../wire/handler.js';
 import type { ClusterParts } from './topics.js';
 
 /** Not the path of the data directory, which a token for topics is not to learn. */
 const logDir = 'logboom';
+
+/** As in Kafka, what is only in remote storage does not count. */
+const sizeOf = ({ storedBytes, diskBytes, remoteBytes }: Stream): number => (remoteBytes > 0 ? diskBytes : storedBytes);
 
 export function logDirsHandler(parts: ClusterParts): Handler {
   const { cluster, configuration } = parts;
@@ -20,7 +24,7 @@ export function logDirsHandler(parts: ClusterParts): Handler {
         name,
         partitions: shards
           .filter((shard) => cluster.placementOf(shard.name).replicas.includes(configuration.nodeId))
-          .map((shard) => ({ partitionIndex: shardIndexOf(shard.name), partitionSize: shard.storedBytes }))
+          .map((shard) => ({ partitionIndex: shardIndexOf(shard.name), partitionSize: sizeOf(shard) }))
           .filter(({ partitionIndex }) => asked === null || asked.get(name)?.has(partitionIndex)),
       }));
       return { results: [{ logDir, topics: topics.filter(({ partitions }) => partitions.length > 0) }] };

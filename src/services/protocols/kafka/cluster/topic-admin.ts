@@ -4,7 +4,8 @@ import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
-import { configsOf, retentionOf } from './topic-configs.js';
+import { requireRepository } from './tier-configs.js';
+import { configsOf, newRetentionOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
@@ -65,17 +66,18 @@ async function create(
   if (replicationFactor < 1 && replicationFactor !== -1) {
     throw new Refusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
-  const config = retentionOf(configs);
-  const isNew = validateOnly
-    ? await isMissing(parts, name, context)
-    : (await parts.api.call('CreateTopic', { name, shards, config }, context)).created;
+  const { localAgeMs, localBytes } = parts.configuration.newTopics;
+  const config = newRetentionOf(configs, { localAgeMs, localBytes });
+  requireRepository(parts.configuration, config);
+  const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
+  const isNew = answer?.created ?? (await isMissing(parts, name, context));
   if (!isNew) throw new Refusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
     topicId: topicIdOf(name),
     numPartitions: shards,
     replicationFactor: replicas,
-    configs: configsOf(parts.configuration, config),
+    configs: configsOf(parts.configuration, answer?.topic?.config ?? { localAgeMs, localBytes, ...config }),
   };
 }
 

@@ -289,6 +289,8 @@ export interface Node {
   readonly certificateProblems: readonly Cause[];
   /** The members to which this node has no peer connection. Empty from a server of the first release. */
   readonly disconnectedPeers: readonly number[];
+  /** snapshots.repository is not set on it. False from servers before 0.3.0. */
+  readonly lacksRepository: boolean;
 }
 
 /** The limits in effect, which clients use to size their batches. */
@@ -409,7 +411,7 @@ export interface Replica {
 /** A replica's sealed history. The backlog and the problem are set by the leader only. */
 export interface Sealing {
   readonly segments: number;
-  /** Size of their files. It is a part of the replica's store_bytes. */
+  /** Size of their files: the sum of local_bytes and remote_bytes. */
   readonly fileBytes: number;
   /** Stored bytes that are due to be sealed, and about how many segments they make. */
   readonly backlogBytes: number;
@@ -423,6 +425,17 @@ export interface Sealing {
   /** Segments of which the replica has no sound file, and which it has failed to get; and the first ten of them. */
   readonly missingCount: number;
   readonly missing: readonly MissingSegment[];
+  /** The files on the replica's disk, which are a part of its store_bytes, and those that it reads from the snapshot repository. */
+  readonly localBytes: number;
+  readonly remoteBytes: number;
+  /** The part of remote_bytes that belongs on the disk and is being fetched; and why that pauses, if it does. */
+  readonly returningBytes: number;
+  readonly returnProblem: string;
+  /** Segments of which neither the repository nor a replica has a sound copy, as far as this replica knows; and the oldest ten. */
+  readonly lostCount: number;
+  readonly lost: readonly MissingSegment[];
+  /** The partition's streams that have local limits. */
+  readonly tieredStreams: number;
 }
 
 export interface MissingSegment {
@@ -3063,6 +3076,7 @@ function createBaseNode(): Node {
     repositoryProblem: undefined,
     certificateProblems: [],
     disconnectedPeers: [],
+    lacksRepository: false,
   };
 }
 
@@ -3131,6 +3145,9 @@ export const Node: MessageFns<Node> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.lacksRepository !== false) {
+      writer.uint32(168).bool(message.lacksRepository);
     }
     return writer;
   },
@@ -3318,6 +3335,14 @@ export const Node: MessageFns<Node> = {
 
             break;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.lacksRepository = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3359,6 +3384,7 @@ export const Node: MessageFns<Node> = {
       : undefined;
     message.certificateProblems = object.certificateProblems?.map((e) => Cause.fromPartial(e)) || [];
     message.disconnectedPeers = object.disconnectedPeers?.map((e) => e) || [];
+    message.lacksRepository = object.lacksRepository ?? false;
     return message;
   },
 };
@@ -4325,6 +4351,13 @@ function createBaseSealing(): Sealing {
     problem: "",
     missingCount: 0,
     missing: [],
+    localBytes: 0,
+    remoteBytes: 0,
+    returningBytes: 0,
+    returnProblem: "",
+    lostCount: 0,
+    lost: [],
+    tieredStreams: 0,
   };
 }
 
@@ -4356,6 +4389,27 @@ export const Sealing: MessageFns<Sealing> = {
     }
     for (const v of message.missing) {
       MissingSegment.encode(v!, writer.uint32(74).fork()).join();
+    }
+    if (message.localBytes !== 0) {
+      writer.uint32(80).uint64(message.localBytes);
+    }
+    if (message.remoteBytes !== 0) {
+      writer.uint32(88).uint64(message.remoteBytes);
+    }
+    if (message.returningBytes !== 0) {
+      writer.uint32(96).uint64(message.returningBytes);
+    }
+    if (message.returnProblem !== "") {
+      writer.uint32(106).string(message.returnProblem);
+    }
+    if (message.lostCount !== 0) {
+      writer.uint32(112).uint64(message.lostCount);
+    }
+    for (const v of message.lost) {
+      MissingSegment.encode(v!, writer.uint32(122).fork()).join();
+    }
+    if (message.tieredStreams !== 0) {
+      writer.uint32(128).uint32(message.tieredStreams);
     }
     return writer;
   },
@@ -4445,6 +4499,62 @@ export const Sealing: MessageFns<Sealing> = {
             message.missing.push(MissingSegment.decode(reader, reader.uint32()));
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.localBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.remoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.returningBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.returnProblem = reader.string();
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.lostCount = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.lost.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.tieredStreams = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4471,6 +4581,13 @@ export const Sealing: MessageFns<Sealing> = {
     message.problem = object.problem ?? "";
     message.missingCount = object.missingCount ?? 0;
     message.missing = object.missing?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.localBytes = object.localBytes ?? 0;
+    message.remoteBytes = object.remoteBytes ?? 0;
+    message.returningBytes = object.returningBytes ?? 0;
+    message.returnProblem = object.returnProblem ?? "";
+    message.lostCount = object.lostCount ?? 0;
+    message.lost = object.lost?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.tieredStreams = object.tieredStreams ?? 0;
     return message;
   },
 };

@@ -192,6 +192,8 @@ export interface Stream {
    * stored_bytes, which sealing does not change. 0 from servers that do not seal.
    */
   readonly diskBytes: number;
+  /** The files of sealed segments that the answering replica reads from the snapshot repository. They are no part of disk_bytes. */
+  readonly remoteBytes: number;
 }
 
 export interface CreateStreamRequest {
@@ -1262,6 +1264,7 @@ function createBaseStream(): Stream {
     deleting: false,
     sealedRecords: 0,
     diskBytes: 0,
+    remoteBytes: 0,
   };
 }
 
@@ -1311,6 +1314,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.diskBytes !== 0) {
       writer.uint32(120).uint64(message.diskBytes);
+    }
+    if (message.remoteBytes !== 0) {
+      writer.uint32(128).uint64(message.remoteBytes);
     }
     return writer;
   },
@@ -1448,6 +1454,14 @@ export const Stream: MessageFns<Stream> = {
             message.diskBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.remoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1482,6 +1496,7 @@ export const Stream: MessageFns<Stream> = {
     message.deleting = object.deleting ?? false;
     message.sealedRecords = object.sealedRecords ?? 0;
     message.diskBytes = object.diskBytes ?? 0;
+    message.remoteBytes = object.remoteBytes ?? 0;
     return message;
   },
 };

@@ -1,0 +1,90 @@
+/** Local limits in `logboom stream` and `logboom topic`: their options, and what a change of them means for the history. */
+import { Option, type Command } from 'commander';
+import { formatDurationMs } from '../../lib/base/units.js';
+import type { LocalLimits, StreamInfo } from '../../client/index.js';
+import { durationArgument, sizeArgument } from '../common/context.js';
+import { formatBytes, formatDuration } from '../common/format.js';
+import type { RetentionChange } from './stream-retention.js';
+
+export interface LocalOptions {
+  readonly localAge?: number;
+  readonly localBytes?: number;
+}
+
+type Config = LocalLimits & Pick<StreamInfo, 'name' | 'retentionAgeMs' | 'retentionBytes'>;
+type Change = LocalLimits & RetentionChange;
+
+export function withLocalLimits(command: Command): Command {
+  const age = 'keep older history only in the snapshot repository; 0 means no limit';
+  const bytes = 'keep the oldest history only there when a disk would hold more than this; 0 means no limit';
+  return command
+    .addOption(new Option('--local-age <duration>', age).argParser(durationArgument))
+    .addOption(new Option('--local-bytes <size>', bytes).argParser(sizeArgument));
+}
+
+export const localLimitsOf = ({ localAge, localBytes }: LocalOptions): LocalLimits => ({
+  localAgeMs: localAge,
+  localBytes,
+});
+
+export const changesLocalLimits = ({ localAge, localBytes }: LocalOptions): boolean =>
+  (localAge ?? localBytes) !== undefined;
+
+const hasLimits = ({ localAgeMs = 0, localBytes = 0 }: LocalLimits): boolean => localAgeMs > 0 || localBytes > 0;
+
+/** None without limits. @param scope of a limit of bytes */
+export function localRows(limits: LocalLimits, scope = ''): [string, string][] {
+  if (!hasLimits(limits)) return [];
+  const { localAgeMs, localBytes } = limits;
+  return [
+    ['local age', localAgeMs ? formatDuration(localAgeMs) : 'no limit'],
+    ['local bytes', localBytes ? formatBytes(localBytes) + scope : 'no limit'],
+  ];
+}
+
+/** What a user must know of a new topic's limits. They may be the server's default, which the user has not seen. */
+export function creationNotes(info: Config & { readonly created: boolean }): string[] {
+  return info.created && hasLimits(info) ? [onlyCopyNote(info), ...idleLimitNotes(info)] : [];
+}
+
+/** @param shards as they were before the change, because the history begins to return at once */
+export function changeNotes(before: Config, shards: readonly StreamInfo[], change: Change): string[] {
+  const { localAgeMs = before.localAgeMs, localBytes = before.localBytes } = change;
+  const { retentionAgeMs = before.retentionAgeMs, retentionBytes = before.retentionBytes } = change;
+  const after = { name: before.name, localAgeMs, localBytes, retentionAgeMs, retentionBytes };
+  const remoteBytes = shards.reduce((sum, shard) => sum + (shard.remoteBytes ?? 0), 0);
+  const size = `${formatBytes(remoteBytes)} for each copy of it; see that the disks have the room`;
+  if (!hasLimits(after)) {
+    if (!hasLimits(before)) return [];
+    if (remoteBytes === 0) return [`all history of ${after.name} stays on the disks; none has left them`];
+    return [`the history of ${after.name} returns to the disks in the background: ${size}`];
+  }
+  const isRaised = (limit: keyof LocalLimits): boolean => (after[limit] || Infinity) > (before[limit] || Infinity);
+  const mayReturn = remoteBytes > 0 && (isRaised('localAgeMs') || isRaised('localBytes'));
+  return [
+    ...(hasLimits(before) ? [] : [onlyCopyNote(after)]),
+    ...(mayReturn ? [`history within the new limits returns to the disks in the background: up to ${size}`] : []),
+    ...idleLimitNotes(after),
+  ];
+}
+
+function onlyCopyNote({ name, localAgeMs, localBytes }: Config): string {
+  const limits = [localAgeMs ? formatDurationMs(localAgeMs) : [], localBytes ? formatBytes(localBytes) : []].flat();
+  return (
+    `the snapshot repository becomes the only copy of the history of ${name} beyond ${limits.join(' or ')}; ` +
+    'let nothing else delete its objects (docs/operate/tiering.md)'
+  );
+}
+
+/** Such a limit is harmless, but probably not what was meant. */
+function idleLimitNotes({ localAgeMs = 0, localBytes = 0, retentionAgeMs, retentionBytes }: Config): string[] {
+  const notes: string[] = [];
+  if (retentionAgeMs > 0 && localAgeMs >= retentionAgeMs)
+    notes.push(
+      `the local age has no effect, because retention deletes records after ${formatDurationMs(retentionAgeMs)}`,
+    );
+  // Retention counts batches as they were appended, and their segments may be larger or smaller.
+  if (retentionBytes > 0 && localBytes >= retentionBytes)
+    notes.push(`the local bytes have little or no effect, because retention keeps only ${formatBytes(retentionBytes)}`);
+  return notes;
+}

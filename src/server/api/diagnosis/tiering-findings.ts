@@ -1,0 +1,77 @@
+/** History that only the repository has: objects that are lost, segments that return to a disk, and nodes that cannot read it. */
+import { formatBytes, plural } from '../../../lib/base/format.js';
+import type { Node, Partition, Sealing } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { idsOf } from './reports.js';
+import { recordsText, segmentDetails } from './sealing-findings.js';
+
+const namedMax = 10;
+
+export function tieringFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return [
+    ...partitions.flatMap(lostFindings),
+    ...nodes.flatMap((node) => returningFindings(node, partitions)),
+    ...withoutRepositoryFindings(nodes, partitions),
+  ];
+}
+
+/** One for each segment, whichever replicas have found it out. */
+function lostFindings({ id, replicas }: Partition): Finding[] {
+  const reports = replicas.flatMap(({ sealing }) => sealing ?? []);
+  const byId = new Map(reports.flatMap(({ lost }) => lost.map((segment) => [segment.id, segment] as const)));
+  const count = Math.max(byId.size, ...reports.map(({ lostCount }) => lostCount));
+  const named = [...byId.values()].toSorted((left, right) => left.id - right.id).slice(0, namedMax);
+  const more = count > named.length ? `, and ${plural(count - named.length, 'further segment')} of the partition` : '';
+  return named.map((segment, at) =>
+    finding({
+      code: 'SEGMENT_LOST',
+      severity: 'blocked',
+      what: `${recordsText(segment)}${at === named.length - 1 ? more : ''} cannot be read: ${segment.problem}`,
+      action:
+        'Put the object back from an older version or a backup of the bucket; see "An object is lost" in docs/operate/tiering.md.',
+      partitions: [id],
+      details: segmentDetails(segment, count),
+    }),
+  );
+}
+
+function returningFindings({ id, name }: Node, partitions: readonly Partition[]): Finding[] {
+  const reportsOf = ({ replicas }: Partition): Sealing[] =>
+    replicas.flatMap(({ nodeId, sealing }) => (nodeId === id && sealing?.returningBytes ? sealing : []));
+  const reports = partitions.flatMap(reportsOf);
+  if (reports.length === 0) return [];
+  const bytes = reports.reduce((sum, { returningBytes }) => sum + returningBytes, 0);
+  const cause = reports.find(({ returnProblem }) => returnProblem !== '')?.returnProblem;
+  const progress = `node ${id} (${name}) fetches history from the repository, and reads it there meanwhile; ${formatBytes(bytes)} to go`;
+  return [
+    finding({
+      code: 'SEGMENTS_RETURNING',
+      severity: cause === undefined ? 'note' : 'degraded',
+      what: cause === undefined ? progress : `${progress}, but it has paused: ${cause}`,
+      nodes: [id],
+      partitions: idsOf(partitions.filter((partition) => reportsOf(partition).length > 0)),
+      details: { returning_bytes: `${bytes}`, ...(cause !== undefined && { cause }) },
+    }),
+  ];
+}
+
+function withoutRepositoryFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  // History may still be in the repository after the limits were removed.
+  const tiered = partitions.filter(({ replicas }) =>
+    replicas.some(({ sealing }) => sealing !== undefined && sealing.tieredStreams + sealing.remoteBytes > 0),
+  );
+  const lacking = nodes.filter(({ lacksRepository }) => lacksRepository);
+  if (tiered.length === 0 || lacking.length === 0) return [];
+  const names = lacking.map(({ id, name }) => `node ${id} (${name})`).join(', ');
+  return [
+    finding({
+      code: 'TIERING_WITHOUT_REPOSITORY',
+      severity: 'degraded',
+      what: `topics keep history in the snapshot repository, but none is configured on ${names}, where that history cannot be read and the disk keeps all new history`,
+      action:
+        'Set snapshots.repository there to the location that has the history, and restart; see docs/operate/tiering.md.',
+      nodes: lacking.map(({ id }) => id),
+      partitions: idsOf(tiered),
+    }),
+  ];
+}

@@ -1,0 +1,43 @@
+/** A stream as the API describes it. */
+import type { Sealing } from '../../../core/sealing/sealing.js';
+import type { StreamView } from '../../../core/streams/index.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+
+export type TierSizes = Pick<Sealing, 'bytesOf'>;
+
+export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers: TierSizes): messages.Stream {
+  return {
+    name: stream.name,
+    epoch: stream.epoch,
+    partition: replica.partitionId,
+    config: { indexDisabled: false, ...stream.config },
+    firstSeq: stream.firstSeq,
+    nextSeq: stream.nextSeq,
+    storedBytes: stream.storedBytes,
+    ...sealedSizes(stream, replica, tiers),
+    createdUnixMs: stream.createdMs,
+    lastAppendUnixMs: stream.lastAppendMs,
+    fencingToken: stream.fencingToken,
+    producerCount: stream.producerCount,
+    shardCount: stream.sharding?.shardCount ?? 1,
+    deleting: stream.sharding?.isDeleting ?? false,
+  };
+}
+
+function sealedSizes(
+  stream: StreamView,
+  { machine, partitionId }: StreamsReplica,
+  tiers: TierSizes,
+): Pick<messages.Stream, 'sealedRecords' | 'diskBytes' | 'remoteBytes'> {
+  const last = machine.segments.of(stream.id).at(-1);
+  if (last === undefined) return { sealedRecords: 0, diskBytes: stream.storedBytes, remoteBytes: 0 };
+  const remoteBytes = tiers.bytesOf(partitionId, stream.id)?.remoteBytes ?? 0;
+  // The view may be older than the segments.
+  const unsealedBytes = Math.max(0, stream.bytesThrough - last.bytesThrough);
+  return {
+    sealedRecords: Math.min(last.toSeq, stream.nextSeq) - stream.firstSeq,
+    diskBytes: machine.segments.fileBytesOf(stream.id) - remoteBytes + unsealedBytes,
+    remoteBytes,
+  };
+}

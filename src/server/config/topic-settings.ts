@@ -1,0 +1,47 @@
+/** The settings of topics that are created without their own. Part of the table in settings.ts. */
+import { topicShardsMax } from '../../lib/base/shards.js';
+import { bytes, durationMs, integer, oneOf } from './setting-kinds.js';
+
+const dayMs = 24 * 60 * 60_000;
+
+export const topicSettings = {
+  newTopics: {
+    right: oneOf(['append', 'admin'], {
+      default: 'admin',
+      description:
+        'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
+    }),
+    shards: integer({
+      default: 1,
+      min: 1,
+      max: topicShardsMax,
+      description: 'Number of shards for a topic that is created automatically.',
+    }),
+    retentionAgeMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 36_500 * dayMs,
+      description: 'Retention by age for a topic that is created automatically; 0 means no limit.',
+    }),
+    retentionBytes: bytes({
+      default: 0,
+      min: 0,
+      max: 2 ** 50,
+      description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
+    }),
+    localAgeMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 36_500 * dayMs,
+      description:
+        'Age at which history leaves the disks for the snapshot repository, for every new topic that names none; 0 means no limit (docs/operate/tiering.md).',
+    }),
+    localBytes: bytes({
+      default: 0,
+      min: 0,
+      max: 2 ** 50,
+      description:
+        'Size on a disk, per shard, above which history leaves it for the snapshot repository, for every new topic that names none; 0 means no limit.',
+    }),
+  },
+} as const;
