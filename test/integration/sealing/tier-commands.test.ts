@@ -52,8 +52,8 @@ test('the commands say what a change of the limits means, and show where the his
   expect(replica?.sealing).toMatchObject({ localBytes: 0, remoteBytes: diskBytes, tieredStreams: 1 });
   expect(await run('status')).toMatchObject({ code: 0 });
 
-  const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' }).filter(
-    (name) => name.includes('/segments/'),
+  const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.includes('/segments/'),
   );
   expect(objects).toHaveLength(3);
   const [kept, aside] = [
