@@ -42,7 +42,7 @@ export async function measureReplicas(nodes: readonly Node[], sent: Sent): Promi
 }
 
 /** Resolves with the LSN of the snapshot. */
-async function archiveAndTrim(node: Node): Promise<number> {
+export async function archiveAndTrim(node: Node): Promise<number> {
   const { archivedLsn } = await node.client.cluster.createSnapshot(partition);
   const { trimPoint, heldBecause } = await node.client.cluster.trim(partition);
   if (trimPoint < archivedLsn) throw new Error(`${node.side.name}: the log was not trimmed: ${heldBecause}`);
@@ -131,7 +131,7 @@ async function askAsLeader(old: Node, node: Node, { scope, tally }: Sent): Promi
   say(`${node.side.name}: the new replica's answers are right`);
 }
 
-async function untilVoter({ client, side }: Node): Promise<void> {
+export async function untilVoter({ client, side }: Node): Promise<void> {
   for (const untilMs = performance.now() + 60_000; performance.now() < untilMs; await delay(sampleEveryMs)) {
     const { replicas = [] } = (await client.cluster.partitions()).find(({ id }) => id === partition) ?? {};
     if (replicas.some(({ nodeId, learner }) => nodeId === newNodeId && !learner)) return;

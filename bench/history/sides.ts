@@ -67,11 +67,18 @@ export function expectEqual<Value>({ side }: Node, what: string, got: Value, wan
   if (got !== wanted) throw new Error(`${side.name}: ${what} is ${String(got)}, not ${String(wanted)}`);
 }
 
-export async function startNode(side: Side, repository: string, flags: readonly string[] = []): Promise<Node> {
+/** @param dataDirectory by default a new one, beside a repository that is a directory */
+export async function startNode(
+  side: Side,
+  repository: string,
+  flags: readonly string[] = [],
+  dataDirectory?: string,
+): Promise<Node> {
   const { LogboomClient } = await today.library();
   const server = await startNodeProcess({
     root: side.root,
     parentDirectory: path.dirname(repository),
+    ...(dataDirectory === undefined ? {} : { dataDirectory }),
     flags: [...commonFlags, `--snapshots-repository=${repository}`, ...flags, ...side.flags],
     nodeFlags: side.nodeFlags,
   });

@@ -1,0 +1,105 @@
+/** What history costs that only the repository has: docs/overview/benchmarks.md has the method. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { today } from '../../test/released/support/build.js';
+import { readPieces } from '../corpus/corpus.js';
+import { verdictOf } from '../fleet/report.js';
+import { ingest } from '../history/ingest.js';
+import { note, say, startNode, stopNode, type Node, type Side } from '../history/sides.js';
+import { findProgram } from '../ingest/servers.js';
+import { startBucket } from './bucket.js';
+import { leaveDisk, measureQuestion, newNodeSeconds, readRate, restarted } from './measure.js';
+
+const usage = `usage: npm run bench:tiers -- [FLAGS]
+  --parts LIST           some of search,read,node (all)
+  --lines N              the fleet's lines (20000000); a segment takes about 150000
+  --lines-per-request N  of each push (10)
+  --delay-ms N           what the proxy adds to each request (30)
+  --directory DIR        where the data goes
+  --server-flag=FLAG     a further flag for the nodes
+  --json FILE            also write the figures to FILE
+It needs the S3 server of \`node scripts/ci-services.mjs s3\`.
+The lines of text are made up, or taken from the real logs in LOGBOOM_BENCH_LOGS.`;
+
+const text = { type: 'string' } as const;
+const { values } = parseArgs({
+  options: {
+    parts: { ...text, default: 'search,read,node' },
+    lines: { ...text, default: '20000000' },
+    'lines-per-request': { ...text, default: '10' },
+    'delay-ms': { ...text, default: '30' },
+    directory: { ...text, default: tmpdir() },
+    'server-flag': { ...text, multiple: true, default: [] },
+    json: text,
+    help: { type: 'boolean' },
+  },
+});
+const parts = values.parts.split(',');
+const [lines, linesPerRequest] = [Number(values.lines), Number(values['lines-per-request'])];
+const delayMs = Number(values['delay-ms']);
+const program = findProgram('s3');
+const isValid =
+  parts.every((part) => ['search', 'read', 'node'].includes(part)) &&
+  [lines, linesPerRequest, delayMs + 1].every((count) => Number.isInteger(count) && count > 0);
+if (values.help || !isValid || program === undefined) {
+  console.error(usage);
+  process.exit(2);
+}
+
+const questions = ['a trace id', 'a word in one pod', 'histogram by level', 'newest 100 of one pod'];
+/** The newest lines are not sealed. */
+const recordsToRead = Math.min(5_000_000, Math.floor(0.75 * lines));
+
+const directory = mkdtempSync(path.join(values.directory, 'logboom-bench-tiers-'));
+const bucket = await startBucket(program, path.join(directory, 'bucket'), delayMs);
+process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
+process.once('SIGINT', () => process.exit(130));
+const { origin, pieces } = readPieces();
+say(`the lines are from ${origin}`);
+const flags = values['server-flag'];
+const side: Side = { name: 'checkout', root: today.root, seals: true, flags, nodeFlags: [], figures: [] };
+const start = (name: string): Promise<Node> => startNode(side, bucket.urlOf(name), [], path.join(directory, name));
+
+let node = await start('tenth');
+try {
+  let tenthSeconds = Number.NaN;
+  if (parts.includes('node')) {
+    await ingest([node], pieces, { lines: Math.ceil(lines / 10), linesPerRequest });
+    await leaveDisk(node);
+    note(node, 'a new node with a tenth of the history: ready, s', (tenthSeconds = await newNodeSeconds(node)));
+  }
+  await stopNode(node);
+
+  node = await start('whole');
+  const sent = await ingest([node], pieces, { lines, linesPerRequest });
+  const localRate = parts.includes('read') ? await readRate((node = await restarted(node)), recordsToRead) : Number.NaN;
+  const storedBytes = await leaveDisk(node);
+  if (storedBytes === 0) throw new Error('no segment was sealed: give more --lines');
+  note(node, 'in the repository alone, MB', storedBytes / 1e6);
+  for (const name of parts.includes('search') ? questions : [])
+    await measureQuestion((node = await restarted(node)), name, { bucket, sent, storedBytes });
+  if (parts.includes('read')) {
+    const rate = await readRate((node = await restarted(node)), recordsToRead);
+    note(node, 'catch-up read: from the disk, records/s', localRate);
+    note(node, 'catch-up read: from the repository, records/s', rate);
+    note(node, 'catch-up read: to the local rate', rate / localRate, [0.5, 0.9]);
+  }
+  if (parts.includes('node')) {
+    const seconds = await newNodeSeconds(node);
+    note(node, 'a new node: ready, s', seconds);
+    note(node, 'a new node: to the time with a tenth of the history', seconds / tenthSeconds, [2, 1]);
+  }
+} finally {
+  await stopNode(node);
+}
+
+const width = Math.max(...side.figures.map(({ name }) => name.length));
+for (const { name, value, bounds } of side.figures) {
+  const judged = bounds === undefined ? '' : `floor ${bounds[0]}, goal ${bounds[1]}: ${verdictOf(value, bounds)}`;
+  console.log(`${name.padEnd(width)}  ${String(Number(value.toPrecision(3))).padStart(8)}  ${judged}`);
+}
+if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(side.figures, undefined, 2));
+// The S3 server and the proxy end with this process.
+process.exit();

@@ -1,0 +1,88 @@
+/** One node with the fleet's lines, before and after they have left its disk. */
+import { mkdtempSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { check, questionsOf } from '../fleet/questions.js';
+import type { Bounds } from '../fleet/report.js';
+import { logboomOf } from '../fleet/systems.js';
+import type { Sent } from '../history/ingest.js';
+import { archiveAndTrim, untilVoter } from '../history/replica.js';
+import { expectEqual, metricIn, note, partition, say, startNode, stopNode } from '../history/sides.js';
+import type { Node } from '../history/sides.js';
+import { apiPortOf, topic } from '../ingest/servers.js';
+import type { Bucket } from './bucket.js';
+
+/** In percent of the stored bytes. */
+const shareBounds: Readonly<Record<string, Bounds>> = {
+  'a trace id': [10, 1],
+  'a word in one pod': [10, 1],
+  'histogram by level': [25, 1],
+};
+
+/** A node that is started again has an empty cache. */
+export async function restarted(node: Node): Promise<Node> {
+  const { dataDirectory } = node.server;
+  await node.client.close();
+  await node.server.kill('SIGTERM');
+  return startNode(node.side, node.repository, [], dataDirectory);
+}
+
+/** Resolves with the bytes of the files that only the repository has then. */
+export async function leaveDisk(node: Node): Promise<number> {
+  say('leaving all sealed files to the repository');
+  await node.client.topics.update(topic, { localBytes: 1 });
+  await node.client.cluster.createSnapshot(partition);
+  for (let isAsked = false; ; await delay(500), isAsked = true) {
+    const metrics = await node.server.metrics();
+    if (isAsked && metricIn(metrics, 'sealing_local_bytes') === 0) return metricIn(metrics, 'sealing_remote_bytes');
+  }
+}
+
+/** Records a second, of the oldest so many. */
+export async function readRate(node: Node, records: number): Promise<number> {
+  const startedMs = performance.now();
+  let read = 0;
+  for await (const page of node.client.readPages(topic, { limit: records })) read += [...page].length;
+  expectEqual(node, 'the number of records read', read, records);
+  return (1000 * records) / (performance.now() - startedMs);
+}
+
+export async function measureQuestion(
+  node: Node,
+  name: string,
+  { bucket, sent, storedBytes }: { readonly bucket: Bucket; readonly sent: Sent; readonly storedBytes: number },
+): Promise<void> {
+  const question = questionsOf(sent.scope).find((each) => each.name === name)!;
+  const [before, startedMs] = [await bucket.traffic(), performance.now()];
+  const answer = await logboomOf(node.server).ask(question, sent.scope);
+  const [seconds, after] = [(performance.now() - startedMs) / 1000, await bucket.traffic()];
+  const expected = question.expected(sent.tally);
+  check(question, answer, expected, expected);
+  note(
+    node,
+    `${name}: fetched, % of the stored bytes`,
+    (100 * (after.bytes - before.bytes)) / storedBytes,
+    shareBounds[name],
+  );
+  note(node, `${name}: requests`, after.requests - before.requests);
+  note(node, `${name}: s`, seconds);
+}
+
+/** From the start of its process until it votes. The old node has lost its quorum afterwards. */
+export async function newNodeSeconds(old: Node): Promise<number> {
+  await archiveAndTrim(old);
+  const directory = mkdtempSync(`${old.server.dataDirectory}-second-`);
+  const flags = ['--node-id=2', `--join=127.0.0.1:${apiPortOf(old.server) - 1}`];
+  const startedMs = performance.now();
+  const node = await startNode(old.side, old.repository, flags, directory);
+  try {
+    // The second node of a cluster gets no replicas by itself.
+    await old.client.cluster.setSetting('replication-factor', '2');
+    await untilVoter(old);
+    const seconds = (performance.now() - startedMs) / 1000;
+    const installs = metricIn(await node.server.metrics(), 'bootstrap_seconds_count');
+    expectEqual(node, 'whether a snapshot was installed', installs > 0, true);
+    return seconds;
+  } finally {
+    await stopNode(node);
+  }
+}
