@@ -75,7 +75,7 @@ export class Keeper {
     const { environment, signal } = this.#parts;
     for (const missing of this.missing) {
       if (signal.aborted) return;
-      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing, this.#parts.fetches);
+      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing);
     }
   }
 
@@ -90,9 +90,15 @@ export class Keeper {
       if (this.#isNeeded(segment) && (await room.isShort())) {
         this.returnProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
       } else {
-        await this.#get({ segment, failures: 0, retryAtMs: 0, problem: '' }, remoteReads);
+        const problem = await this.#tryToGet(segment, remoteReads);
+        const isDelayed = problem !== undefined && (await this.#isRepositoryAway(segment));
         this.returning.delete(segment);
-        if (!this.#missing.has(segment.id)) continue;
+        if (problem === undefined) continue;
+        if (isDelayed) {
+          // That is no damage. It goes behind the others, which a replica may have.
+          this.returning.add(this.#isNeeded(segment) ? [segment] : []);
+          this.returnProblem = problem;
+        } else this.#noteFailure(segment, 0, problem);
       }
       this.#returnAtMs = environment.clock.monotonicMs() + retryIntervalsMax * options.intervalMs;
       return;
@@ -131,27 +137,49 @@ export class Keeper {
     return isLive && !this.#tiers.isRemote(segment) && !segments.files.has(segment);
   }
 
-  async #get({ segment, failures }: MissingSegment, turns: Semaphore): Promise<void> {
-    const { replica, environment, options, signal } = this.#parts;
-    if (!this.#isNeeded(segment)) return;
+  async #get({ segment, failures }: MissingSegment): Promise<void> {
+    const problem = await this.#tryToGet(segment, this.#parts.fetches);
+    if (problem !== undefined) this.#noteFailure(segment, failures, problem);
+  }
+
+  /** Answers why it failed, if it did. */
+  async #tryToGet(segment: SealedSegment, turns: Semaphore): Promise<string | undefined> {
+    const { signal } = this.#parts;
+    if (!this.#isNeeded(segment)) return undefined;
     try {
       await this.#store(segment, () => this.#fetchOrRebuild(segment), turns, signal);
       this.#missing.delete(segment.id);
+      return undefined;
     } catch (error) {
       if (error instanceof InvariantViolation) throw error;
-      if (signal.aborted) return;
-      const nowMs = environment.clock.monotonicMs();
-      const waitMs = backoffMs(
-        { minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs },
-        failures + 1,
-      );
-      const problem = (error as Error).message;
-      this.#missing.set(segment.id, { segment, failures: failures + 1, retryAtMs: nowMs + waitMs, problem });
-      const heldBack = failures > 0 ? this.#logRate.take(nowMs) : undefined;
-      if (heldBack === undefined) return;
-      const path = replica.segments.files.pathOf(segment);
-      const facts = { partition: replica.partitionId, segment: segment.id, path, problem, heldBack };
-      environment.logger.warn('a sealed segment cannot be fetched; this node keeps trying', facts);
+      return signal.aborted ? undefined : (error as Error).message;
+    }
+  }
+
+  #noteFailure(segment: SealedSegment, failures: number, problem: string): void {
+    const { replica, environment, options } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const waitMs = backoffMs(
+      { minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs },
+      failures + 1,
+    );
+    this.#missing.set(segment.id, { segment, failures: failures + 1, retryAtMs: nowMs + waitMs, problem });
+    const heldBack = failures > 0 ? this.#logRate.take(nowMs) : undefined;
+    if (heldBack === undefined) return;
+    const path = replica.segments.files.pathOf(segment);
+    const facts = { partition: replica.partitionId, segment: segment.id, path, problem, heldBack };
+    environment.logger.warn('a sealed segment cannot be fetched; this node keeps trying', facts);
+  }
+
+  /** Whether it cannot say if it has the segment. */
+  async #isRepositoryAway(segment: SealedSegment): Promise<boolean> {
+    const { replica, signal } = this.#parts;
+    try {
+      await replica.segments.remote.isKept(segment, signal);
+      return false;
+    } catch (error) {
+      if (!isLogboomError(error) && !signal.aborted) throw error;
+      return !isLogboomError(error) || error.reason.startsWith('REPOSITORY_');
     }
   }
 

@@ -133,6 +133,24 @@ test('files that return do not fill the disk, and one that cannot be fetched is 
   expect(node.status).toMatchObject({ returningBytes: 0, returnProblem: '', missing });
 });
 
+test('files wait for a repository that is away, and do not count as damage', async () => {
+  const node = await archived(2);
+  await limit(node, { localBytes: 1 });
+  const [objects, { isKept }] = [[...node.objects], node.remote];
+  node.objects.clear();
+  node.remote.isKept = () => Promise.reject(new LogboomError('REPOSITORY_UNAVAILABLE', 'it is away'));
+  await limit(node, { localBytes: 0 });
+  await node.tick(100);
+  const returnProblem = expect.stringContaining('cannot be fetched');
+  expect(node.status).toMatchObject({ returningBytes: bytesOf(node.sealed), returnProblem, missing: [] });
+
+  for (const [id, bytes] of objects) node.objects.set(id, bytes);
+  node.remote.isKept = isKept;
+  await node.tick(70);
+  expect(await onDisk(node)).toEqual([true, true]);
+  expect(node.status).toMatchObject({ returningBytes: 0, returnProblem: '', missing: [] });
+});
+
 test('seals a stream that is too short-lived for segments, if it has local limits', async () => {
   const node = await SealingNode.start();
   node.partition.create('app');
