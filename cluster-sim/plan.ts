@@ -13,7 +13,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
  * `groups` is `swarm` with a consumer group in place of most other clients, and `exports` with an export. `sealing` is `swarm` with tiny
- * segments and the faults that are aimed at them.
+ * segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  */
 export const profiles = [
   'swarm',
@@ -28,8 +28,11 @@ export const profiles = [
   'groups',
   'exports',
   'sealing',
+  'tiering',
 ] as const;
 export type Profile = (typeof profiles)[number];
+
+export const isAboutSegments = (profile: Profile): boolean => profile === 'sealing' || profile === 'tiering';
 
 /** Odds a million operations. */
 export interface DiskWeather {
@@ -307,6 +310,7 @@ export const sealingSteps = [
   'sweep',
   'upload',
   'install',
+  'giving up',
 ] as const;
 export type SealingStep = (typeof sealingSteps)[number];
 
@@ -326,6 +330,21 @@ export interface SealingPlan {
   /** On average; 0: never. */
   readonly fileDamageEveryMs: number;
   readonly objectDamageEveryMs: number;
+}
+
+/** 0 sets no limit. */
+export interface LocalLimits {
+  readonly localAgeMs: number;
+  readonly localBytes: number;
+}
+
+export interface TieringPlan {
+  /** What an operator chooses from, beside no limits. */
+  readonly limits: readonly LocalLimits[];
+  /** On average. */
+  readonly changeEveryMs: number;
+  /** An object is harmed although it may be the only copy, and is put back later. On average; 0: never. */
+  readonly objectLossEveryMs: number;
 }
 
 export interface Plan {
@@ -359,6 +378,8 @@ export interface Plan {
   readonly export?: ExportPlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
+  /** Undefined: no stream has local limits. */
+  readonly tiering?: TieringPlan;
   /** Undefined: no node has a repository, and nothing is archived. */
   readonly snapshots?: SnapshotPlan;
   readonly actions: readonly Action[];

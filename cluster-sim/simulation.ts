@@ -11,6 +11,7 @@ import { ContractProbe } from './clients/contract-probe.js';
 import { History, type StreamOperation } from './clients/history.js';
 import { ElectionProbe } from './clients/election-probe.js';
 import { LabelWriter } from './clients/label-writer.js';
+import { LimitChanger } from './clients/limit-changer.js';
 import { ownStreams } from './clients/own-stream-client.js';
 import { Reader, Walker } from './clients/readers.js';
 import { Repeater } from './clients/repeater.js';
@@ -227,6 +228,8 @@ class Simulation {
       made.push(new TimeKeeper({ ...part('time keeper'), ...timed }));
     }
     if (plan.sealing !== undefined) made.push(new Repeater({ ...part('repeater'), ...repeated }));
+    if (plan.tiering !== undefined)
+      made.push(new LimitChanger(part('limit changer'), [...streams, repeated.stream], plan.tiering));
     // Where appends have conditions at all, they have every kind.
     if (clients.conditionalAppenders === 0) return made;
     made.push(new ContractProbe({ ...part('contract probe'), ...probed }));

@@ -43,6 +43,7 @@ export const parts = {
       range('groups', 100, '2m'),
       range('exports', 100, '2m'),
       range('sealing', 100, '1m'),
+      range('tiering', 100, '1m'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),
       range('lease', 30, '1m'),
@@ -78,6 +79,11 @@ export const parts = {
     about: 'the tests of paging, producers, retention, Kafka, groups, exports and SQL again, on tiny sealed segments',
     lane: 'rest',
     commands: [`${vitest} --mode sealed --reporter verbose --maxWorkers 2`],
+  },
+  tiered: {
+    about: 'the tests of `sealed` again, on segments that only the repository has',
+    lane: 'rest',
+    commands: [`env LOGBOOM_TEST_TIERED=1 ${vitest} --mode sealed --reporter verbose --maxWorkers 2`],
   },
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',

@@ -3,8 +3,15 @@
  * against that, so an answer that depends on what is sealed is found at its entry.
  */
 import { decodeCommand } from '../../src/core/streams/commands/codec.js';
-import type { AppendCommand, SealedSegment, StreamsCommand, StreamsResult } from '../../src/core/streams/index.js';
+import type {
+  AppendCommand,
+  SealedSegment,
+  StreamConfig,
+  StreamsCommand,
+  StreamsResult,
+} from '../../src/core/streams/index.js';
 import { isSystemStream } from '../../src/lib/base/shards.js';
+import type { LocalLimits } from '../plan.js';
 import type { Verdict } from './verdict.js';
 
 export interface KnownBatch {
@@ -21,6 +28,8 @@ export interface KnownBatch {
 export class KnownStream {
   /** Undefined for a system stream, which its owner cuts, and after a change, because a leader may still act on the old one. */
   retention: { readonly retentionBytes: number; readonly retentionAgeMs: number } | undefined;
+  /** The local limits from each LSN on, ascending. */
+  readonly limits: ({ readonly lsn: number } & LocalLimits)[] = [];
   /** The retained ones. */
   batches: KnownBatch[] = [];
   nextSeq = 0;
@@ -31,6 +40,10 @@ export class KnownStream {
   readonly numbered = new Map<string, KnownBatch>();
   /** Those that are not retired, ascending. */
   segments: KnownSegment[] = [];
+
+  noteLimits(lsn: number, { localAgeMs = 0, localBytes = 0 }: StreamConfig): void {
+    this.limits.push({ lsn, localAgeMs, localBytes });
+  }
 
   get firstSeq(): number {
     return this.batches[0]?.firstSeq ?? this.nextSeq;
@@ -55,6 +68,8 @@ export class PartitionHistory {
   /** Of the last command. */
   lsn = 0;
   readonly streams = new Map<number, KnownStream>();
+  /** The deleted ones too. */
+  readonly allStreams = new Map<number, KnownStream>();
   readonly begun = new Set<number>();
   /** All that were ever sealed, by id. */
   readonly sealed = new Map<number, KnownSegment>();
@@ -124,10 +139,10 @@ export class HistoryBook {
     const { command, timeMs } = decodeCommand(entry);
     if (result.type === 'stream-created' && result.created) {
       const { id, name, config } = result.stream;
-      history.streams.set(
-        id,
-        Object.assign(new KnownStream(), { retention: isSystemStream(name) ? undefined : config }),
-      );
+      const created = Object.assign(new KnownStream(), { retention: isSystemStream(name) ? undefined : config });
+      created.noteLimits(lsn, config);
+      history.streams.set(id, created);
+      history.allStreams.set(id, created);
     }
     if (command.type === 'abort-segments') return this.#aborted(history, command.ids);
     const streamId =
@@ -147,12 +162,19 @@ export class HistoryBook {
     else if (command.type === 'set-first-seq') this.#retained(command.firstSeq, step);
     else if (command.type === 'reset-time') this.#reset(Math.max(step.timeMs, command.callerTimeMs), stream);
     else if (command.type === 'drop-producers') for (const id of command.producerIds) stream.epochs.delete(id);
-    else if (result.type === 'stream-updated') stream.retention = undefined;
+    else if (result.type === 'stream-updated') this.#updated(result.stream.config, step);
     else if (result.type === 'stream-deleted') this.#retire(Infinity, step, 'segments of deleted streams');
     else if (result.type === 'segment-begun') {
       history.begun.add(lsn);
       this.#parts.onBegun(step.partitionId);
     }
+  }
+
+  #updated(config: StreamConfig, { stream, lsn }: Step): void {
+    const { retentionBytes, retentionAgeMs } = stream.retention ?? {};
+    if (retentionBytes !== config.retentionBytes || retentionAgeMs !== config.retentionAgeMs)
+      stream.retention = undefined;
+    stream.noteLimits(lsn, config);
   }
 
   #appended(command: AppendCommand, step: Step): void {

@@ -96,7 +96,13 @@ export const invariants = {
   'needed-segments-stay':
     "A segment's object is deleted only when no kept snapshot names it and the grace period is over (rule 14).",
   'replicas-read-their-own-disks':
-    'A replica has every retained record in its store, or in a synced file of its own (rule 15).',
+    'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived (rule 15).',
+  'files-go-only-when-asked':
+    "A replica gives up the file of a live segment only if it is beyond the stream's local limits (rule 15).",
+  'files-go-only-when-archived':
+    'A replica gives up a file only if an archived snapshot names the segment, and the replica has read its object and found it sound (rule 15).',
+  'segments-keep-a-copy':
+    'No server deletes the last sound copy of a live segment, and no snapshot calls a sound one missing.',
   'sealed-is-on-a-durable-quorum': 'A segment is sealed only after a majority of the voters has synced its file.',
   'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':

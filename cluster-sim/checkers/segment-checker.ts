@@ -1,6 +1,7 @@
 /** The files of sealed segments on all disks, compared with what the log says of them. It asks no replica what it has. */
 import { batchKey } from '../../src/core/streams/format/keys.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { SeenPage } from '../clients/node-calls.js';
 import type { MachineWatcher } from '../clients/observed-machine.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager, Surroundings } from '../nodes/surroundings.js';
@@ -10,8 +11,10 @@ import { HistoryBook, type KnownSegment } from './history-book.js';
 import { describeConfiguration, isQuorum } from './quorums.js';
 import { SegmentObjects } from './segment-objects.js';
 import { isSegment, segmentPath, segmentPaths } from './segment-places.js';
+import { TierChecker } from './tier-checker.js';
 
 interface Cluster extends Surroundings {
+  readonly nodes: readonly SimulatedNode[];
   node(id: number): SimulatedNode | undefined;
   leaderOf(partitionId: number): SimulatedNode | undefined;
 }
@@ -19,6 +22,7 @@ interface Cluster extends Surroundings {
 export class SegmentChecker {
   readonly history: HistoryBook;
   readonly objects: SegmentObjects;
+  readonly tiers: TierChecker;
   /** Told of each step as a node takes it. It may answer a fault of the step's disk operation. */
   onStep: (step: SealingStep, node: SimulatedNode, partitionId: number) => DiskFault | undefined = () => undefined;
   /** The copies that were damaged on purpose, repaired or not. */
@@ -40,11 +44,22 @@ export class SegmentChecker {
       },
     });
     this.objects = new SegmentObjects(cluster, this.history);
+    this.tiers = new TierChecker(cluster, this.history, this.objects);
   }
 
   /** Whether the node has the whole file, and would have it after a power loss. */
   hasSoundFile(node: SimulatedNode, segment: KnownSegment): boolean {
     return isSegment(node.disk.durableContents(segmentPath(segment)), segment);
+  }
+
+  /** Whether a page has records of a segment whose file is on no disk. */
+  isRemote(partitionId: number, { records, last }: SeenPage): boolean {
+    if (this.#cluster.plan.tiering === undefined) return false;
+    const streams = [...this.history.of(partitionId).streams.values()];
+    const { segments = [] } = streams.find(({ batches }) => batches.some(({ lsn }) => lsn === last?.lsn)) ?? {};
+    const oldestSeq = Math.min(...records.map(({ seq }) => seq));
+    const segment = segments.find(({ toSeq }) => oldestSeq < toSeq);
+    return segment !== undefined && !this.#isOnAnyDisk(segment);
   }
 
   diskOperation(node: SimulatedNode, { kind, path }: DiskOperation): DiskFault | undefined {
@@ -54,10 +69,12 @@ export class SegmentChecker {
     const partitionId = Number(partition);
     if (isPart === undefined) {
       if (kind !== 'removeTree' && kind !== 'removeFile') return undefined;
-      this.#checkDeletion(node, { partitionId, id: Number(id), path });
-      return this.onStep('sweep', node, partitionId);
+      return this.onStep(this.#checkDeletion(node, { partitionId, id: Number(id), path }), node, partitionId);
     }
-    if (kind === 'rename') return this.onStep('rename', node, partitionId);
+    if (kind === 'rename') {
+      this.tiers.stores(node, path.slice(0, -isPart.length));
+      return this.onStep('rename', node, partitionId);
+    }
     if (kind !== 'write' && kind !== 'datasync') return undefined;
     const replica = replicaOn(node, partitionId);
     const step = replica?.status.bootstrap !== undefined ? 'install' : replica?.isLeader === true ? 'write' : 'copy';
@@ -69,6 +86,7 @@ export class SegmentChecker {
   request(nodeId: number, kind: string, name: string): void {
     const node = this.#cluster.node(nodeId) as SimulatedNode;
     this.#requireOutsideOfApply(node, name);
+    if (kind === 'get') this.objects.reads(nodeId, name);
     if (kind !== 'put' || !name.includes('/segments/')) return;
     const { checker } = this.#cluster;
     this.objects.uploads(
@@ -119,6 +137,7 @@ export class SegmentChecker {
     const history = this.history.of(partitionId);
     for (const segment of history.segmentsAt(reader.appliedLsn)) {
       if (node.disk.durableContents(segmentPath(segment))?.length === segment.fileBytes) continue;
+      if (this.tiers.mayBeRemote(segment)) this.#requireCopy(segment);
       if (this.#mayLack(node, segment)) continue;
       const { streamId, fromSeq, toSeq, last } = segment;
       const firstSeq = Math.max(fromSeq, history.streams.get(streamId)?.firstSeq ?? toSeq);
@@ -129,6 +148,19 @@ export class SegmentChecker {
         () => `node ${node.id}, partition ${partitionId}: has neither ${segmentPath(segment)} nor its batches`,
       );
     }
+  }
+
+  #requireCopy(segment: KnownSegment): void {
+    if (this.history.of(segment.partitionId).ended.has(segment.id)) return;
+    this.#cluster.verdict.require(
+      this.objects.hasCopy(segment) || this.#isOnAnyDisk(segment),
+      'segments-keep-a-copy',
+      () => `neither a disk nor the repository has ${segmentPath(segment)}`,
+    );
+  }
+
+  #isOnAnyDisk(segment: KnownSegment): boolean {
+    return this.#cluster.nodes.some((node) => this.hasSoundFile(node, segment));
   }
 
   /** Retention decides by these. */
@@ -148,6 +180,7 @@ export class SegmentChecker {
   }
 
   #mayLack(node: SimulatedNode, segment: KnownSegment): boolean {
+    if (this.tiers.mayBeRemote(segment)) return true;
     return node.damaged || this.damaged.some((copy) => copy.node === node && copy.segment === segment);
   }
 
@@ -171,10 +204,18 @@ export class SegmentChecker {
     );
   }
 
-  #checkDeletion(node: SimulatedNode, file: { partitionId: number; id: number; path: string }): void {
+  #checkDeletion(node: SimulatedNode, file: { partitionId: number; id: number; path: string }): SealingStep {
     const { partitionId, id, path } = file;
-    const endedLsn = this.history.of(partitionId).ended.get(id) ?? Infinity;
+    const { ended, sealed } = this.history.of(partitionId);
+    const [segment, endedLsn = Infinity] = [sealed.get(id), ended.get(id)];
     const persistedLsn = this.#cluster.checker.record(partitionId, node.replicaIdIn(partitionId))?.persisted ?? 0;
+    const appliedLsn = replicaOn(node, partitionId)?.lsns.applied ?? 0;
+    // A file that may be given up need not wait for its retirement to be persisted.
+    const liveLsn = segment !== undefined && this.tiers.mayBeRemote(segment) ? persistedLsn : appliedLsn;
+    if (this.#cluster.plan.tiering !== undefined && segment !== undefined && liveLsn < endedLsn) {
+      this.tiers.givesUp(node, segment, appliedLsn);
+      return 'giving up';
+    }
     this.#cluster.count('files of segments deleted');
     this.#cluster.verdict.require(
       endedLsn <= persistedLsn,
@@ -182,6 +223,7 @@ export class SegmentChecker {
       () =>
         `node ${node.id}, partition ${partitionId}: deletes ${path} with persisted LSN ${persistedLsn}; the log ends it at ${endedLsn}`,
     );
+    return 'sweep';
   }
 
   #requireOutsideOfApply(node: SimulatedNode, what: string): void {

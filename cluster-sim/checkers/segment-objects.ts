@@ -10,6 +10,13 @@ interface Archived {
   readonly segments: ReadonlyMap<number, string>;
 }
 
+interface Entry {
+  readonly name: string;
+  readonly place?: string;
+}
+
+const idOf = ({ name }: Entry): number => Number.parseInt(name, 10);
+
 /** docs/formats/snapshots.md: `<cluster>/<partition>/segments/<id>-...` */
 const placeOf = (name: string): { partitionId: number; id: number } | undefined => {
   const [, partition, folder, rest = ''] = name.split('/');
@@ -25,6 +32,13 @@ export class SegmentObjects {
   readonly #neededAtMs = new Map<string, number>();
   /** By name: snapshots up to this LSN may not know that it was damaged. */
   readonly #excusedLsn = new Map<string, number>();
+  /** By node and name: when it has last asked for the object. */
+  readonly #readAtMs = new Map<string, number>();
+  readonly #damagedAtMs = new Map<string, number>();
+  /** The objects that archived snapshots have named for each. */
+  readonly #named = new Map<KnownSegment, Set<string>>();
+  /** Those whose object was harmed although it might be the only copy: up to which LSN a snapshot may find it so. */
+  readonly #lostUntilLsn = new Map<KnownSegment, number>();
   /** The stored objects whose hash is right. */
   readonly #sound = new WeakSet<object>();
 
@@ -44,9 +58,19 @@ export class SegmentObjects {
       verdict.require(holds, 'archived-segments-are-whole', () => `partition ${partitionId}, ${manifest}: ${what}`);
     const sealed = this.#history.of(partitionId).segmentsAt(lsn);
     require(segments.size === sealed.length, `names ${segments.size} segments, and its state ${sealed.length}`);
+    const missing = new Set(
+      this.#entriesOf(manifest)
+        ?.filter(({ place }) => place === 'missing')
+        .map(idOf),
+    );
     for (const segment of sealed) {
       const name = segments.get(segment.id) ?? '';
-      const isExcused = lsn <= (this.#excusedLsn.get(name) ?? 0);
+      this.#named.set(segment, (this.#named.get(segment) ?? new Set<string>()).add(name));
+      const isExcused = lsn <= Math.max(this.#excusedLsn.get(name) ?? 0, this.#lostUntilLsn.get(segment) ?? 0);
+      if (missing.has(segment.id)) {
+        this.#cluster.count('segments that a snapshot called missing');
+        verdict.require(isExcused, 'segments-keep-a-copy', () => `${manifest} calls ${name} missing`);
+      }
       require(isExcused || this.#isSound(name, segment), `segment ${segment.id} (${name}) is missing or damaged`);
     }
     if (sealed.length > 0) this.#cluster.count('snapshots archived with segments');
@@ -65,6 +89,48 @@ export class SegmentObjects {
       'archived-segments-are-whole',
       () => `partition ${place.partitionId}: ${name} is uploaded, although ${known.manifest} has it as ${earlier}`,
     );
+  }
+
+  reads(nodeId: number, name: string): void {
+    if (placeOf(name) !== undefined) this.#readAtMs.set(`${nodeId} ${name}`, this.#cluster.world.nowMs);
+  }
+
+  wasArchived(segment: KnownSegment): boolean {
+    return this.#named.has(segment);
+  }
+
+  /** Why the node must not rely on the repository for the segment. Damage that came after its read is no fault of the node. */
+  whyNotKept(nodeId: number, segment: KnownSegment): string | undefined {
+    const names = [...(this.#named.get(segment) ?? [])];
+    if (names.length === 0) return 'no archived snapshot names it';
+    const isKept = (name: string): boolean => {
+      const readAtMs = this.#readAtMs.get(`${nodeId} ${name}`);
+      return readAtMs !== undefined && (this.#isSound(name, segment) || readAtMs <= (this.#damagedAtMs.get(name) ?? 0));
+    };
+    return names.some(isKept) ? undefined : `it has not read a sound ${names.join(' or ')}`;
+  }
+
+  /** Sound, or about to be put back. */
+  hasCopy(segment: KnownSegment): boolean {
+    if (this.#lostUntilLsn.get(segment) === Infinity || this.soundObjectOf(segment) !== undefined) return true;
+    return this.objectsOf(segment).some((name) => this.#isSound(name, segment));
+  }
+
+  wasLost(segment: KnownSegment): boolean {
+    return this.#lostUntilLsn.has(segment);
+  }
+
+  /** Harms a sound object whether or not a disk has the file. Answers what puts it back, as from a bucket's old versions. */
+  lose(segment: KnownSegment, name: string, bytes: Uint8Array | undefined): () => void {
+    const { objects, checker } = this.#cluster;
+    const original = objects.objects.get(name);
+    this.#lostUntilLsn.set(segment, Infinity);
+    this.damage(name, bytes);
+    return () => {
+      this.#lostUntilLsn.set(segment, checker.truth(segment.partitionId)?.committedLsn ?? 0);
+      const isLive = !this.#history.of(segment.partitionId).ended.has(segment.id);
+      if (original !== undefined && isLive && !this.hasCopy(segment)) objects.objects.set(name, original);
+    };
   }
 
   /** The object that the newest archived snapshot has for the segment, unless it is damaged. */
@@ -90,6 +156,7 @@ export class SegmentObjects {
     const isUnseen = bytes !== undefined && bytes.length === objects.objects.get(name)?.bytes.length;
     const committedLsn = checker.truth(placeOf(name)?.partitionId ?? 0)?.committedLsn ?? 0;
     this.#excusedLsn.set(name, isUnseen ? Infinity : committedLsn);
+    this.#damagedAtMs.set(name, this.#cluster.world.nowMs);
     objects.damage(name, bytes);
   }
 
@@ -149,11 +216,15 @@ export class SegmentObjects {
 
   /** Undefined if the manifest is not in the shared repository, or was damaged. */
   #namedBy(manifest: string): Map<number, string> | undefined {
+    const entries = this.#entriesOf(manifest);
+    const folder = `${manifest.slice(0, manifest.indexOf('/manifests/'))}/segments/`;
+    return entries && new Map(entries.map((entry) => [idOf(entry), folder + entry.name]));
+  }
+
+  #entriesOf(manifest: string): readonly Entry[] | undefined {
     const { objects } = this.#cluster;
     const bytes = objects.damaged.has(manifest) ? undefined : objects.objects.get(manifest)?.bytes;
     if (bytes === undefined) return undefined;
-    const { segments = [] } = JSON.parse(new TextDecoder().decode(bytes)) as { segments?: { name: string }[] };
-    const folder = `${manifest.slice(0, manifest.indexOf('/manifests/'))}/segments/`;
-    return new Map(segments.map(({ name }) => [Number.parseInt(name, 10), folder + name]));
+    return (JSON.parse(new TextDecoder().decode(bytes)) as { segments?: Entry[] }).segments ?? [];
   }
 }

@@ -3,6 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
+import { tieringMutants } from '../mutants/tiering-mutants.js';
 import type { Profile } from '../plan.js';
 import { bundleSimulator } from './bundle.js';
 import { describeOutcome, kindOf, type SeedOptions, type SeedReport } from './run-seed.js';
@@ -34,6 +35,7 @@ export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescripti
 /** Where a bug shows itself soonest, if not in the default profile. */
 const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
+  ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
   'conf-change-before-current-term-commit': 'churn',
@@ -75,7 +77,9 @@ const profileOf: Readonly<Record<string, Profile>> = {
 
 /** What has to catch a bug whose consequences others may stumble over as well; of the rest, any check will do. */
 const provenBy: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(Object.entries(sealingMutants).map(([name, mutant]) => [name, mutant.provenBy])),
+  ...Object.fromEntries(
+    Object.entries({ ...sealingMutants, ...tieringMutants }).map(([name, mutant]) => [name, mutant.provenBy]),
+  ),
   'accept-append-below-snapshot': 'commit-never-regresses',
   'collect-without-grace': 'needed-chunks-stay',
   'epoch-is-never-withdrawn': 'quiet-followers-have-a-leader',

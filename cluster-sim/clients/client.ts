@@ -1,5 +1,5 @@
 /** What all simulated clients share: finding the leader, trying again, and telling a refusal from an unknown outcome. */
-import { isLogboomError, type Reason } from '../../src/lib/base/errors.js';
+import { isLogboomError, type ErrorFacts, type Reason } from '../../src/lib/base/errors.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import { RandomStream } from '../engine/random.js';
 import { RealityError } from '../engine/guards.js';
@@ -119,17 +119,34 @@ export abstract class Client {
   protected isExpected(error: unknown): boolean {
     if (error instanceof RealityError) return false;
     if (error instanceof OutcomeUnknown) return true;
-    if (isLogboomError(error, 'DATA_CORRUPT')) return this.cluster.hasDamage;
+    if (isLogboomError(error, 'DATA_CORRUPT')) return this.cluster.hasDamage || this.#mayBeLost(error.facts);
+    if (isLogboomError(error, 'REPOSITORY_UNAVAILABLE')) {
+      this.cluster.count('reads refused for want of the repository');
+      return this.cluster.plan.tiering !== undefined || this.#hasDamagedFiles;
+    }
     // A repeat may be overtaken by seals. A file is unavailable only after damage, since each replica has all records.
     if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) {
-      const { hasDamage, segments } = this.cluster;
-      return (
-        segments !== undefined && (error.facts['segment'] === undefined || hasDamage || segments.damaged.length > 0)
-      );
+      return this.cluster.segments !== undefined && (error.facts['segment'] === undefined || this.#hasDamagedFiles);
     }
     // A node of a cluster does not have every partition, and may not have it any more.
     if (isLogboomError(error, 'PARTITION_NOT_FOUND')) return this.cluster.plan.membership !== undefined;
     return isLogboomError(error) && passing.has(error.reason);
+  }
+
+  get #hasDamagedFiles(): boolean {
+    const { hasDamage, segments } = this.cluster;
+    return segments !== undefined && (hasDamage || segments.damaged.length > 0);
+  }
+
+  #mayBeLost({ partition, segment }: ErrorFacts): boolean {
+    const { segments, plan } = this.cluster;
+    const known = segments?.history.of(Number(partition)).sealed.get(Number(segment));
+    if (known === undefined || segments?.tiers.mayBeRemote(known) !== true) return false;
+    // An object that is misread twice in a row passes for lost.
+    if (!segments.objects.wasLost(known))
+      return this.cluster.faultsOn && plan.snapshots?.objects.misreadPerMillion !== 0;
+    this.cluster.count('reads that met a lost object');
+    return true;
   }
 
   protected hadNoEffect(error: unknown): boolean {

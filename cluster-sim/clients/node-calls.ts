@@ -1,6 +1,6 @@
 /** What simulated clients ask of a node, and what they are told. */
 import type { AppendConditions, Direction, ReadStart } from '../../src/core/streams/index.js';
-import type { StreamPlan } from '../plan.js';
+import type { LocalLimits, StreamPlan } from '../plan.js';
 import { encodeBatch, type ReadRecord } from './records.js';
 
 /** Records that are stored together; each has content of its own. */
@@ -72,6 +72,7 @@ export interface NodeCalls {
   getStream(stream: StreamPlan): Promise<SeenStream | undefined>;
   getProducer(stream: StreamPlan, producerId: string): Promise<SeenProducer>;
   replaceFencingToken(stream: StreamPlan, expected: string, token: string): Promise<void>;
+  setLocalLimits(stream: StreamPlan, limits: LocalLimits): Promise<void>;
   resetTime(stream: StreamPlan): Promise<{ readonly nextSeq: number; readonly lastAppendMs: number | undefined }>;
   /** A page that shows everything acknowledged before the call. */
   readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage>;

@@ -28,7 +28,7 @@ import {
 import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager } from '../nodes/surroundings.js';
-import type { StreamPlan } from '../plan.js';
+import type { LocalLimits, StreamPlan } from '../plan.js';
 import type {
   Appended,
   Batch,
@@ -98,10 +98,18 @@ export class NodeService implements NodeCalls {
     return producer ?? { epoch: 0, nextRecordNumber: 0 };
   }
 
-  async replaceFencingToken(stream: StreamPlan, expectedFencingToken: string, fencingToken: string): Promise<void> {
+  replaceFencingToken(stream: StreamPlan, expectedFencingToken: string, fencingToken: string): Promise<void> {
+    return this.#update(stream, { expectedFencingToken, fencingToken });
+  }
+
+  setLocalLimits(stream: StreamPlan, localLimits: LocalLimits): Promise<void> {
+    return this.#update(stream, localLimits);
+  }
+
+  async #update(stream: StreamPlan, changes: Parameters<typeof updateStreamCommand>[1]): Promise<void> {
     const replica = this.#replicaOf(stream);
     const command = await fromNewestState(replica, () =>
-      updateStreamCommand(requireStream(replica.machine, stream.name), { expectedFencingToken, fencingToken }, limits),
+      updateStreamCommand(requireStream(replica.machine, stream.name), changes, limits),
     );
     expectResult(await this.#propose(replica, command), 'stream-updated');
   }

@@ -50,7 +50,7 @@ const pagesMax = 20;
 export class Walker extends Client {
   protected async work(): Promise<void> {
     const { plan } = this.cluster;
-    await this.pause(plan.profile === 'calm' ? 60_000 : 15_000);
+    await this.pause(plan.profile === 'calm' ? 60_000 : plan.tiering === undefined ? 15_000 : 2000);
     const index = this.random.integer(0, plan.streams.length - 1);
     const stream = plan.streams[index];
     if (stream === undefined) return;
@@ -90,6 +90,8 @@ export class Walker extends Client {
         );
       }
       this.cluster.count('pages read');
+      if (this.cluster.segments?.isRemote(stream.partition, page) === true)
+        this.cluster.count('pages read that no disk has');
       if (page.end === 'stream') {
         this.cluster.count('walks');
         return;

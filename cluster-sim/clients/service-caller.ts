@@ -17,7 +17,7 @@ import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
 import { SimulatedCompressor } from '../simulated-compressor.js';
-import type { StreamPlan } from '../plan.js';
+import type { LocalLimits, StreamPlan } from '../plan.js';
 import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';
 import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, SeenProducer, StreamBounds } from './node-calls.js';
@@ -149,6 +149,10 @@ class ServedNode implements NodeCalls {
 
   async replaceFencingToken({ name }: StreamPlan, expectedFencingToken: string, fencingToken: string): Promise<void> {
     await this.#streams.update(name, { expectedFencingToken, fencingToken });
+  }
+
+  async setLocalLimits({ name }: StreamPlan, limits: LocalLimits): Promise<void> {
+    await this.#streams.update(name, limits);
   }
 
   resetTime({ name }: StreamPlan): Promise<StreamInfo> {

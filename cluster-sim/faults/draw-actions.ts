@@ -260,6 +260,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   groups: ['flush', 'transfer-leader'],
   exports: ['flush', 'transfer-leader', 'crash'],
   sealing: ['flush', 'delete-stream', 'clock-jump', 'replica-moves', 'node-joins', 'away', 'trim-log'],
+  tiering: ['flush', 'delete-stream', 'replica-moves', 'node-joins', 'away', 'wipe', 'objects-unavailable'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [

@@ -1,14 +1,52 @@
 /** How a seed's nodes seal. It is drawn from a stream of its own, after all else. */
 import { RandomStream } from '../engine/random.js';
-import { sealingSteps, type Plan, type SealingPlan } from '../plan.js';
+import { isAboutSegments, sealingSteps, type ActionKind, type Plan, type SealingPlan } from '../plan.js';
 import { storedSeeds } from '../seeds/seeds.js';
 
 const kibibyte = 1024;
+const quickSnapshots = {
+  ageMs: 3000,
+  busyBytesPerSecond: 64 * kibibyte,
+  recordsChunkBytes: 16 * kibibyte,
+  indexChunkBytes: 4 * kibibyte,
+};
+const aimed = new Set<ActionKind>(['objects-unavailable', 'objects-damage', 'wipe', 'power-loss', 'replica-moves']);
 
 export function withSealing(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'sealing');
-  if (plan.profile !== 'sealing' && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
+  if (!isAboutSegments(plan.profile) && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
   return { ...plan, sealing: drawSealing(random, plan) };
+}
+
+/**
+ * A file goes only after a seal, a flush, a release and a snapshot, so these come soon, and most seeds have fewer faults than `sealing`.
+ * All nodes see the same repository: what one of them gives up to a repository of its own, the others cannot read.
+ */
+export function withTiering(plan: Plan): Plan {
+  const random = new RandomStream(plan.seed, 'tiering');
+  const sizes = [1, 1, 2 * kibibyte, 10 * kibibyte];
+  const share = random.pick([0.1, 0.25, 0.25, 0.7]);
+  return {
+    ...plan,
+    flushAgeMs: 500,
+    maintenanceMs: 1000,
+    stores: { ...plan.stores, flushMsMax: Math.min(400, plan.stores.flushMsMax) },
+    clients: { ...plan.clients, walkers: 2, lullEveryMs: random.chance(0.7) ? 0 : plan.clients.lullEveryMs },
+    ...(plan.snapshots && { snapshots: { ...plan.snapshots, ...quickSnapshots, blind: [] } }),
+    ...(plan.sealing && { sealing: { ...plan.sealing, intervalMs: 100, strikeEveryMs: 40_000 } }),
+    actions: plan.actions.filter(
+      ({ kind }) => kind !== 'objects-copied' && random.chance(aimed.has(kind) ? 0.7 : share),
+    ),
+    tiering: {
+      limits: [
+        { localAgeMs: 0, localBytes: random.pick(sizes) },
+        { localAgeMs: random.pick([1, 5000, 15_000]), localBytes: 0 },
+        { localAgeMs: random.pick([10_000, 3_600_000]), localBytes: random.pick([...sizes, 1024 * kibibyte]) },
+      ],
+      changeEveryMs: random.pick([1500, 5000, 20_000]),
+      objectLossEveryMs: random.pick([0, 700, 2000, 5000]),
+    },
+  };
 }
 
 /** Such a seed would take another course with sealing, and miss the bug that it is kept for. */
@@ -16,12 +54,13 @@ const isFromBeforeSealing = ({ seed, profile }: Plan): boolean =>
   storedSeeds.some((stored) => stored.seed === seed && stored.profile === profile && stored.seals !== true);
 
 function drawSealing(random: RandomStream, { profile, durationMs, clients }: Plan): SealingPlan {
-  const presses = profile === 'sealing';
+  const presses = isAboutSegments(profile);
   // A longer run has larger segments rather than more of them, which the simulated disk is slow with.
   const scale = Math.max(1, Math.round(durationMs / 60_000));
   const segmentBatches = scale * random.pick(presses ? [2, 3, 6] : [6, 12]);
   const batchWeight = 300 + ((1 + clients.recordsMax) * clients.recordBytesMax) / 4;
   const sometimes = (everyMs: number): number => (random.chance(presses ? 0.7 : 0.3) ? everyMs : 0);
+  const steps = sealingSteps.filter((step) => step !== 'giving up' || profile === 'tiering');
   return {
     segmentBatches,
     segmentBytes: Math.max(kibibyte, Math.floor(segmentBatches * batchWeight * random.pick([0.8, 8]))),
@@ -30,7 +69,7 @@ function drawSealing(random: RandomStream, { profile, durationMs, clients }: Pla
     scrubIntervalMs: scale * random.pick([5000, 30_000]),
     builds: random.pick([1, 2, 4]),
     blockBytes: random.chance(presses ? 0.8 : 0.2) ? random.pick([1, 16]) * kibibyte : undefined,
-    struckSteps: sealingSteps.filter(() => random.chance(presses ? 0.5 : 0.15)),
+    struckSteps: steps.filter(() => random.chance(presses ? 0.5 : 0.15)),
     strikeEveryMs: presses ? random.pick([15_000, 40_000]) : 60_000,
     fileDamageEveryMs: sometimes(presses ? 3000 : 30_000),
     objectDamageEveryMs: sometimes(presses ? 8000 : 60_000),

@@ -55,6 +55,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   groups: 0.5,
   exports: 0.5,
   sealing: 0.8,
+  tiering: 1,
 };
 
 /** Drawn from a stream of its own: seeds from before there were snapshots keep the rest of their course. */

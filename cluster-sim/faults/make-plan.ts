@@ -1,12 +1,12 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
 import { RandomStream } from '../engine/random.js';
 import { fairWeather } from '../network/network.js';
-import type { ClientPlan, DiskWeather, Plan, Profile } from '../plan.js';
+import { isAboutSegments, type ClientPlan, type DiskWeather, type Plan, type Profile } from '../plan.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
 import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
-import { withSealing } from './draw-sealing.js';
+import { withSealing, withTiering } from './draw-sealing.js';
 import { calmSnapshots, drawSnapshots } from './draw-snapshots.js';
 import {
   drawBandwidth,
@@ -45,6 +45,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
     case 'swarm':
     case 'sealing':
       return withSealing(swarmPlan(seed, durationMs, profile));
+    case 'tiering':
+      return withTiering(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'wired':
     case 'bootstrap':
     case 'churn':
@@ -100,10 +102,10 @@ function calmPlan(seed: number, durationMs: number): Plan {
  */
 function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, 'calm' | 'cluster'>): Plan {
   const random = new RandomStream(seed, 'plan');
-  const hasSpares = profile === 'churn' || profile === 'bootstrap' || profile === 'sealing';
+  const hasSpares = profile === 'churn' || profile === 'bootstrap' || isAboutSegments(profile);
   const nodes = nodesOf(random, profile);
   const spares = nodes >= 4 && (hasSpares || random.chance(0.5)) ? nodes - 3 : 0;
-  const partitions = random.integer(1, profile === 'sealing' ? 2 : 3);
+  const partitions = random.integer(1, isAboutSegments(profile) ? 2 : 3);
   const lulls = drawLulls(new RandomStream(seed, 'lulls'));
   const all = Array.from({ length: nodes }, (_, index) => index + 1);
   const drawn = {
@@ -133,12 +135,12 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
     clocks: all.map(() =>
       profile === 'lease' ? { skewMs: 0, drift: random.pick([-0.3, 0, 0.3]) } : drawClock(random),
     ),
-    streams: profile === 'sealing' ? everyKindOfStream(random, partitions) : drawStreams(random, partitions),
+    streams: isAboutSegments(profile) ? everyKindOfStream(random, partitions) : drawStreams(random, partitions),
     clients: busierFor(profile, { ...drawClients(random), ...lulls }),
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = ['swarm', 'groups', 'exports', 'sealing'].includes(profile) ? ofWholeServer(wired) : wired;
+  const base = ['swarm', 'groups', 'exports', 'sealing', 'tiering'].includes(profile) ? ofWholeServer(wired) : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
@@ -210,18 +212,18 @@ function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
   if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
-  if (profile === 'sealing') return random.pick([1, 2, 3, 3, 3, 4, 4, 4]);
+  if (isAboutSegments(profile)) return random.pick([1, 2, 3, 3, 3, 4, 4, 4]);
   return random.pick(profile === 'churn' ? [4, 5] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);
 }
 
 /** What is to be trimmed or released must have been flushed. */
 function flushAgeOf(drawn: number, profile: Profile): number {
-  return profile === 'bootstrap' || profile === 'sealing' ? drawn / 4 : drawn;
+  return profile === 'bootstrap' || isAboutSegments(profile) ? drawn / 4 : drawn;
 }
 
 /** Logs grow fast enough that a node which is away for a while finds its entries gone. */
 function busierFor(profile: Profile, clients: ClientPlan): ClientPlan {
   // Each stream has a producer, and a conditional appender brings the clients that probe the API.
-  if (profile === 'sealing') return { ...clients, appendsPerSecond: 10, producers: 4, conditionalAppenders: 1 };
+  if (isAboutSegments(profile)) return { ...clients, appendsPerSecond: 10, producers: 4, conditionalAppenders: 1 };
   return profile === 'bootstrap' ? { ...clients, appendsPerSecond: 10 + clients.appendsPerSecond / 2 } : clients;
 }

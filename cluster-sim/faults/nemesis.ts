@@ -5,7 +5,7 @@ import { Operators } from './operators.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import { cutsOf } from '../network/topologies.js';
-import type { Action, Disturbance, Profile, Target } from '../plan.js';
+import { isAboutSegments, type Action, type Disturbance, type Profile, type Target } from '../plan.js';
 import { raceArchives } from './archive-races.js';
 import { FaultBudget } from './fault-budget.js';
 import { damageObjects } from './object-damage.js';
@@ -55,7 +55,7 @@ export class Nemesis {
       const onDamaged = (node: SimulatedNode): void => this.#damaged(node);
       void rotUnflushedLog(this.#cluster, { mayDamage, isOver, onDamaged });
     }
-    if (this.#has('starvation', 'bootstrap') || plan.profile === 'sealing') void starveNodes(this.#cluster, isOver);
+    if (this.#has('starvation', 'bootstrap') || isAboutSegments(plan.profile)) void starveNodes(this.#cluster, isOver);
     if (this.#has('archive-races', 'bootstrap')) void raceArchives(this.#cluster, isOver);
     const isUnheard = plan.membership === undefined || this.#has('unheard-step-downs');
     if (plan.clients.lullEveryMs > 0 && isUnheard) void stepDownUnheard(this.#cluster, isOver);
@@ -76,7 +76,7 @@ export class Nemesis {
     const { segments, plan } = this.#cluster;
     if (segments === undefined || plan.sealing === undefined) return;
     new SealingStrikes(this.#cluster).run(segments, plan.sealing);
-    new SegmentDamage(this.#cluster, segments).run(plan.sealing);
+    new SegmentDamage(this.#cluster, segments).run(plan.sealing, plan.tiering);
   }
 
   /** Where the server places replicas, each seed draws what it has. */

@@ -105,7 +105,11 @@ export class SealingEnding {
   #onDisk(node: SimulatedNode, replica: Replica): string | undefined {
     const { segments } = this.#parts;
     for (const segment of segments.history.of(replica.partitionId).segmentsAt()) {
-      if (!segments.hasSoundFile(node, segment)) return `a sound ${segmentPath(segment)}`;
+      const place = segments.tiers.placeOf(node, segment);
+      const isLocal = segments.hasSoundFile(node, segment);
+      if (!isLocal && (place === 'disk' || !segments.tiers.mayBeRemote(segment)))
+        return `a sound ${segmentPath(segment)}`;
+      if (isLocal && place === 'repository') return `the giving up of ${segmentPath(segment)}`;
       if (segments.objects.isDamaged(segment)) return `a sound object of segment ${segment.id}`;
       const key = batchKey(segment.streamId, segment.toSeq - segment.last.recordCount);
       if (replica.reader.getIndex(key) !== undefined) return `the release of segment ${segment.id}`;
@@ -135,6 +139,8 @@ export class SealingEnding {
       for (const [id, stream] of segments.history.of(partitionId).streams) {
         if (stream.segments.length === 0) continue;
         left += 1;
+        if (!stream.segments.every((segment) => segments.hasSoundFile(node, segment)))
+          cluster.count('streams read back from the repository');
         const told = (problem: string | undefined): void => {
           left -= 1;
           const what = (): string => `node ${node.id}, partition ${partitionId}, stream ${id}: ${problem}`;

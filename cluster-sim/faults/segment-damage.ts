@@ -5,7 +5,7 @@ import { segmentPath } from '../checkers/segment-places.js';
 import type { RandomStream } from '../engine/random.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
-import type { SealingPlan } from '../plan.js';
+import type { SealingPlan, TieringPlan } from '../plan.js';
 
 const harms = ['damaged', 'cut short', 'gone missing'] as const;
 
@@ -20,9 +20,11 @@ export class SegmentDamage {
     this.#random = cluster.random('segment damage');
   }
 
-  run({ fileDamageEveryMs, objectDamageEveryMs }: SealingPlan): void {
+  run({ fileDamageEveryMs, objectDamageEveryMs }: SealingPlan, tiering: TieringPlan | undefined): void {
     this.#repeat(fileDamageEveryMs, (segment) => this.#damageFile(segment));
-    this.#repeat(objectDamageEveryMs, (segment) => this.#damageObject(segment));
+    // Where files may leave the disks at any time, no copy is sure to be left.
+    if (tiering === undefined) this.#repeat(objectDamageEveryMs, (segment) => this.#damageObject(segment));
+    else this.#repeat(tiering.objectLossEveryMs, (segment) => this.#loseObject(segment));
   }
 
   #repeat(everyMs: number, damage: (segment: KnownSegment) => void): void {
@@ -68,6 +70,24 @@ export class SegmentDamage {
     cluster.note(0, `object store: ${name} is ${harm}`);
   }
 
+  #loseObject(segment: KnownSegment): void {
+    const cluster = this.#cluster;
+    const { objects, tiers } = this.#segments;
+    const name = objects.soundObjectOf(segment);
+    const stored = cluster.objects.objects.get(name ?? '')?.bytes;
+    if (name === undefined || stored === undefined || objects.wasLost(segment)) return;
+    const holders = soundHolders(cluster, segment).length;
+    if (!tiers.mayBeRemote(segment) && holders < Math.min(2, cluster.plan.nodes)) return;
+    const harm = this.#random.pick(harms);
+    const putBack = objects.lose(segment, name, this.#harmed(stored, harm));
+    if (holders === 0) cluster.count('objects harmed that were the only copy');
+    cluster.note(0, `object store: ${name} is ${harm}`);
+    cluster.world.after(this.#random.between(2000, 30_000), () => {
+      cluster.note(0, `object store: ${name} is put back, unless it was repaired`);
+      putBack();
+    });
+  }
+
   #harmed(bytes: Uint8Array, harm: (typeof harms)[number]): Uint8Array | undefined {
     const at = this.#random.integer(0, bytes.length - 1);
     if (harm === 'gone missing') return undefined;
@@ -94,6 +114,7 @@ export function holdsLastFile(cluster: Cluster, node: SimulatedNode): boolean {
   return (segments?.damaged ?? []).some(
     ({ segment }) =>
       segments?.history.of(segment.partitionId).ended.has(segment.id) === false &&
+      !segments.tiers.mayBeRemote(segment) &&
       soundHolders(cluster, segment).every((holder) => holder === node),
   );
 }

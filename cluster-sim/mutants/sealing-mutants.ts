@@ -2,6 +2,12 @@
 import type { Invariant } from '../checkers/invariants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 
+export interface ProvenMutant {
+  readonly description: string;
+  readonly provenBy: Invariant | 'no-liveness';
+  readonly patches: readonly Patch[];
+}
+
 const judgeProducer = 'src/core/streams/commands/judge-producer.ts';
 const segmentCommands = 'src/core/streams/commands/segment-commands.ts';
 const segmentFiles = 'src/core/partition/segments/segment-files.ts';
@@ -35,7 +41,7 @@ export const sealingMutants = {
   'segments-are-uploaded-again': {
     description: 'each snapshot uploads all of its segments',
     provenBy: 'archived-segments-are-whole',
-    patches: [replace(writer, 'find?.(sealed)', 'undefined')],
+    patches: [replace(writer, 'find(sealed)', "{ state: 'none' }")],
   },
   'apply-looks-for-the-file': {
     description: 'the entry that seals a segment looks at the directory of the files',
@@ -115,7 +121,4 @@ export const sealingMutants = {
     provenBy: 'no-liveness',
     patches: [remove('src/core/sealing/sealer.ts', 'await this.#abortOthers();')],
   },
-} satisfies Record<
-  string,
-  { readonly description: string; readonly provenBy: Invariant | 'no-liveness'; readonly patches: readonly Patch[] }
->;
+} satisfies Record<string, ProvenMutant>;

@@ -1,6 +1,7 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
+import { tieringMutants } from './tiering-mutants.js';
 
 const leader = 'src/core/raft/leader.ts';
 const protocol = 'src/core/raft/protocol.ts';
@@ -297,6 +298,7 @@ export const sourceMutants = {
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
   ...sealingMutants,
+  ...tieringMutants,
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

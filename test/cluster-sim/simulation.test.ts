@@ -26,6 +26,7 @@ describe('a seed takes the same course each time', () => {
     ['cluster', 5],
     ['groups', 3],
     ['sealing', 2],
+    ['tiering', 2],
   ])('%s %i', async (profile, seed) => {
     const first = await run(makePlan(seed, profile, 15_000));
     const second = await run(makePlan(seed, profile, 15_000));
@@ -33,6 +34,17 @@ describe('a seed takes the same course each time', () => {
     expect(second.counts).toEqual(first.counts);
     expect(describeOutcome(first.outcome)).toBe('passed');
   });
+});
+
+test('a few seeds of `tiering` give files up, read their records from the repository, and bring them back', async () => {
+  const reached = new Set<string>();
+  for (const seed of [1, 2, 3]) {
+    const { outcome, counts } = await run(makePlan(seed, 'tiering', 40_000));
+    expect(describeOutcome(outcome)).toBe('passed');
+    for (const [name, count] of Object.entries(counts)) if (count > 0) reached.add(name);
+  }
+  const wanted = ['files given up under faults', 'pages read that no disk has', 'given-up files brought back'];
+  expect(wanted.filter((name) => !reached.has(name))).toEqual([]);
 });
 
 test('seeds differ', async () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
+import { tieringMutants } from '../../../cluster-sim/mutants/tiering-mutants.js';
 import { importMutated } from '../../support/mutated.js';
 import { runSoup } from './soup.js';
 import { rounds } from '../../support/rounds.js';
@@ -41,7 +42,10 @@ const uncaught = [
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;
-type SoupMutant = Exclude<SourceMutant, (typeof uncaught)[number] | keyof typeof sealingMutants>;
+type SoupMutant = Exclude<
+  SourceMutant,
+  (typeof uncaught)[number] | keyof typeof sealingMutants | keyof typeof tieringMutants
+>;
 
 /** The first seed from 1 that catches each, so that this test is quick. A change of the soup moves them: search again. */
 const caughtAt: Record<SoupMutant, number> = {
@@ -82,9 +86,9 @@ describe('consensus under random schedules', () => {
   });
 
   it('has a seed for every mutant that it can catch', () => {
-    expect([...Object.keys(caughtAt), ...uncaught, ...Object.keys(sealingMutants)].toSorted()).toEqual(
-      Object.keys(sourceMutants).toSorted(),
-    );
+    expect(
+      [...Object.keys(caughtAt), ...uncaught, ...Object.keys({ ...sealingMutants, ...tieringMutants })].toSorted(),
+    ).toEqual(Object.keys(sourceMutants).toSorted());
   });
 
   it.each(Object.keys(caughtAt) as SoupMutant[])('catches the mutant %s', async (mutant) => {

@@ -1,0 +1,91 @@
+/** Which files a replica may give up or do without, by the limits that the log has set and by what the repository holds. */
+import type { SimulatedNode } from '../nodes/simulated-node.js';
+import type { Surroundings } from '../nodes/surroundings.js';
+import type { HistoryBook, KnownSegment, KnownStream } from './history-book.js';
+import type { SegmentObjects } from './segment-objects.js';
+import { segmentPath } from './segment-places.js';
+
+export class TierChecker {
+  readonly #cluster: Surroundings;
+  readonly #history: HistoryBook;
+  readonly #objects: SegmentObjects;
+  readonly #givenUp = new Set<string>();
+
+  constructor(cluster: Surroundings, history: HistoryBook, objects: SegmentObjects) {
+    this.#cluster = cluster;
+    this.#history = history;
+    this.#objects = objects;
+  }
+
+  /** Whether the stream has had limits since the segment was sealed, and a snapshot has been archived with it. */
+  mayBeRemote(segment: KnownSegment): boolean {
+    const { limits } = this.#streamOf(segment);
+    const asks = limits.some(
+      (each, at) => each.localAgeMs + each.localBytes > 0 && (limits[at + 1]?.lsn ?? Infinity) > segment.sealLsn,
+    );
+    return asks && this.#objects.wasArchived(segment);
+  }
+
+  /** A node deletes the file of a segment that its state, as of that LSN, names. */
+  givesUp(node: SimulatedNode, segment: KnownSegment, appliedLsn: number): void {
+    const { verdict, faultsOn } = this.#cluster;
+    const what = (why: string) => () =>
+      `node ${node.id}: gives up ${segmentPath(segment)} at LSN ${appliedLsn}, ${why}`;
+    const stream = this.#streamOf(segment);
+    const limits = stream.limits.findLast(({ lsn }) => lsn <= appliedLsn);
+    const { localAgeMs = 0, localBytes = 0 } = limits ?? {};
+    const isOld = localAgeMs > 0 && node.clock.wallMs() - oldestTimeOf(stream, segment) >= localAgeMs;
+    const isTooMuch = localBytes > 0 && this.#bytesFrom(segment, stream) > localBytes;
+    verdict.require(
+      isOld || isTooMuch,
+      'files-go-only-when-asked',
+      what(`within the limits ${JSON.stringify(limits)}`),
+    );
+    const problem = this.#objects.whyNotKept(node.id, segment);
+    verdict.require(problem === undefined, 'files-go-only-when-archived', what(`and ${problem}`));
+    this.#givenUp.add(`${node.id} ${segmentPath(segment)}`);
+    this.#cluster.count('files given up');
+    if (faultsOn) this.#cluster.count('files given up under faults');
+    this.#cluster.count(isTooMuch ? 'files given up for their bytes' : 'files given up for their age');
+  }
+
+  /** A file gets its name. */
+  stores(node: SimulatedNode, path: string): void {
+    if (this.#givenUp.delete(`${node.id} ${path}`)) this.#cluster.count('given-up files brought back');
+  }
+
+  /**
+   * Where the limits of now, which all replicas have applied, want the file. Undefined if both are right: a replica estimates what the
+   * unsealed batches take.
+   */
+  placeOf(node: SimulatedNode, segment: KnownSegment): 'disk' | 'repository' | undefined {
+    const stream = this.#streamOf(segment);
+    const { localAgeMs = 0, localBytes = 0 } = stream.limits.at(-1) ?? {};
+    const mayBeOld = localAgeMs > 0 && node.clock.wallMs() - oldestTimeOf(stream, segment) >= localAgeMs;
+    if (!mayBeOld && (localBytes === 0 || 2 * this.#bytesFrom(segment, stream) <= localBytes)) return 'disk';
+    const newer = stream.segments.filter(({ id }) => id >= segment.id);
+    const files = newer.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+    const newestMs = Math.max(
+      ...stream.segments.map(({ id, appendTimeMsMax }) => (id > segment.id ? 0 : appendTimeMsMax)),
+    );
+    const isOld = localAgeMs > 0 && node.clock.wallMs() - newestMs > 2 * localAgeMs;
+    return isOld || (localBytes > 0 && files > localBytes) ? 'repository' : undefined;
+  }
+
+  /** At most what the stream takes on a disk that has this file and all newer ones: each batch may be in the store as well. */
+  #bytesFrom(segment: KnownSegment, stream: KnownStream): number {
+    const files = [...this.#history.of(segment.partitionId).sealed.values()]
+      .filter(({ streamId, id }) => streamId === segment.streamId && id >= segment.id)
+      .reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+    return files + stream.bytesThrough - segment.bytesThrough;
+  }
+
+  #streamOf({ partitionId, streamId }: KnownSegment): KnownStream {
+    return this.#history.of(partitionId).allStreams.get(streamId) as KnownStream;
+  }
+}
+
+/** Of its last batch, which a reset may have set back. */
+function oldestTimeOf({ batches }: KnownStream, { last }: KnownSegment): number {
+  return batches.find(({ lsn }) => lsn === last.lsn)?.appendTimeMs ?? last.appendTimeMs;
+}

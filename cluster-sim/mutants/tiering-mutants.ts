@@ -1,0 +1,44 @@
+/** The source mutants of history that leaves the disks. They run in the profile `tiering`. */
+import { remove, replace } from './patches.js';
+import type { ProvenMutant } from './sealing-mutants.js';
+
+const tiers = 'src/core/sealing/tiers.ts';
+const remoteReads = 'src/core/partition/archive/remote-reads.ts';
+
+export const tieringMutants = {
+  'gives-up-before-archived': {
+    description: 'a replica gives up the file of a segment that no archived snapshot names',
+    provenBy: 'files-go-only-when-archived',
+    patches: [
+      remove(tiers, '&& segments.remote.holds(segment)'),
+      replace(tiers, 'await replica.segments.remote.isKept(segment, signal)', 'true'),
+    ],
+  },
+  'gives-up-without-reading-back': {
+    description: 'a replica trusts the manifest, and does not read the object before it gives up its file',
+    provenBy: 'files-go-only-when-archived',
+    patches: [replace(remoteReads, 'await archived.archive.isSound(object, signal)', 'true')],
+  },
+  'gives-up-without-being-asked': {
+    description: 'a replica gives up the archived files of a stream that has no local limits',
+    provenBy: 'files-go-only-when-asked',
+    patches: [
+      replace(tiers, 'if (!isTiered(stream.config)) return 0;', 'if (!isTiered(stream.config)) return stream.nextSeq;'),
+    ],
+  },
+  'gives-up-within-the-limits': {
+    description: 'a replica gives up files that are younger than the local age',
+    provenBy: 'files-go-only-when-asked',
+    patches: [replace(tiers, '+ localAgeMs <= nowMs', '<= nowMs')],
+  },
+  'install-skips-all-files': {
+    description: 'a snapshot lets a replica do without the files of streams that have no local limits',
+    provenBy: 'replicas-read-their-own-disks',
+    patches: [replace('src/core/streams/state/logical-view.ts', 'if (isTiered(config)) tiered', 'tiered')],
+  },
+  'files-never-return': {
+    description: 'the files that were given up are not fetched again when the limits are removed',
+    provenBy: 'no-liveness',
+    patches: [replace(tiers, 'return returned.flat();', 'return [];')],
+  },
+} satisfies Record<string, ProvenMutant>;
