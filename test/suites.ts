@@ -62,7 +62,7 @@ export const slow = [
   'lib/own-logs/log-file',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
-  'node/{many-partitions,node-lifecycle,node-limits,repository-findings}',
+  'node/{given-up-history,many-partitions,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,agents/simulated-cluster}',
   'server/api/streams/sealed-{appends,reads}',
   'server/api/{local-api,streams/checkpoints,topics/local-limits,topics/topics,wire/wire}',
