@@ -7,7 +7,7 @@ import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
-import { sealedRunFlags } from '../support/sealing/sealed-run.js';
+import { sealedRunFlags, tieredRunFlags } from '../support/sealing/sealed-run.js';
 import { runHere } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 
@@ -38,6 +38,7 @@ export class ServedCommands {
       '--http-port=0',
       '--disk-low-water-mark-bytes=0',
       ...sealedRunFlags,
+      ...tieredRunFlags(path.join(this.#directory, 'data')),
       ...this.#flags,
     ];
     this.node = await startNode(loadConfiguration({ flags }).configuration, { logger: noLogger });

@@ -9,7 +9,7 @@ import { startNode, loadConfiguration } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
 import type { AppendResponseMessage, ClusterResponses, StreamResponses } from '../support/messages.js';
 import { healthClient, reflectionClient } from '../support/standard-clients.js';
-import { sealedRunFlags } from '../support/sealing/sealed-run.js';
+import { sealedRunFlags, tieredRunFlags } from '../support/sealing/sealed-run.js';
 import {
   batchOf,
   clusterClient,
@@ -41,6 +41,7 @@ beforeAll(async () => {
       '--wal-segment-bytes=32MiB',
       '--node-name=test',
       ...sealedRunFlags,
+      ...tieredRunFlags(`${directory}/data`),
     ],
   });
   node = await startNode(configuration, { logger: noLogger });

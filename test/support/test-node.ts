@@ -16,7 +16,7 @@ import type {
   VerifyMessage,
 } from './messages.js';
 import { decodeStatusDetails, packageDefinition } from './proto-codecs.js';
-import { sealedRunFlags } from './sealing/sealed-run.js';
+import { sealedRunFlags, tieredRunFlags } from './sealing/sealed-run.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 export type ServerStream<Message> = ClientReadableStream<Message>;
@@ -89,7 +89,7 @@ export async function startTestNode(
 ): Promise<TestNode> {
   const directory = options.directory ?? path.join(await temporaryDirectory(), 'data');
   const overridden = new Set((options.flags ?? []).map((flag) => flag.split('=')[0]));
-  const defaults = testFlags.filter((flag) => !overridden.has(flag.split('=')[0]));
+  const defaults = [...testFlags, ...tieredRunFlags(directory)].filter((flag) => !overridden.has(flag.split('=')[0]));
   const flags = [...defaults, `--data-dir=${directory}`, ...(options.flags ?? [])];
   const node = await startNode(loadConfiguration({ flags }).configuration, { logger: noLogger, ...options.start });
   const streams = streamClient(node.addresses.grpc);

@@ -2,22 +2,29 @@
 import { afterAll, expect } from 'vitest';
 import type { StreamsResult } from '../../../src/core/streams/index.js';
 import { orAborted } from '../../../src/lib/async/abort.js';
+import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
+import { isTieredRun } from './sealed-run.js';
 import { SealingControl } from './sealing-control.js';
 
 const control = new SealingControl((replica) => {
   const [awaitLinearizable, propose] = [replica.awaitLinearizable.bind(replica), replica.propose.bind(replica)];
   replica.awaitLinearizable = async (signal) => {
     await awaitLinearizable(signal);
-    await orAborted(control.seal(replica), signal);
+    await orAborted(seal(replica), signal);
   };
   // Such an append has stored nothing, so it can be judged again, by the sealed batch.
   replica.propose = (command) =>
     propose(command).then(async (applied) => {
       if (!dependsOnStoredBatch(applied.result)) return applied;
-      await control.seal(replica);
+      await seal(replica);
       return propose(command);
     });
 });
+
+async function seal(replica: OwnStreamsReplica): Promise<void> {
+  await control.seal(replica);
+  if (isTieredRun) await control.giveUp(replica);
+}
 
 function dependsOnStoredBatch(result: StreamsResult): boolean {
   if (result.type === 'refused') return ['PRODUCER_CONFLICT', 'PRODUCER_OVERLAP'].includes(result.reason);
@@ -26,5 +33,6 @@ function dependsOnStoredBatch(result: StreamsResult): boolean {
 
 afterAll(() => {
   control.restore();
-  expect(control.fileReads, 'reads of segment files: without any, this run has shown nothing').toBeGreaterThan(0);
+  const reads = isTieredRun ? control.remoteReads : control.fileReads;
+  expect(reads, 'reads of segments: without any, this run has shown nothing').toBeGreaterThan(0);
 });

@@ -2,8 +2,15 @@
 
 export const isSealedRun: boolean = process.env['LOGBOOM_TEST_SEALED'] === '1';
 
+/** In that run, the files also leave the disks before they are read. */
+export const isTieredRun: boolean = isSealedRun && process.env['LOGBOOM_TEST_TIERED'] === '1';
+
 /** Every batch is due, and a segment has a few at most. */
 export const tinySegmentFlags = ['--sealing-tail-batches=0', '--sealing-segment-batches=7', '--sealing-interval-ms=10'];
 
 /** For every node that such a file starts. */
 export const sealedRunFlags: readonly string[] = isSealedRun ? tinySegmentFlags : [];
+
+/** The same, beside the data directory so that a restarted node finds it again. */
+export const tieredRunFlags = (dataDirectory: string): string[] =>
+  isTieredRun ? [`--snapshots-repository=${dataDirectory}-repository`] : [];

@@ -1,10 +1,12 @@
 /** Lets a test say when the nodes of its process seal. They need `tinySegmentFlags`, and seal nothing in between. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { RemoteReads } from '../../../src/core/partition/archive/remote-reads.js';
 import { SegmentFiles } from '../../../src/core/partition/segments/segment-files.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import type { RetentionTask } from '../../../src/core/retention/retention-task.js';
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
+import { Tiers } from '../../../src/core/sealing/tiers.js';
 import { isSystemStream } from '../../../src/lib/base/shards.js';
 import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
 import { Indexer } from '../../../src/services/query/index/indexer.js';
@@ -15,6 +17,10 @@ export class SealingControl {
   readonly replicas = new Set<OwnStreamsReplica>();
   /** How often somebody has turned to a file whose batches the store no longer has. */
   fileReads = 0;
+  /** How often somebody has turned to the repository for a segment. */
+  remoteReads = 0;
+  /** By hash. */
+  readonly #givenUp = new Set<string>();
   readonly #released = new Set<string>();
   readonly #retentions = new Set<RetentionTask>();
   readonly #restores: (() => void)[] = [];
@@ -33,6 +39,13 @@ export class SealingControl {
     this.#wrap(RetentionSchedule.prototype, 'add', (add, task) => (this.#retentions.add(task), add(task)));
     const counted = (path: string): string => ((this.fileReads += Number(this.#released.has(path))), path);
     this.#wrap(SegmentFiles.prototype, 'pathOf', (pathOf, segment) => counted(pathOf(segment)));
+    this.#wrap(
+      Tiers.prototype,
+      'isRemote',
+      (isRemote, segment) => this.#givenUp.has(segment.sha256) || isRemote(segment),
+    );
+    this.#wrap(RemoteReads.prototype, 'readRange', (read, ...args) => ((this.remoteReads += 1), read(...args)));
+    this.#wrap(RemoteReads.prototype, 'readWhole', (read, ...args) => ((this.remoteReads += 1), read(...args)));
     // Searches and SQL open the files by paths that the indexer remembers.
     this.#wrap(Indexer.prototype, 'segmentsOf', async (segmentsOf, stream) => {
       const segments = await segmentsOf(stream);
@@ -79,6 +92,27 @@ export class SealingControl {
     const { fileReads } = this;
     for (const segment of segments) this.#released.add(replica.segments.files.pathOf(segment));
     this.fileReads = fileReads;
+  }
+
+  /** Archives the segments and deletes their files. The streams get no limits for that, because tests look at their settings. */
+  async giveUp(replica: OwnStreamsReplica): Promise<void> {
+    const { files, remote } = replica.segments;
+    const leads = (): boolean => this.replicas.has(replica) && replica.isLeader;
+    if (!leads()) return;
+    const { clearing, segments } = replica.machine;
+    const released = [...segments.all()].filter(
+      (one) => files.has(one) && one.toSeq <= clearing.storedFrom(one.streamId),
+    );
+    for (const untilMs = performance.now() + patienceMs; !released.every((one) => remote.holds(one)); await pause(5)) {
+      if (!leads()) return;
+      await replica.snapshot().catch((error: unknown) => {
+        if (performance.now() > untilMs) throw error;
+      });
+    }
+    for (const segment of released) {
+      this.#givenUp.add(segment.sha256);
+      await files.giveUp(segment);
+    }
   }
 
   /** Not `vi.spyOn`, which is undone after each test, while a node may serve a whole file. */

@@ -14,6 +14,7 @@ import { pagesFrom, paginationContract, recordsOfPages, type ReadPage } from '..
 import { messageOfBatch, recordOf, recordsOfBatches, storedBatch } from '../../../support/records.js';
 import type { ModelRecord, PlacedRecord } from '../../../support/records.js';
 import { isSoak } from '../../../support/rounds.js';
+import { tieredRunFlags } from '../../../support/sealing/sealed-run.js';
 import { testFlags } from '../../../support/test-node.js';
 import { Bucket } from './bucket.js';
 
@@ -61,7 +62,8 @@ async function fill(topic: string, shardCount: number): Promise<{ epoch: number;
 
 beforeAll(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'logboom-pages-'));
-  const { configuration } = loadConfiguration({ flags: [...testFlags, `--data-dir=${directory}/data`] });
+  const flags = [...testFlags, ...tieredRunFlags(`${directory}/data`), `--data-dir=${directory}/data`];
+  const { configuration } = loadConfiguration({ flags });
   node = await startNode(configuration, { logger: noLogger });
   for (const [topic, shardCount] of Object.entries(topics)) {
     const shards = await fill(topic, shardCount);
