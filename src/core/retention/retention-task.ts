@@ -14,6 +14,8 @@ import {
   firstSeqCommand,
   firstSeqHeld,
   historyReader,
+  waitsBriefly,
+  type RemoteGate,
   nextPhysicalDeletion,
   retentionCommand,
 } from '../streams/index.js';
@@ -99,6 +101,8 @@ export class RetentionTask {
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
   #hasToldOfRestore = false;
+  /** Of the round in progress. A repository that is away must not hold up the other streams, or physical deletion. */
+  #gate: RemoteGate | undefined;
   #underWay: Promise<void> | undefined;
 
   constructor(environment: Environment, replica: RetainedReplica, options: RetentionOptions) {
@@ -147,6 +151,7 @@ export class RetentionTask {
   /** One round; everything that is due now. What fails for one stream is told in the end, and keeps nothing else from being done. */
   async runOnce(): Promise<void> {
     this.#failure = undefined;
+    this.#gate = waitsBriefly(this.#environment.clock);
     // Followers watch the clock as well: they may lead in the next round.
     const nowMs = this.#trustedTime();
     if (this.#replica.isLeader) {
@@ -225,7 +230,7 @@ export class RetentionTask {
 
   get #history(): HistoryReader {
     const { machine, store: reader, segments } = this.#replica;
-    return historyReader({ machine, reader, segments });
+    return historyReader({ machine, reader, segments }, { gate: this.#gate });
   }
 
   get #isStopping(): boolean {

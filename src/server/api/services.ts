@@ -88,6 +88,7 @@ interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly readBudget: Semaphore;
+  readonly remoteReadBudget: Semaphore;
   readonly forwarding: Forwarding;
   /** Whether this node has a replica of a partition, that of the metadata too. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
@@ -152,7 +153,8 @@ function sharedServices(parts: ServicesParts): SharedServices {
     inFlightItemsMax: append.inFlightItems,
   });
   const readBudget = new Semaphore(read.inFlightBytes, waitingReads(read.waitingItems));
-  const isMemoryAwaited = (): boolean => readBudget.isAwaited;
+  const remoteReadBudget = new Semaphore(read.inFlightBytes / 2, waitingReads(read.waitingItems));
+  const isMemoryAwaited = (): boolean => readBudget.isAwaited || remoteReadBudget.isAwaited;
   const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
   return {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
@@ -165,6 +167,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     router,
     admission,
     readBudget,
+    remoteReadBudget,
     forwarding: new Forwarding({
       ...cluster,
       clock,
@@ -218,7 +221,10 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
       const appends = authorizedAppends(context.caller, forwarding.session(localAppends, context), sessionError);
       return runAppendSession(channel, context, appends, sessionOptions);
     },
-    reads: new Reads({ environment, router, budget, bounds, ...pageLimits }, pages),
+    reads: new Reads(
+      { environment, router, budget, remoteBudget: shared.remoteReadBudget, bounds, ...pageLimits },
+      pages,
+    ),
     tails: new Tails({ clock, metrics, router, pages, budget, bounds, drain, ...tailLimits }),
   };
 }

@@ -3,7 +3,7 @@ import { appendTimeOf } from '../common/time-reset.js';
 import type { SealedSegment, StreamView } from '../common/types.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import { firstIndexWhere, indexAbove } from '../state/segment-table.js';
-import { isUnreadable, scanBatches, scanBatchesBackward } from './batch-source.js';
+import { isUnreadable, scanBatches, scanBatchesBackward, unreadableSegmentOf } from './batch-source.js';
 import { boundaryOf, type HistoryReader } from './history.js';
 import { lastEntryOf } from './sealed-batches.js';
 
@@ -23,6 +23,22 @@ export async function batchHolding(
   const [batch] = last && last.firstSeq <= seq ? [last] : await scanBatchesBackward(reader, stream.id, 0, seq + 1, 1);
   if (batch === undefined || batch.endSeq <= seq) return undefined;
   return { ...batch, appendTimeMs: appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) };
+}
+
+/** As `batchHolding`, for measures of lag. If the batch's segment cannot be read, the answer is where that begins, so it is never too young. */
+export async function batchNear(
+  reader: HistoryReader,
+  stream: StreamView,
+  seq: number,
+): Promise<Pick<BatchBounds, 'appendTimeMs' | 'bytesThrough' | 'storedBytes'> | undefined> {
+  try {
+    return await batchHolding(reader, stream, seq);
+  } catch (error) {
+    const segment = unreadableSegmentOf(reader, stream.id, error);
+    if (segment === undefined) throw error;
+    const appendTimeMs = appendTimeOf(stream, segment.fromSeq, segment.firstAppendTimeMs);
+    return { appendTimeMs, bytesThrough: segment.bytesBefore, storedBytes: 0 };
+  }
 }
 
 /** The binary search stops at a range of this many positions, which one final scan covers. */

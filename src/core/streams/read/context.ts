@@ -7,6 +7,8 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { HistoryReader } from './history.js';
+import { decodeProducerValue } from '../format/index-values.js';
+import { producerKey } from '../format/keys.js';
 import { BackwardCursor, ForwardCursor, ProducerCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchCursor } from './batch-cursor.js';
 import { scanBatchesBackward } from './batch-source.js';
@@ -43,7 +45,7 @@ export async function readContext(source: ContextSource, request: ContextRequest
   const { entry, batch } = await loadTarget(source, request);
   const at = request.seq - entry.firstSeq;
   const window = { from: Math.max(0, at - request.before), to: Math.min(entry.recordCount, at + request.after + 1) };
-  const [down, up] = cursorsAround(source, request, entry);
+  const [down, up] = cursorsAround(source, request, entry, batch);
   const before = await gather(source, down, request.before - (at - window.from), bytesMax, true);
   const after = await gather(source, up, request.after - (window.to - at - 1), bytesMax, false);
   const own = await cutTarget(source.cutter, batch, at, window, bytesMax, { before: before.bytes, after: after.bytes });
@@ -96,15 +98,25 @@ function cursorsAround(
   { reader, stream }: ContextSource,
   { scope }: ContextRequest,
   entry: BatchEntry,
+  { records }: LoadedBatch,
 ): [BatchCursor, BatchCursor] {
   const { producer, firstSeq, endSeq, recordCount } = entry;
   if (scope === 'stream' || producer === undefined) {
     return [new BackwardCursor(reader, stream, firstSeq, stream.firstSeq), new ForwardCursor(reader, stream, endSeq)];
   }
   const { lsn: producerLsn, firstNumber: number } = producer;
+  const stored = records.producer && reader.getIndex(producerKey(stream.id, records.producer.id));
+  const state = stored && decodeProducerValue(stored);
+  const lastSeq = state?.lsn === producerLsn ? state.lastSeq : undefined;
   return [
     new ProducerCursor(reader, stream, { producerLsn, number, seq: firstSeq, isReverse: true }),
-    new ProducerCursor(reader, stream, { producerLsn, number: number + recordCount, seq: endSeq, isReverse: false }),
+    new ProducerCursor(reader, stream, {
+      producerLsn,
+      number: number + recordCount,
+      seq: endSeq,
+      lastSeq,
+      isReverse: false,
+    }),
   ];
 }
 

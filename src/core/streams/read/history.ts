@@ -6,6 +6,7 @@ import type { SealedSegment } from '../common/types.js';
 import type { ClearingWork } from '../state/clearing-work.js';
 import type { PublishedSegments } from '../state/segment-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
+import { behindGate, type RemoteGate } from './remote-gates.js';
 
 export interface HistoryReader extends StateReader {
   /** Undefined for a reader of streams that are never sealed. */
@@ -36,6 +37,7 @@ export interface HistoryOptions {
   readonly signal?: AbortSignal | undefined;
   /** Set it if the payloads go to a client as they are. */
   readonly isCompact?: boolean;
+  readonly gate?: RemoteGate | undefined;
 }
 
 /** For one request: a replica's store changes when it is reopened. */
@@ -49,11 +51,13 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
   readonly #replica: HistoryHolder;
   readonly #machine: HistoryHolder['machine'];
   readonly #reader: StateReader;
+  readonly #gate: RemoteGate | undefined;
 
-  constructor(replica: HistoryHolder, { signal, isCompact = false }: HistoryOptions) {
+  constructor(replica: HistoryHolder, { signal, isCompact = false, gate }: HistoryOptions) {
     this.#replica = replica;
     this.#machine = replica.machine;
     this.#reader = replica.reader;
+    this.#gate = gate;
     this.signal = signal;
     this.isCompact = isCompact;
   }
@@ -63,7 +67,8 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
   }
 
   get files(): SegmentReader {
-    return this.#replica.segments.reads;
+    const { reads } = this.#replica.segments;
+    return this.#gate === undefined ? reads : behindGate(reads, this.#gate);
   }
 
   segmentsOf(streamId: number): readonly SealedSegment[] {

@@ -5,7 +5,8 @@ import type { SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
 import { tableOf } from './batch-source.js';
-import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
+import { atOneBoundary, type Boundary, type HistoryReader } from './history.js';
+import { segmentsWith, type ProducerSpan } from './producer-spans.js';
 import { batchCountOf } from './sealed-batches.js';
 
 export interface ProducerBatch extends Pick<BatchHeader, 'lsn' | 'firstSeq' | 'recordCount' | 'uncompressedBytes'> {
@@ -19,6 +20,8 @@ export interface ProducerScan {
   readonly number: number;
   /** The batches lie at or above this seq if upward, and below it if downward. It spares looking into the other segments. */
   readonly seq: number;
+  /** The producer has no record above it. It spares the same. */
+  readonly lastSeq?: number | undefined;
   readonly isReverse: boolean;
   readonly limit: number;
 }
@@ -62,16 +65,22 @@ async function scanSealed(
   boundary: Boundary,
   scan: ProducerScan,
 ): Promise<(ProducerBatch & BatchHeader)[]> {
-  const { producerLsn, number, seq, isReverse, limit } = scan;
+  const { producerLsn, number, seq, lastSeq = Infinity, isReverse, limit } = scan;
   const isWanted = (firstNumber: number): boolean => (isReverse ? firstNumber < number : firstNumber >= number);
   const candidates = boundary.segments.filter(
     ({ fromSeq, toSeq, last }) =>
-      last.lsn >= producerLsn && fromSeq < boundary.storeSeq && (isReverse ? fromSeq < seq : toSeq > seq),
+      last.lsn >= producerLsn &&
+      fromSeq < boundary.storeSeq &&
+      (isReverse ? fromSeq < seq : toSeq > seq && fromSeq <= lastSeq),
   );
   const found: (ProducerBatch & BatchHeader)[] = [];
-  for (const segment of isReverse ? candidates.reverse() : candidates) {
-    const span = await spanIn(reader, segment, producerLsn);
-    if (span === undefined || !isWanted(isReverse ? span.from : span.to - 1)) continue;
+  const hasWanted = (span: ProducerSpan): boolean => isWanted(isReverse ? span.from : span.to - 1);
+  for await (const segment of segmentsWith(
+    reader,
+    isReverse ? candidates.reverse() : candidates,
+    producerLsn,
+    hasWanted,
+  )) {
     const headers = await headersIn(reader, segment, producerLsn);
     for (const header of isReverse ? headers.reverse() : headers) {
       const firstNumber = header.producer?.firstRecordNumber ?? 0;
@@ -118,20 +127,6 @@ async function sealedRepeat(
 ): Promise<SealedRepeat['batch']> {
   const [nearest] = await scanSealed(reader, boundary, scan);
   return nearest?.firstNumber === scan.number - 1 ? nearest : undefined;
-}
-
-/** The record numbers that the producer has in the segment. */
-async function spanIn(
-  reader: HistoryReader,
-  segment: SealedSegment,
-  producerLsn: number,
-): Promise<{ readonly from: number; readonly to: number } | undefined> {
-  const { files, signal } = reader.sealed as SealedHistory;
-  const spans = await files.producerSpans(segment, signal);
-  for (let at = 0; at < spans.length; at += 3) {
-    if (spans[at] === producerLsn) return { from: spans[at + 1] as number, to: spans[at + 2] as number };
-  }
-  return undefined;
 }
 
 async function headersIn(reader: HistoryReader, segment: SealedSegment, producerLsn: number): Promise<BatchHeader[]> {

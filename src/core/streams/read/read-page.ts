@@ -13,6 +13,7 @@ import { unreadableSegmentOf } from './batch-source.js';
 import { readContext } from './context.js';
 import { beyondEnd, encodePageToken, requireReadable, trimmed } from './page-token.js';
 import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
+import { RemoteNeeded } from './remote-gates.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
 import { seqAtTime } from './batch-search.js';
@@ -154,10 +155,17 @@ export class PageReader {
     cutter: SliceCutter,
     options: PageOptions,
   ): Promise<void> {
+    let needed: RemoteNeeded | undefined;
     for (;;) {
       try {
-        return await this.#fill(page, reader, cutter, options);
+        await this.#fill(page, reader, cutter, options);
+        break;
       } catch (error) {
+        // The cursor looks further than the page may need.
+        if (error instanceof RemoteNeeded && page.stopBefore(error.segment)) {
+          needed = error;
+          continue;
+        }
         const segment = unreadableSegmentOf(reader, page.stream.id, error);
         if (segment === undefined) throw error;
         if (page.stopBefore(segment)) continue;
@@ -165,6 +173,7 @@ export class PageReader {
         return;
       }
     }
+    if (needed !== undefined && page.isAtStop && page.recordsLeft > 0 && page.bytesLeft > 0) throw needed;
   }
 
   /** Takes batches until the page is full or the stream is read. */
@@ -219,7 +228,7 @@ class PageInProgress {
   }
 
   /** Answers false, and changes nothing, unless the segment begins between the position and the present stop. */
-  stopBefore({ fromSeq, toSeq }: SealedSegment): boolean {
+  stopBefore({ fromSeq, toSeq }: Pick<SealedSegment, 'fromSeq' | 'toSeq'>): boolean {
     const isAhead = this.#isBackward
       ? this.#stop < toSeq && toSeq < this.seq
       : this.seq < fromSeq && fromSeq < this.#stop;

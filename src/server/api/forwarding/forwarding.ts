@@ -53,6 +53,7 @@ const tailBeginsWithinMs = 10_000;
 const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'REPLICA_LAGGING') ||
   isLogboomError(error, 'SEGMENT_UNAVAILABLE') ||
+  isLogboomError(error, 'REPOSITORY_UNAVAILABLE') ||
   isLogboomError(error, 'STATE_STORE_FAILED') ||
   isLogboomError(error, 'PARTITION_STOPPED');
 

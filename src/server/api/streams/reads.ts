@@ -7,6 +7,10 @@ import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib
 import {
   checkpointPageBytesMax,
   historyReader,
+  refusesRemote,
+  RemoteNeeded,
+  type HistoryReader,
+  type RemoteGate,
   PageReader,
   readCheckpointPage,
   readLimits,
@@ -29,6 +33,8 @@ export interface ReaderParts {
   readonly environment: Environment;
   readonly router: Router;
   readonly budget: Semaphore;
+  /** For pages with records that only the repository has. */
+  readonly remoteBudget: Semaphore;
   readonly bounds: ReadBounds;
   /** Records of a page, at most what the API allows. */
   readonly pageRecordsMax: number;
@@ -52,6 +58,24 @@ export function sizeOf(slices: readonly PageSlice[]): PageSize {
   return { records, bytes };
 }
 
+/** A page that waits for the repository has turns and memory of its own, so that it delays no local one. */
+export interface Lane {
+  readonly isRemote: boolean;
+  readonly gate?: RemoteGate;
+}
+
+const lanes = { local: { isRemote: false, gate: refusesRemote }, remote: { isRemote: true } } as const;
+
+/** Whether a page needs the repository shows only when it is read. */
+export async function inItsLane<Message>(read: (lane: Lane) => Promise<Message>): Promise<Message> {
+  try {
+    return await read(lanes.local);
+  } catch (error) {
+    if (!(error instanceof RemoteNeeded)) throw error;
+    return read(lanes.remote);
+  }
+}
+
 /** Pages of a node: one reader a replica, and the counters that reads and tails share. */
 export class Pages {
   readonly #environment: Environment;
@@ -60,11 +84,13 @@ export class Pages {
   readonly #records: Counter;
   readonly #bytes: Counter;
   readonly #loads: Semaphore;
+  readonly #remoteLoads: Semaphore;
 
   /** @param loadsMax pages that are read from stores at a time */
   constructor(environment: Environment, loadsMax: number) {
     // Whoever waits here has a share of the read budget or is a tail, and both are limited.
     this.#loads = new Semaphore(loadsMax);
+    this.#remoteLoads = new Semaphore(Math.ceil(loadsMax / 2));
     this.#environment = environment;
     const { metrics } = environment;
     this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');
@@ -75,8 +101,8 @@ export class Pages {
    * Runs `load` when it is its turn. However small a page is, it holds whole stored batches until it is encoded, so `load` must
    * answer the encoded message and keep no page. It must not wait for a client: turns are few.
    */
-  async load<Message>(signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
-    const release = await this.#loads.acquire(1, signal);
+  async load<Message>({ isRemote }: Lane, signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
+    const release = await (isRemote ? this.#remoteLoads : this.#loads).acquire(1, signal);
     try {
       return await load();
     } finally {
@@ -159,15 +185,10 @@ export class Reads {
       limit: limit > readLimits.recordsMax ? limit : Math.min(limit, pageRecordsMax),
       mayLag: request.minLsn !== undefined,
     };
+    const isCompact = wantsCompact(request, context);
     const answer = (maxBytes: number | undefined, bytesMax: number): Promise<Buffer> =>
-      this.#answer(replica, { ...request, maxBytes }, context, async (appliedLsn) => {
-        const page = await this.#pages
-          .readerOf(replica)
-          .readPage(
-            historyReader(replica, { signal: context.signal, isCompact: wantsCompact(request, context) }),
-            request.stream,
-            wanted,
-          );
+      this.#answer(replica, { ...request, maxBytes, isCompact }, context, async (history, appliedLsn) => {
+        const page = await this.#pages.readerOf(replica).readPage(history, request.stream, wanted);
         const size = sizeOf(page.slices);
         if (size.bytes > bytesMax) throw new ShareTooSmall(size.bytes);
         this.#pages.count(replica, size);
@@ -185,23 +206,22 @@ export class Reads {
   async getContext(bytes: Buffer, context: CallContext): Promise<Buffer> {
     const request = decodeGetContextRequest(bytes);
     const replica = await this.#replicaFor(request, context);
-    return this.#answer(replica, request, context, async (appliedLsn) => {
-      const page = await this.#pages
-        .readerOf(replica)
-        .getContext(
-          historyReader(replica, { signal: context.signal, isCompact: wantsCompact(request, context) }),
-          request.stream,
-          request,
-        );
-      this.#pages.count(replica, sizeOf(page.slices));
-      return encodeGetContextResponse(page, appliedLsn);
-    });
+    return this.#answer(
+      replica,
+      { ...request, isCompact: wantsCompact(request, context) },
+      context,
+      async (history, appliedLsn) => {
+        const page = await this.#pages.readerOf(replica).getContext(history, request.stream, request);
+        this.#pages.count(replica, sizeOf(page.slices));
+        return encodeGetContextResponse(page, appliedLsn);
+      },
+    );
   }
 
   async readCheckpoint(request: ReadCheckpointRequest, context: CallContext): Promise<Init<ReadCheckpointResponse>> {
     const replica = this.#parts.router.replicaOfStream(request.stream);
     await replica.awaitLinearizable(context.signal);
-    return this.#withBudget(checkpointPageBytesMax, context, async () => {
+    return this.#withBudget(lanes.local, checkpointPageBytesMax, context, async () => {
       const stream = requireStream(replica.machine, request.stream);
       requireEpoch(stream, request.expectedEpoch);
       const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
@@ -230,24 +250,30 @@ export class Reads {
   /** @param read gets an LSN that is applied before it begins: what it finds is at least as new */
   #answer(
     replica: StreamsReplica,
-    { minLsn, maxBytes }: Bounded,
+    { minLsn, maxBytes, isCompact }: Bounded & { readonly isCompact: boolean },
     context: CallContext,
-    read: (appliedLsn: number) => Promise<Buffer>,
+    read: (history: HistoryReader, appliedLsn: number) => Promise<Buffer>,
   ): Promise<Buffer> {
     // A page that is not there holds no share while others are asked whether it is.
     return this.#parts.bounds.look(replica, minLsn, context, () =>
-      this.#withBudget(maxBytes, context, () => read(replica.lsns.applied)),
+      inItsLane((lane) =>
+        this.#withBudget(lane, maxBytes, context, () =>
+          read(historyReader(replica, { signal: context.signal, isCompact, gate: lane.gate }), replica.lsns.applied),
+        ),
+      ),
     );
   }
 
   /** The page counts until it has left the node, not only until it was read: clients may be slow. */
   async #withBudget<Page>(
+    lane: Lane,
     maxBytes: number | undefined,
     { signal, onFinished }: CallContext,
     read: () => Promise<Page>,
   ): Promise<Page> {
-    const release = await this.reserve(maxBytes, signal);
-    const page = this.#pages.load(signal, read);
+    const { budget, remoteBudget, recordBytesMax } = this.#parts;
+    const release = await (lane.isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
+    const page = this.#pages.load(lane, signal, read);
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);
   }

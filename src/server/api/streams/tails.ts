@@ -16,7 +16,7 @@ import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
 import type { Page } from '../../../core/streams/index.js';
-import { sizeOf, wantsCompact, type Pages, type PageSize } from './reads.js';
+import { inItsLane, sizeOf, wantsCompact, type Pages, type PageSize } from './reads.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -42,6 +42,8 @@ interface TailMessage extends Pick<Page, 'stream' | 'next' | 'end'> {
   readonly size: PageSize;
   readonly encoded: Buffer;
 }
+
+type ReadPage = (history: HistoryReader) => Promise<Page>;
 
 export class Tails {
   readonly #parts: TailsParts;
@@ -88,16 +90,10 @@ export class Tails {
     };
     // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
     const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
-    const history = (): HistoryReader => historyReader(replica, { signal, isCompact: wantsCompact(options, context) });
-    const load = (readPage: () => Promise<Page>): Promise<TailMessage> =>
-      pages.load(signal, async () => {
-        const appliedLsn = replica.lsns.applied;
-        const page = await readPage();
-        const { stream, next, end, slices } = page;
-        return { stream, next, end, size: sizeOf(slices), encoded: encodeTailResponse(page, appliedLsn) };
-      });
+    const isCompact = wantsCompact(options, context);
+    const load = (readPage: ReadPage): Promise<TailMessage> => this.#load(replica, { signal, isCompact }, readPage);
     let read = (): Promise<TailMessage> =>
-      bounds.look(replica, minLsn, context, () => load(() => reader.readPage(history(), request.stream, first)));
+      bounds.look(replica, minLsn, context, () => load((history) => reader.readPage(history, request.stream, first)));
     let news: News | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
     /** Gives back the share of the read budget. */
@@ -119,7 +115,7 @@ export class Tails {
       return end;
     };
     const readerAt = (streamId: number, next: Page['next']) => (): Promise<TailMessage> =>
-      load(() => reader.readPageAt(history(), streamId, next, options));
+      load((history) => reader.readPageAt(history, streamId, next, options));
     try {
       for (;;) {
         if (signal.aborted) throw signal.reason;
@@ -134,6 +130,21 @@ export class Tails {
       release?.();
       news?.close();
     }
+  }
+
+  #load(
+    replica: StreamsReplica,
+    options: { signal: AbortSignal; isCompact: boolean },
+    readPage: ReadPage,
+  ): Promise<TailMessage> {
+    return inItsLane((lane) =>
+      this.#parts.pages.load(lane, options.signal, async () => {
+        const appliedLsn = replica.lsns.applied;
+        const page = await readPage(historyReader(replica, { ...options, gate: lane.gate }));
+        const { stream, next, end, slices } = page;
+        return { stream, next, end, size: sizeOf(slices), encoded: encodeTailResponse(page, appliedLsn) };
+      }),
+    );
   }
 }
 

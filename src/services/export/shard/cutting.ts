@@ -1,11 +1,12 @@
 /** When a shard's next file is begun, and where it ends. */
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import { localShard } from '../../query/common/local-shard.js';
 import type { Batch } from '../../query/common/records.js';
-import { batchHolding, historyReader, type StreamView } from '../../../core/streams/index.js';
+import { batchHolding, batchNear, historyReader, waitsBriefly, type StreamView } from '../../../core/streams/index.js';
 import type { ShardOrder } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
 import { objectName, prefixEndMs } from '../files/names.js';
@@ -40,7 +41,7 @@ export async function assess(
   replica: StreamsReplica,
   stream: StreamView | undefined,
   { definition, state, until, tableEpoch }: Task,
-  nowMs: number,
+  clock: Clock,
   idleMs: number,
 ): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
   const hasIntent = state.progress.intent !== undefined;
@@ -54,8 +55,10 @@ export async function assess(
     needsRecovery(state, stream.epoch, tableEpoch);
   const seq = Math.max(position, stream.firstSeq);
   if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
-  const oldest = await batchHolding(historyReader(replica), stream, seq);
-  const newest = await batchHolding(historyReader(replica), stream, stream.nextSeq - 1);
+  const nowMs = clock.wallMs();
+  const history = historyReader(replica, { gate: waitsBriefly(clock) });
+  const oldest = await batchNear(history, stream, seq);
+  const newest = await batchHolding(history, stream, stream.nextSeq - 1);
   // Retention was faster.
   if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
   const { fileBytes, fileAgeMs, holdBytes, spec } = definition;

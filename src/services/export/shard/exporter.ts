@@ -122,7 +122,7 @@ export class Exporter {
     const fresh = { task, running: undefined, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
     const job = local.jobs.get(task.stream) ?? fresh;
     local.jobs.set(task.stream, job);
-    const { isDue, lagMs } = await assess(replica, stream, task, clock.wallMs(), clock.monotonicMs() - job.steppedMs);
+    const { isDue, lagMs } = await assess(replica, stream, task, clock, clock.monotonicMs() - job.steppedMs);
     job.task = task;
     if (!isDue || task.definition.isPaused) job.failure = undefined;
     else if (task.until !== undefined || clock.monotonicMs() >= job.retryAtMs)
@@ -161,7 +161,7 @@ export class Exporter {
   async #step(replica: StreamsReplica, task: Task, idleMs: number): Promise<ShardState | undefined> {
     const { places, signal, environment } = this.#parts;
     const isDue = async (stream: StepParts['stream']): Promise<boolean> =>
-      (await assess(replica, stream, task, environment.clock.wallMs(), idleMs)).isDue;
+      (await assess(replica, stream, task, environment.clock, idleMs)).isDue;
     if (task.definition.isPaused || !replica.isLeader) return undefined;
     if (!(await isDue(replica.machine.streamByName(task.stream)))) return undefined;
     const store = await places.open(task.definition, 'write', signal);
@@ -219,8 +219,8 @@ export class Exporter {
   }
 }
 
-/** Retryable, but they can last: a worker's time limit, and no room for the positions. */
-const lastingReasons: readonly string[] = ['DEADLINE_EXCEEDED', 'DISK_FULL'];
+/** Retryable, but they can last: a worker's time limit, no room for the positions, and history in a repository that is away. */
+const lastingReasons: readonly string[] = ['DEADLINE_EXCEEDED', 'DISK_FULL', 'REPOSITORY_UNAVAILABLE'];
 
 /** An election, retention or a deletion came between. The next order finds things as they are then. */
 const isRace = (error: unknown): boolean =>

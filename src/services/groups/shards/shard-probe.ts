@@ -7,7 +7,7 @@ import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import { batchHolding, historyReader, seqAtTime } from '../../../core/streams/index.js';
+import { historyReader, batchNear, waitsBriefly, seqAtTime } from '../../../core/streams/index.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from './leader-call.js';
 import { seqIn } from './positions.js';
 
@@ -131,7 +131,8 @@ export class ShardProbe {
       report.seqSince = await seqAtTime(historyReader(replica), stream, question.sinceUnixMs);
     if (question.lagOf !== undefined) {
       const seq = Math.max(firstSeq, seqIn(stream, question.lagOf ?? undefined) ?? 0);
-      const batch = seq < endSeq ? await batchHolding(historyReader(replica), stream, seq) : undefined;
+      const history = historyReader(replica, { gate: waitsBriefly(this.#parts.environment.clock) });
+      const batch = seq < endSeq ? await batchNear(history, stream, seq) : undefined;
       report.lagMs = batch ? Math.max(0, Math.floor(this.#parts.environment.clock.wallMs()) - batch.appendTimeMs) : 0;
     }
     return report;

@@ -120,7 +120,10 @@ function servicesOf(replica: Follower, pageRecordsMax = 1000) {
   const pages = new Pages(environment, 2);
   // Of one page.
   const budget = new Semaphore(1 << 20, waitingReads(10));
-  const reads = new Reads({ environment, router, budget, bounds, pageRecordsMax, recordBytesMax: 1024 }, pages);
+  const reads = new Reads(
+    { environment, router, budget, remoteBudget: budget, bounds, pageRecordsMax, recordBytesMax: 1024 },
+    pages,
+  );
   const read = async (request: object, context = contextOf()): Promise<PageMessage> => {
     const { encodeRequest, decodeResponse } = streamCodecs('Read');
     return decodeResponse(await reads.read(encodeRequest(request), context)) as unknown as PageMessage;

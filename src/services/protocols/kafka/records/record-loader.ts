@@ -1,13 +1,16 @@
 /** Reads the records of a fetch and has them transcoded, within the node's memory for reads. */
 import { setImmediate } from 'node:timers/promises';
-import { LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { currentEpoch } from '../cluster/leader-epochs.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
+import { SlowReads, type SlowShards } from './slow-reads.js';
 import { asStored } from './watches.js';
+import type { Init } from '../../../../lib/proto/codec.js';
+import type { ReadRequest } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { Wanted } from './long-poll.js';
 import type { ReadAhead } from './read-ahead.js';
@@ -40,6 +43,7 @@ export class RecordLoader {
   readonly #sending: Semaphore;
   /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
   readonly #recordBytes = new Map<string, number>();
+  readonly #slowShards: SlowShards = new WeakMap();
   #nextLogMs = -Infinity;
 
   constructor(parts: KafkaParts, ahead: ReadAhead) {
@@ -64,7 +68,7 @@ export class RecordLoader {
     try {
       const release = await this.#loading.acquire(Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax)), signal);
       try {
-        const bytes = await this.#records(ready, { bytesMax, firstBatchBytesMax }, call);
+        const bytes = await this.#records(ready, { bytesMax, firstBatchBytesMax, isAlone: all.length === 1 }, call);
         if (bytes === undefined) return;
         // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
         call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
@@ -84,21 +88,17 @@ export class RecordLoader {
   }
 
   /** Answers the bytes that the records of all partitions are views of. */
-  async #records(
-    ready: readonly Wanted[],
-    limits: Omit<FetchJob, 'partitions'>,
-    call: KafkaCall,
-  ): Promise<Uint8Array | undefined> {
+  async #records(ready: readonly Wanted[], limits: Limits, call: KafkaCall): Promise<Uint8Array | undefined> {
     const reserved: (() => void)[] = [];
     let loaded: Loaded[];
     let batches: KafkaBatches;
     try {
-      loaded = await this.#readAll(ready, limits.bytesMax, reserved, call);
+      loaded = await this.#readAll(ready, limits, reserved, call);
       if (loaded.length === 0) return undefined;
       const partitions = loaded.map(({ partition }) => partition);
       batches = await this.#parts.workers.run<FetchJob, KafkaBatches>(
         { name: 'kafka-fetch' },
-        { partitions, ...limits },
+        { partitions, bytesMax: limits.bytesMax, firstBatchBytesMax: limits.firstBatchBytesMax },
         partitions.map(({ payloads }) => payloads.buffer),
       );
     } finally {
@@ -111,34 +111,30 @@ export class RecordLoader {
   /** @param reserved gets the shares of the pages that are read ahead */
   async #readAll(
     ready: readonly Wanted[],
-    bytesMax: number,
+    { bytesMax, isAlone }: Limits,
     reserved: (() => void)[],
     call: KafkaCall,
   ): Promise<Loaded[]> {
     const { signal, authorization } = call.context;
-    const deadlineUnixMs = this.#parts.environment.clock.wallMs() + shardTimeoutMs;
+    const { clock } = this.#parts.environment;
+    const context = { authorization, signal, deadlineUnixMs: clock.wallMs() + shardTimeoutMs };
+    const slow = new SlowReads(clock, isAlone ? new WeakMap() : this.#slowShards, call);
     const loaded: (Loaded | undefined)[] = [];
     let bytesLeft = bytesMax;
-    const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded> => {
+    const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded | undefined> => {
       const allowed = Math.max(1, Math.min(wanted.bytesMax, bytesLeft));
+      const send = (answers = 1): Promise<Page> =>
+        this.#parts.api.call('Read', this.#requestFor(wanted, shard, allowed, answers), context);
+      const keep = (page: Page): void => this.#ahead.keep(call, shard, page, wanted.offset);
+      if (wanted.page === undefined && slow.isSlow(shard.stream)) return void slow.readBehind(shard.stream, send, keep);
       const expected = Math.min(allowed, this.#expectedBytes(wanted));
-      const maxBytes = Math.max(pageBytesMin, allowed);
       const isBehind = wanted.page === undefined && expected === allowed;
-      const share = isBehind ? this.#ahead.tryReserve(maxBytes) : undefined;
+      const share = isBehind ? this.#ahead.tryReserve(Math.max(pageBytesMin, allowed)) : undefined;
       if (share !== undefined) reserved.push(share);
-      const answers = share === undefined ? 1 : answersPerRead;
-      const request = {
-        stream: shard.stream,
-        fromSeq: wanted.offset,
-        limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
-        maxBytes,
-        ...asStored,
-        // A replica here may answer, once it is as new as the shard was found to be.
-        bound: { atLeastLsn: shard.lsn },
-      };
       bytesLeft -= expected;
-      const page =
-        wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
+      const page = wanted.page ?? (await slow.read(shard.stream, send(share === undefined ? 1 : answersPerRead), keep));
+      if (page === undefined) return undefined;
+      slow.noteRecords();
       const known = learn(wanted, shard, page);
       const partition = pack(wanted, shard, page, allowed);
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
@@ -150,10 +146,24 @@ export class RecordLoader {
       try {
         loaded[index] = await read(wanted, shard);
       } catch (error) {
-        fail(wanted, error);
+        if (isLogboomError(error, 'DATA_CORRUPT')) this.#failDamaged(wanted, shard.stream, error);
+        else fail(wanted, error);
       }
     });
+    await slow.finish();
     return loaded.filter((each) => each !== undefined);
+  }
+
+  #requestFor(wanted: Wanted, shard: ShardState, allowed: number, answers: number): Init<ReadRequest> {
+    return {
+      stream: shard.stream,
+      fromSeq: wanted.offset,
+      limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
+      maxBytes: Math.max(pageBytesMin, allowed),
+      ...asStored,
+      // A replica here may answer, once it is as new as the shard was found to be.
+      bound: { atLeastLsn: shard.lsn },
+    };
   }
 
   #handOut(loaded: readonly Loaded[], { bytes, partitions: ranges }: KafkaBatches, call: KafkaCall): void {
@@ -187,6 +197,11 @@ export class RecordLoader {
     const known = this.#recordBytes.get(shard.stream);
     return known ?? (usualCompression * storedBytesFrom(shard, offset)) / (shard.nextSeq - offset);
   }
+}
+
+interface Limits extends Omit<FetchJob, 'partitions'> {
+  /** The fetch names one partition, which holds up no other. */
+  readonly isAlone: boolean;
 }
 
 interface Loaded {
