@@ -1,6 +1,6 @@
 /** Finds the segments that have batches of a producer. In the repository each look is a request, so it takes few after one another. */
 import type { SealedSegment } from '../common/types.js';
-import type { HistoryReader, SealedHistory } from './history.js';
+import type { HistoryReader } from './history.js';
 
 /** The record numbers that a producer has in a segment. */
 export interface ProducerSpan {
@@ -21,7 +21,8 @@ export async function* segmentsWith(
   producerLsn: number,
   isWanted: (span: ProducerSpan) => boolean,
 ): AsyncGenerator<SealedSegment, void, void> {
-  const { files, signal } = reader.sealed as SealedHistory;
+  if (reader.sealed === undefined) return;
+  const { files, signal } = reader.sealed;
   const spanAt = async (at: number): Promise<ProducerSpan | undefined> =>
     spanOf(await files.producerSpans(segments[at] as SealedSegment, signal), producerLsn);
   // A segment that is only looked ahead to may never be needed, so its error counts only when it is its turn.

@@ -54,9 +54,12 @@ export class SealedPartition extends TestPartition {
   /** The ids of the files that were read. */
   readonly opened = new Set<number>();
 
+  /** Whether all segments count as being in the repository. */
+  isRemote = false;
+
   readonly #reads: SegmentReader = {
     table: async (segment) => tableOf(this.#open(segment).map(({ header }) => header)),
-    isRemote: () => false,
+    isRemote: () => this.isRemote,
     producerSpans: async (segment) => spansOf(this.#open(segment).map(({ header }) => header)),
     payloads: async (segment, { indexes }) => indexes.map((index) => this.#open(segment)[index]!.payload),
   };

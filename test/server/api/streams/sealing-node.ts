@@ -1,7 +1,9 @@
 /** A node in this process that seals when the test says so, with a wall clock that the test moves. */
 import { expect, onTestFinished, vi } from 'vitest';
 import { LogboomClient, type AppendBatchResult } from '../../../../src/client/index.js';
+import type { Disk } from '../../../../src/lib/base/ports/disk.js';
 import { nodeClock } from '../../../../src/lib/platform/node-clock.js';
+import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
 import { tinySegmentFlags } from '../../../support/sealing/sealed-run.js';
 import { SealingControl } from '../../../support/sealing/sealing-control.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -19,6 +21,11 @@ export const positionOf = (batch: number): { id: string; epoch: number; firstRec
   firstRecordNumber: 3 * Math.floor(batch / 2),
 });
 
+interface MoreOfNode {
+  readonly flags?: readonly string[];
+  readonly disk?: Disk;
+}
+
 export class SealingNode {
   readonly control = new SealingControl();
   nowMs = Date.now();
@@ -26,8 +33,11 @@ export class SealingNode {
   client!: LogboomClient;
   exportRoot = '';
 
-  static async start(): Promise<SealingNode> {
+  #more: MoreOfNode = {};
+
+  static async start(more: MoreOfNode = {}): Promise<SealingNode> {
     const node = new SealingNode();
+    node.#more = more;
     onTestFinished(() => node.control.restore());
     node.exportRoot = await temporaryDirectory();
     await node.#start();
@@ -40,10 +50,11 @@ export class SealingNode {
   }
 
   async #start(directory?: string): Promise<void> {
+    const { flags = [], disk = nodeDisk } = this.#more;
     const own = ['--partitions=1', '--kafka-enabled', `--export-allowed-locations=${this.exportRoot}`];
     this.started = await startTestNode({
-      flags: [...tinySegmentFlags, ...own],
-      start: { environment: { clock: { ...nodeClock, wallMs: () => this.nowMs } } },
+      flags: [...tinySegmentFlags, ...own, ...flags],
+      start: { environment: { clock: { ...nodeClock, wallMs: () => this.nowMs }, disk } },
       ...(directory && { directory }),
     });
     const client = new LogboomClient({ address: this.started.node.addresses.grpc });
