@@ -1,5 +1,6 @@
 /** A cold cache on real files, with a clock that the test moves, before a repository in memory. */
 import { createHash } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { readdirSync, statSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
@@ -20,6 +21,7 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
 export const { signal } = new AbortController();
+setMaxListeners(0, signal);
 
 export class ColdBench {
   readonly clock = new ManualClock();
