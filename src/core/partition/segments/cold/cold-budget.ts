@@ -24,8 +24,14 @@ export class ColdBudget {
     this.#clock = clock;
     this.#turns = new Semaphore(requestsMax);
     this.#requests = metrics.counter('logboom_cold_requests_total', 'Requests of readers to the snapshot repository.');
-    this.#failures = metrics.counter('logboom_cold_request_failures_total', 'Those of them that failed.');
-    this.#bytes = metrics.counter('logboom_cold_fetched_bytes_total', 'Bytes that they have fetched.');
+    this.#failures = metrics.counter(
+      'logboom_cold_request_failures_total',
+      'Requests of readers to the repository that failed.',
+    );
+    this.#bytes = metrics.counter(
+      'logboom_cold_fetched_bytes_total',
+      'Bytes that readers have fetched from the repository.',
+    );
     for (const counter of [this.#requests, this.#failures, this.#bytes]) counter.add(0);
   }
 

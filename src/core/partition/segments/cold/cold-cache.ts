@@ -76,9 +76,18 @@ export class ColdCache {
     this.#options = options;
     this.#files = new CacheFiles(environment, { directory, bytesMax: cacheBytes, freeBytesMin });
     this.#memory = new Semaphore(memoryBytes);
-    this.#hits = metrics.counter('logboom_cold_cache_hits_total', 'Ranges of remote segments that needed no request.');
-    this.#hitBytes = metrics.counter('logboom_cold_cache_hit_bytes_total', 'Bytes of those ranges.');
-    this.#size = metrics.gauge('logboom_cold_cache_bytes', 'Disk space that the cache has taken or reserved.');
+    this.#hits = metrics.counter(
+      'logboom_cold_cache_hits_total',
+      'Ranges of segments in the repository that were found in the cache.',
+    );
+    this.#hitBytes = metrics.counter(
+      'logboom_cold_cache_hit_bytes_total',
+      'Bytes of the ranges that were found in the cache.',
+    );
+    this.#size = metrics.gauge(
+      'logboom_cold_cache_bytes',
+      'Disk space that the cache of segments in the repository has taken or reserved.',
+    );
     for (const counter of [this.#hits, this.#hitBytes]) counter.add(0);
     this.#size.set(0);
     void this.#files.clear();
