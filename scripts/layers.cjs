@@ -33,6 +33,7 @@ const areas = {
     platform: basics,
     proto: basics,
     parsers: basics,
+    patterns: [],
     'own-logs': [...basics, 'platform'],
     kubernetes: [...basics, 'content', 'platform'],
   },
@@ -93,6 +94,7 @@ const areas = {
       'sealing/tail-sizes.ts',
       'sealing/types.ts',
       'parsers',
+      'patterns',
       'proto',
       'config',
       'platform',
@@ -207,6 +209,7 @@ const areas = {
       'agent',
       'operator',
       'parsers',
+      'patterns',
       'platform',
       'own-logs',
       'pipelines',
@@ -266,6 +269,7 @@ const rooms = {
     'scan',
     'shard',
     'fan-out',
+    'patterns',
     'follow',
   ],
   export: ['files', 'archive', 'common', 'places', 'shard', 'control'],
@@ -284,7 +288,7 @@ const rooms = {
     'central',
     'status',
   ],
-  cli: ['common', 'input', 'output', 'search', 'sql', 'agent', 'demo', 'local-cluster', 'commands'],
+  cli: ['common', 'input', 'output', 'search', 'patterns', 'sql', 'agent', 'demo', 'local-cluster', 'commands'],
 };
 
 /**

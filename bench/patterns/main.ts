@@ -1,0 +1,64 @@
+/** Accuracy and speed of the pattern miner, on labelled logs that the user has. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Miner } from '../../src/lib/patterns/miner.js';
+import { groupingAccuracy } from './accuracy.js';
+
+const usage = `Usage: npm run bench:patterns -- DIRECTORY [NAME...]
+
+DIRECTORY has logs, NAME_2k.log or NAME.log, and for each groups/NAME.txt with the
+label of each line's true group. Whole lines are mined, with their headers.
+
+Such logs are in Loghub, https://github.com/logpai/loghub, which has its own licence;
+the labels are its column EventId. See Jieming Zhu, Shilin He, Pinjia He, Jinyang Liu
+and Michael R. Lyu, "Loghub: A Large Collection of System Log Datasets for AI-driven
+Log Analytics", ISSRE 2023.`;
+
+/** For the speed, a log is repeated up to this. */
+const timedLines = 200_000;
+
+const linesOf = (path: string): string[] =>
+  readFileSync(path, 'latin1')
+    .replace(/\r?\n$/, '')
+    .split(/\r?\n/);
+
+function measure(directory: string, name: string): { accuracy: number; row: object } {
+  const path = [`${name}_2k.log`, `${name}.log`].map((file) => join(directory, file)).find(existsSync);
+  if (path === undefined) throw new Error(`${directory} has no log for groups/${name}.txt`);
+  const lines = linesOf(path).map((line) => Buffer.from(line, 'latin1'));
+  const labels = linesOf(join(directory, 'groups', `${name}.txt`));
+  if (labels.length !== lines.length) throw new Error(`${name} has ${lines.length} lines and ${labels.length} labels`);
+
+  const rounds = Math.ceil(timedLines / lines.length);
+  const before = process.cpuUsage();
+  const miner = new Miner();
+  const shapes = lines.map((line) => miner.add(line));
+  for (let round = 1; round < rounds; round += 1) for (const line of lines) miner.add(line);
+  const { patterns, patternOfShape } = miner.finish();
+  const { user, system } = process.cpuUsage(before);
+
+  const accuracy = groupingAccuracy(
+    labels,
+    shapes.map((shape) => patternOfShape[shape]),
+  );
+  const row = {
+    log: name,
+    accuracy: Number(accuracy.toFixed(3)),
+    patterns: patterns.length,
+    'true groups': new Set(labels).size,
+    'lines a CPU second': Math.round((rounds * lines.length * 1e6) / (user + system)),
+  };
+  return { accuracy, row };
+}
+
+const [directory, ...chosen] = process.argv.slice(2);
+if (directory === undefined || !existsSync(join(directory, 'groups'))) {
+  console.error(usage);
+  process.exitCode = 2;
+} else {
+  const all = readdirSync(join(directory, 'groups')).map((file) => file.replace(/\.txt$/, ''));
+  const results = (chosen.length > 0 ? chosen : all).map((name) => measure(directory, name));
+  console.table(results.map(({ row }) => row));
+  const mean = results.reduce((sum, { accuracy }) => sum + accuracy, 0) / results.length;
+  console.log(`mean grouping accuracy: ${mean.toFixed(3)}`);
+}
