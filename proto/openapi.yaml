@@ -340,6 +340,55 @@ paths:
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query/patterns:
+    get:
+      operationId: findPatterns
+      summary: Fold the hits of a log query into patterns, or find those that have changed
+      parameters: &patternParameters
+        - { name: query, in: query, description: A log query., schema: { type: string, default: '{}' } }
+        - $ref: '#/components/parameters/topics'
+        - $ref: '#/components/parameters/since'
+        - $ref: '#/components/parameters/sinceUnixNanos'
+        - $ref: '#/components/parameters/until'
+        - $ref: '#/components/parameters/untilUnixNanos'
+        - $ref: '#/components/parameters/allowPartial'
+        - name: step
+          in: query
+          description: Of the trends, such as `30s`. The answer has a multiple of it if there would be too many steps.
+          schema: { type: string }
+        - name: compare
+          in: query
+          description: A duration. Answers only what is new, gone or surging against that much time before `since`.
+          schema: { type: string }
+        - name: by_level
+          in: query
+          description: A pattern comes once for each level that its lines have.
+          schema: { type: boolean, default: false }
+        - name: each
+          in: query
+          description: Return records instead of patterns. Refused beyond the setting query.patternRecords.
+          schema: { type: boolean, default: false }
+      responses:
+        '200': { $ref: '#/components/responses/Patterns' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: postFindPatterns
+      summary: Find the patterns of a query that is too long for a URL
+      parameters: *patternParameters
+      requestBody:
+        description: Any of the parameters, in place of the URL. At most 256 KiB.
+        content:
+          application/json:
+            schema: { type: object }
+          application/x-www-form-urlencoded:
+            schema: { type: object }
+      responses:
+        '200': { $ref: '#/components/responses/Patterns' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/query/context:
     get:
       operationId: getSourceContext
@@ -880,6 +929,41 @@ components:
       description: A shard that cannot be searched becomes a gap, and does not fail the request.
       schema: { type: boolean, default: false }
   responses:
+    Patterns:
+      description: The most frequent first; in a comparison, the likeliest cause.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [summary, gaps, stats]
+            properties:
+              patterns: { type: array, items: { $ref: '#/components/schemas/Pattern' } }
+              records:
+                type: array
+                items:
+                  type: object
+                  required: [topic, shard, seq, pattern]
+                  properties:
+                    topic: { type: string }
+                    shard: { type: integer }
+                    seq: { type: integer, format: int64 }
+                    pattern: { type: string }
+              summary:
+                type: object
+                required: [records, records_read, sampled, start_unix_ms, step_ms, records_before, compared_ms]
+                properties:
+                  records: { type: integer, format: int64, description: The hits in the range. }
+                  records_read: { type: integer, description: 'Of records and records_before, those that were read.' }
+                  sampled: { type: boolean, description: 'Counts are estimates, and a rare pattern may be missing.' }
+                  start_unix_ms: { type: integer, format: int64, description: Where the first step begins. }
+                  step_ms: { type: integer, format: int64 }
+                  records_before: { type: integer, format: int64 }
+                  compared_ms:
+                    type: integer
+                    format: int64
+                    description: The part of `compare` in which the topics had begun. With 0, nothing was compared.
+              gaps: { $ref: '#/components/schemas/Gaps' }
+              stats: { $ref: '#/components/schemas/QueryStats' }
     QueryResult:
       description: The hits and the tokens of a log query, or the series of a metric query.
       content:
@@ -1003,6 +1087,29 @@ components:
             oneOf:
               - type: number
               - { type: string, enum: [NaN, Infinity, -Infinity] }
+    Pattern:
+      type: object
+      required: [pattern, filter, count, level, trend, example]
+      properties:
+        pattern: { type: string, description: '`<_>` stands for what varies.' }
+        filter: { type: string, description: Stages to append to the query. They find all lines of the pattern. }
+        count: { type: integer, format: int64 }
+        level: { type: string, description: The detected_level that most of its lines have. }
+        trend: { type: array, items: { type: integer, format: int64 }, description: The count in each step. }
+        example: { type: string }
+        change: { type: string, enum: [new, gone, surging], description: This and the rest only with `compare`. }
+        count_before: { type: integer, format: int64 }
+        expected: { type: number, description: What count would be at the usual rate of the time before. }
+        labels:
+          type: array
+          description: Labels that most of its lines have, and most other lines do not.
+          items:
+            type: object
+            required: [name, value, share]
+            properties:
+              name: { type: string }
+              value: { type: string }
+              share: { type: number }
     Gaps:
       type: array
       description: Records that the answer lacks. It is complete when there is no gap.

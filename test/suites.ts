@@ -20,7 +20,7 @@ export const projects = {
   long: 'integration/**/*.long',
   integration: '{integration,released}/**',
   console: 'console/*',
-  unit: '{bench,lib/{async,base,parsers,proto,records},core/{metadata,partition,raft,retention,sealing,snapshot,state-store,streams,wal},server/{config,pipelines}}/**',
+  unit: '{bench,lib/{async,base,parsers,patterns,proto,records},core/{metadata,partition,raft,retention,sealing,snapshot,state-store,streams,wal},server/{config,pipelines}}/**',
   component: '**',
 };
 
@@ -46,7 +46,7 @@ export const quickExamples = [
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
-  'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,sql/sql}',
+  'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,search/patterns,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/{shrink,simulation}',
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',

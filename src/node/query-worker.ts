@@ -5,6 +5,8 @@ import { renderSearchTask } from '../services/protocols/http/search/render-task.
 import { lokiTasks } from '../services/protocols/loki/search/tasks.js';
 import { neighboursTask } from '../services/query/follow/neighbours-task.js';
 import { evaluateTask, joinSeriesTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
+import { foldTask } from '../services/query/patterns/fold-task.js';
+import { maskTask } from '../services/query/patterns/mask-task.js';
 import { scanTasks } from '../services/query/scan/tasks.js';
 
 serveTasks([
@@ -13,6 +15,8 @@ serveTasks([
   joinSeriesTask,
   neighboursTask,
   ...scanTasks,
+  maskTask,
+  foldTask,
   renderSearchTask,
   ...lokiTasks,
   ...fileTasks,

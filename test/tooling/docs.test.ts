@@ -47,7 +47,7 @@ test('the table of rights in docs/operate/security.md has every call, with the r
 /** The rows in which a method stands: those that take any token tell more to those who have a right. */
 function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams' || name === 'ListTopics') return ['any of them', 'any valid token'];
-  if (name === 'Query' || name === 'TailQuery' || name === 'ListSources') return ['read'];
+  if (['Query', 'TailQuery', 'ListSources', 'FindPatterns'].includes(name)) return ['read'];
   if (name === 'GroupHeartbeat' || name === 'LeaveGroup' || name === 'CommitCheckpoints') return ['read'];
   if (name === 'GetCheckpoints' || name === 'ListGroups' || name === 'DescribeGroup') return ['read', 'admin'];
   if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];

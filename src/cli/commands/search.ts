@@ -1,4 +1,4 @@
-/** `search` and `query`. What they do is loaded when one of them runs. */
+/** `search`, `query` and `patterns`. What they do is loaded when one of them runs. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import {
@@ -11,6 +11,7 @@ import {
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
+import type { PatternsOptions } from '../patterns/run-patterns.js';
 import type { LogqlOptions } from '../search/run-query.js';
 import type { SearchOptions } from '../search/run-search.js';
 
@@ -59,6 +60,24 @@ Examples:
   logboom query '{topic="web"} |= "error"' -o json | jq -r '.value // empty'
 `;
 
+const patternsExamples = `
+Lines that differ only in their values, shown as <_>, are one pattern. TEXT and
+the other filters are those of \`logboom search\`. With --explain or -o json, each
+pattern comes with the query that finds its lines.
+
+--compare takes the time from --since to --until, and without --since as much
+time as it is given.
+
+${aboutTimes}
+
+Examples:
+  logboom patterns web --since 1h
+  logboom patterns 'app-*' -i error --label host=web-1
+  logboom patterns web --compare 1h
+  logboom patterns web --since 10m --compare 1d
+  logboom patterns web --each -o json
+`;
+
 const repeated =
   <Value>(parse: (text: string) => Value) =>
   (text: string, earlier: readonly Value[] = []): Value[] => [...earlier, parse(text)];
@@ -75,17 +94,9 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
   const search = program
     .command('search')
     .description('print the lines of topics that match a pattern, as grep does')
-    .addArgument(new NameArgument('<topics>', 'names of topics with commas between them, or a glob', 'topics'))
-    .argument('[pattern]', 'text that a line must contain')
-    .option('-e, --regexp <pattern>', 'a pattern; repeat it for lines with any of them', repeated(String))
-    .addOption(new Option('-E, --extended-regexp', 'patterns are regular expressions').conflicts('fixedStrings'))
-    .option('-F, --fixed-strings', 'patterns are plain text, which is the default')
-    .option('-i, --ignore-case', 'ignore case')
-    .option('-w, --word-regexp', 'only matches with no letter, digit or _ beside them')
-    .option('-x, --line-regexp', 'only matches of the whole line')
-    .option('-v, --invert-match', 'the lines that do not match')
-    .option('--line-bytes', 'search only the bytes of the line, as grep does')
-    .option('--label <key=value>', 'only records with this label or attribute; repeatable', repeated(labelArgument))
+    .addArgument(topicsArgument())
+    .argument('[pattern]', 'text that a line must contain');
+  addFilterOptions(search)
     .addOption(new Option('-c, --count', 'print the number of lines').conflicts(withoutLines))
     .addOption(new Option('-q, --quiet', 'print nothing; only set the exit code').conflicts(withoutLines))
     .addOption(lines('-A, --after-context <n>', 'also print this many following lines of the same source'))
@@ -112,13 +123,52 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
       await runQuery(io, text, optionsOf<LogqlOptions>(query));
     });
   addQueryOptions(query, io);
+  addPatternsCommand(program, io);
+}
+
+function addPatternsCommand(program: Command, io: CommandIo): void {
+  const compare = new Option('--compare <duration>', 'what is new, gone or surging against this much time before');
+  const patterns = program
+    .command('patterns')
+    .description('fold the lines of topics into their templates, or show what has changed')
+    .addArgument(topicsArgument())
+    .argument('[text]', 'text that a line must contain');
+  addTimeOptions(addFilterOptions(patterns))
+    .addOption(compare.argParser(durationArgument))
+    .addOption(new Option('--each', 'print the pattern of every record').conflicts(['compare', 'limit']))
+    .addOption(new Option('-m, --limit <n>', 'print only the first patterns').argParser(positiveArgument))
+    .addHelpText('after', patternsExamples)
+    .action(async (topics: string, text: string | undefined) => {
+      const { runPatterns } = await import('../patterns/run-patterns.js');
+      await runPatterns(io, topics, text, optionsOf<PatternsOptions>(patterns));
+    });
+  addRunOptions(patterns, io, ['text', 'json']);
+}
+
+const topicsArgument = (): NameArgument =>
+  new NameArgument('<topics>', 'names of topics with commas between them, or a glob', 'topics');
+
+function addFilterOptions(command: Command): Command {
+  return command
+    .option('-e, --regexp <pattern>', 'a pattern; repeat it for lines with any of them', repeated(String))
+    .addOption(new Option('-E, --extended-regexp', 'patterns are regular expressions').conflicts('fixedStrings'))
+    .option('-F, --fixed-strings', 'patterns are plain text, which is the default')
+    .option('-i, --ignore-case', 'ignore case')
+    .option('-w, --word-regexp', 'only matches with no letter, digit or _ beside them')
+    .option('-x, --line-regexp', 'only matches of the whole line')
+    .option('-v, --invert-match', 'the lines that do not match')
+    .option('--line-bytes', 'search only the bytes of the line, as grep does')
+    .option('--label <key=value>', 'only records with this label or attribute; repeatable', repeated(labelArgument));
+}
+
+function addTimeOptions(command: Command): Command {
+  return command
+    .addOption(new Option('--since <time>', 'only from this time on').argParser(timeArgument))
+    .addOption(new Option('--until <time>', 'only before this time').argParser(timeArgument));
 }
 
 function addQueryOptions(command: Command, io: CommandIo): void {
-  const color = new Option('--color [when]', 'use colours').choices(['auto', 'always', 'never']).preset('auto');
-  command
-    .addOption(new Option('--since <time>', 'only from this time on').argParser(timeArgument))
-    .addOption(new Option('--until <time>', 'only before this time').argParser(timeArgument))
+  addTimeOptions(command)
     .option('-r, --reverse', 'newest first')
     .addOption(new Option('-f, --follow', 'keep searching new records as they arrive').conflicts(['reverse', 'until']))
     .option('--page-token <token>', 'continue where --limit ended')
@@ -127,13 +177,18 @@ function addQueryOptions(command: Command, io: CommandIo): void {
         .implies({ follow: true })
         .conflicts('pageToken'),
     )
-    .option('--partial', 'skip unreachable records, and report which')
-    .option('--explain', 'show the LogQL and query statistics')
     .option('-n, --line-number', 'in a pipe too, show topic, shard and seq')
     .option('-t, --timestamps', 'in a pipe too, show the time')
-    .option('-a, --attributes', 'in text, also show labels and attributes')
-    .addOption(color);
-  const { options } = withCommonOptions(command, io, ['text', 'json', 'raw']);
+    .option('-a, --attributes', 'in text, also show labels and attributes');
+  addRunOptions(command, io, ['text', 'json', 'raw']);
+}
+
+function addRunOptions(command: Command, io: CommandIo, formats: Parameters<typeof withCommonOptions>[2]): void {
+  command
+    .option('--partial', 'skip unreachable records, and report which')
+    .option('--explain', 'show the LogQL and query statistics')
+    .addOption(new Option('--color [when]', 'use colours').choices(['auto', 'always', 'never']).preset('auto'));
+  const { options } = withCommonOptions(command, io, formats);
   const deadline = options.find(({ long }) => long === '--deadline');
   if (deadline) deadline.defaultValueDescription = 'none for a query, else 10s';
 }

@@ -33,6 +33,12 @@ export function stepText(stepMs: number): string {
 
 const bars = '▁▂▃▄▅▆▇█';
 
+/** A bar for each count, with the largest at full height. */
+export function barsOf(counts: readonly number[]): string {
+  const peak = Math.max(...counts);
+  return counts.map((count) => (count === 0 ? ' ' : bars.charAt(Math.ceil((count / peak) * bars.length) - 1))).join('');
+}
+
 /** Its memory does not grow with the number of matches. */
 export class Histogram {
   readonly #barsMax: number;
@@ -59,12 +65,10 @@ export class Histogram {
     if (this.#counts.size < 2) return [];
     const first = this.#barOf(this.#firstMs);
     const peak = Math.max(...this.#counts.values());
-    const row = Array.from({ length: this.#barOf(this.#lastMs) - first + 1 }, (_, index) => {
-      const count = this.#counts.get(first + index) ?? 0;
-      return count === 0 ? ' ' : bars.charAt(Math.ceil((count / peak) * bars.length) - 1);
-    });
+    const length = this.#barOf(this.#lastMs) - first + 1;
+    const row = barsOf(Array.from({ length }, (_, index) => this.#counts.get(first + index) ?? 0));
     const span = `${formatTime(this.#firstMs)} to ${formatTime(this.#lastMs)}`;
-    return [row.join(''), `${span}, up to ${formatCount(peak)} in ${stepText(this.#widthMs)}`];
+    return [row, `${span}, up to ${formatCount(peak)} in ${stepText(this.#widthMs)}`];
   }
 
   #barOf(timeMs: number): number {

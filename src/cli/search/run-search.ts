@@ -104,7 +104,7 @@ function refusesScope(error: unknown, query: string): boolean {
 /** Plain grep takes these as operators. */
 const looksLikeRegexp = (text: string): boolean => /^\^|\$$|\.[*+]|[|[]|\\[bdsw<]/.test(text);
 
-function patternsOf(pattern: string | undefined, options: SearchOptions): Patterns {
+export function patternsOf(pattern: string | undefined, options: SearchOptions): Patterns {
   if (pattern === undefined && options.regexp === undefined)
     throw new UsageError('missing required argument pattern', 'Give TOPIC and then PATTERN; "" matches every line.');
   if (pattern !== undefined && options.regexp !== undefined)
@@ -127,7 +127,7 @@ function contextLines({ context = 0, beforeContext, afterContext }: SearchOption
 }
 
 /** The topics that there are now. A name that is wrong must not look like a search without matches. */
-async function expandGlobs({ client, context, options }: QueryRun, names: readonly string[]): Promise<string[]> {
+export async function expandGlobs({ client, context, options }: QueryRun, names: readonly string[]): Promise<string[]> {
   const { signal } = context;
   const topics = new Set<string>();
   for (const name of names) {

@@ -104,6 +104,15 @@ export interface LabelList extends Answer {
   readonly truncated: boolean;
 }
 
+/** Lines that differ only in their values. In a comparison it has `change`, `countBefore`, `expected` and `labels`. */
+export type Pattern = wire.Pattern;
+
+export interface PatternList extends Answer {
+  /** The most frequent first; in a comparison, the likeliest cause. */
+  readonly patterns: readonly Pattern[];
+  readonly summary: wire.PatternSummary;
+}
+
 export interface SourceContext {
   readonly seq: number;
   /** Ascending by seq, with the record itself. */

@@ -1,6 +1,6 @@
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Init } from '../../lib/proto/codec.js';
-import { QueryStats as StatsMessage, ResultType } from '../../lib/proto/generated/logboom/v1/query.js';
+import { PatternSummary, QueryStats as StatsMessage, ResultType } from '../../lib/proto/generated/logboom/v1/query.js';
 import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
 import { Direction } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../lib/proto/methods.js';
@@ -16,6 +16,7 @@ import type {
   HitPage,
   LabelList,
   MetricResult,
+  PatternList,
   QueryStats,
   QueryTailPage,
   SourceContext,
@@ -55,6 +56,15 @@ export interface HitOptions extends HitPageOptions {
 export interface MetricOptions extends QueryOptions {
   /** Evaluates at `startNanos`, which is then required, and at every step after it. Without it: once, at `endNanos`. */
   readonly stepMs?: number | undefined;
+}
+
+export interface PatternOptions extends QueryOptions {
+  /** Of the trends; by default one that gives up to 60 steps. */
+  readonly stepMs?: number | undefined;
+  /** Only what is new, gone or surging against this much time before `startNanos`. */
+  readonly compareMs?: number | undefined;
+  /** A pattern comes once for each level that its lines have. */
+  readonly byLevel?: boolean | undefined;
 }
 
 export interface QueryTailOptions extends Omit<ResumeOptions, 'deadlineMs'>, GapOptions {
@@ -155,6 +165,19 @@ export class Search {
     return { type, series, stats: statsOf(answer), gaps: answer.gaps };
   }
 
+  /** Folds the hits of a log query into patterns. Of very many hits the server takes a sample, and says so in the summary. */
+  async patterns(query: string, options: PatternOptions = {}): Promise<PatternList> {
+    const { stepMs, compareMs, byLevel } = options;
+    const request = { query, stepMs, compareMs, byLevel, ...scopeOf(options) };
+    const parts = await wholeAnswer(this.#connection, methods.FindPatterns, request, options, (answers) =>
+      untilDone(answers, options),
+    );
+    const last = parts.at(-1) as wire.FindPatternsResponse;
+    reportGaps(last.gaps, options);
+    const patterns = parts.flatMap((part) => part.patterns);
+    return { patterns, summary: last.summary ?? PatternSummary.create(), stats: statsOf(last), gaps: last.gaps };
+  }
+
   /**
    * What is appended and passes a log query, each shard's hits in the order of their seq. It never ends by itself, and resumes
    * after a lost connection without a gap or a repeat.
@@ -231,13 +254,8 @@ export class Search {
   #query(request: Init<wire.QueryRequest>, options: QueryOptions): Promise<wire.QueryResponse> {
     const whole = { ...request, ...scopeOf(options) };
     return wholeAnswer(this.#connection, methods.Query, whole, options, async (answers) => {
-      const parts: wire.QueryResponse[] = [];
-      for await (const part of answers) {
-        parts.push(part);
-        if (part.stats) options.onProgress?.(part.stats);
-      }
-      const last = parts.at(-1);
-      if (!last?.done) throw endedEarly();
+      const parts = await untilDone(answers, options);
+      const last = parts.at(-1) as wire.QueryResponse;
       return {
         ...last,
         type: parts.findLast(({ type }) => type !== ResultType.RESULT_TYPE_UNSPECIFIED)?.type ?? last.type,
@@ -264,6 +282,20 @@ export class Search {
 }
 
 const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
+
+/** All messages of an answer, of which the last has `done` set. */
+async function untilDone<Part extends Pick<wire.QueryResponse, 'stats' | 'done'>>(
+  answers: AsyncIterable<Part>,
+  { onProgress }: QueryOptions,
+): Promise<Part[]> {
+  const parts: Part[] = [];
+  for await (const part of answers) {
+    parts.push(part);
+    if (part.stats) onProgress?.(part.stats);
+  }
+  if (parts.at(-1)?.done !== true) throw endedEarly();
+  return parts;
+}
 
 const statsOf = ({ stats }: { readonly stats: QueryStats | undefined }): QueryStats => stats ?? StatsMessage.create();
 

@@ -304,9 +304,13 @@ export const methodTable: MethodTable = {
   },
 
   Query: {
-    // This and the next two leave out the topics that the token may not read.
+    // This and the next three leave out the topics that the token may not read.
     requires: anyToken,
     handle: ({ queries }, ...call) => queries().query(...call),
+  },
+  FindPatterns: {
+    requires: anyToken,
+    handle: ({ queries }, ...call) => queries().findPatterns(...call),
   },
   TailQuery: {
     requires: anyToken,

@@ -61,6 +61,12 @@ export const querySettings = {
       max: 1_000_000,
       description: 'Maximum number of label sets, label names or label values per response.',
     }),
+    patternRecords: integer({
+      default: 250_000,
+      min: 100,
+      max: 2_000_000,
+      description: 'Maximum number of records that a search for patterns reads. Of more, it takes a sample.',
+    }),
     tails: integer({
       default: 256,
       min: 1,

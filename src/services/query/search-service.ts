@@ -9,6 +9,7 @@ import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
 import { sourceContexts } from './follow/source-context.js';
 import { Indexer } from './index/indexer.js';
+import { findPatterns } from './patterns/find-patterns.js';
 import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
@@ -25,9 +26,11 @@ export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchSer
   const index = new Indexer({ ...parts, workers: indexWorkers, router, sealing });
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
+  const { runs, ...fanOut } = fanOutMethods(parts, searcher);
   return {
     methods: {
-      ...fanOutMethods(parts, searcher),
+      ...fanOut,
+      findPatterns: findPatterns(parts, runs),
       tailQuery: filteredTails(parts),
       getSourceContext: sourceContexts(parts),
     },

@@ -1,4 +1,4 @@
-/** Filtered tails over HTTP while a leader is killed, and while retention overtakes their reader. */
+/** Filtered tails over HTTP while a leader is killed, and while retention overtakes their reader; patterns across nodes. */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
@@ -43,6 +43,35 @@ test('tails on another node have every line once when the leader is killed', asy
   await expect.poll(() => lines).toEqual(stored);
   await expect.poll(() => followed).toBe(`${stored.join('\n')}\n`);
   expect(await new Grafana(api).lines({ query, direction: 'forward' })).toEqual(stored);
+});
+
+test('every node finds the same patterns, whole and from a sample, wherever the shards are', async () => {
+  const cluster = await ClusterHosts.make({ ...smallSettings, query: { hits: 50, patternRecords: 600 } });
+  await cluster.start();
+  const client = cluster.client({ deadlineMs: 60_000 });
+  await client.topics.create('web', { shards: 2 });
+  // The range is no whole number of milliseconds.
+  const startNanos = 1_770_000_000_000_000_007n;
+  for (const [stream, text] of Object.entries({ web: 'cache miss', 'web#1': 'disk full' })) {
+    const timeOf = (n: number): bigint => startNanos + BigInt(n) * 100_000_000n;
+    await client.append(
+      stream,
+      Array.from({ length: 500 }, (_, n) => ({ value: `${text} ${n}`, timestampNanos: timeOf(n) })),
+    );
+  }
+  for (const host of cluster.hosts) {
+    const asked = new LogboomClient({ address: host.address });
+    onTestFinished(() => asked.close());
+    const countsOf = async (query: string): Promise<unknown> => {
+      const { patterns, summary } = await asked.search.patterns(query, {
+        startNanos,
+        endNanos: startNanos + 49_900_000_001n,
+      });
+      return [summary.sampled, ...patterns.map(({ pattern, count }) => `${count} ${pattern}`)];
+    };
+    expect(await countsOf('{} |= "disk"')).toEqual([false, '500 disk full <_>']);
+    expect(await countsOf('{} | json')).toEqual([true, '500 cache miss <_>', '500 disk full <_>']);
+  }
 });
 
 test('a reader that retention overtakes is told exactly which positions it lacks', async () => {

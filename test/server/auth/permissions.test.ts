@@ -76,8 +76,9 @@ const expected: Readonly<
   ResumeExport: 'any token',
   FlushExport: 'any token',
   DeleteExport: 'any token',
-  // What these three show of topics that the token may not read is tested in test/services/query.
+  // What these four show of topics that the token may not read is tested in test/services/query.
   Query: 'any token',
+  FindPatterns: 'any token',
   TailQuery: 'any token',
   ListSources: 'any token',
   GetSourceContext: { stream: ['read'] },
@@ -153,6 +154,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   FlushExport: () => ({ name: 'none' }),
   DeleteExport: () => ({ name: 'none' }),
   Query: () => ({ query: '{}' }),
+  FindPatterns: () => ({ query: '{}' }),
   TailQuery: () => ({ query: '{}' }),
   ListSources: () => ({}),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),

@@ -10,6 +10,7 @@ type Streaming<Name extends MethodName> = StreamMethod<RequestOf<Name>, Output<N
 export interface QueryMethods {
   readonly query: Streaming<'Query'>;
   readonly listSources: UnaryMethod<RequestOf<'ListSources'>, Output<'ListSources'>>;
+  readonly findPatterns: Streaming<'FindPatterns'>;
   readonly tailQuery: Streaming<'TailQuery'>;
   readonly getSourceContext: Streaming<'GetSourceContext'>;
   readonly searchShard: Streaming<'SearchShard'>;

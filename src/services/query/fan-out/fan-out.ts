@@ -25,11 +25,12 @@ import { withTimeLimit } from './time-limit.js';
 export function fanOutMethods(
   parts: QueryParts,
   searcher: ShardSearcher,
-): Pick<QueryMethods, 'query' | 'listSources' | 'searchShard'> {
+): Pick<QueryMethods, 'query' | 'listSources' | 'searchShard'> & { readonly runs: QueryRuns } {
   const local = new LocalSearches(parts, searcher);
   const runs = new QueryRuns(parts, new RoutedSearches(parts, local));
   const metricParts = { ...parts, largeEvaluations: new Semaphore(Math.max(1, parts.configuration.query.threads - 1)) };
   return {
+    runs,
     query: (request, sink, context) =>
       runs.run(request, context, (run) => answerQuery(metricParts, run, request, sink)),
     listSources: (request, context) =>
@@ -69,7 +70,7 @@ async function answerQuery(
   await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
 }
 
-class QueryRuns {
+export class QueryRuns {
   readonly #parts: QueryParts;
   readonly #searches: RoutedSearches;
   readonly #admission: Admission;
@@ -84,11 +85,11 @@ class QueryRuns {
     this.#searches = searches;
     this.#count = metrics.counter(
       'logboom_query_requests_total',
-      'Calls of Query and ListSources, by outcome: complete, partial, or the reason of the error.',
+      'Calls of Query, ListSources and FindPatterns, by outcome: complete, partial, or the reason of the error.',
     );
     this.#seconds = metrics.histogram(
       'logboom_query_duration_seconds',
-      'Duration of Query and ListSources calls, including time in the queue (query.concurrent).',
+      'Duration of Query, ListSources and FindPatterns calls, including time in the queue (query.concurrent).',
       [...latencyBoundsSeconds, 30, 60],
     );
     this.#scannedBytes = metrics.counter(

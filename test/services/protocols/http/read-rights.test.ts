@@ -41,3 +41,28 @@ test('reading a topic or a shard over HTTP takes the right to read that topic', 
   expect(await (await get('', 'other')).json()).toMatchObject({ topics: [] });
   expect(await (await get('', 'reader')).json()).toMatchObject({ topics: [{ name: 'web', shard_count: 2 }] });
 });
+
+test('patterns show only what the token may read', async () => {
+  const { node } = await startSecuredNode(
+    {
+      owner: { token: 'owner', grants: [{ streams: '*', rights: ['append', 'read', 'admin'] }] },
+      reader: { token: 'reader', grants: [{ streams: 'web', rights: ['read'] }] },
+    },
+    ['--api-enabled', '--api-port=0'],
+  );
+  const client = new LogboomClient({ address: node.addresses.grpc, token: 'owner' });
+  onTestFinished(() => client.close());
+  for (const topic of ['web', 'vault']) {
+    await client.topics.create(topic);
+    await client.append(topic, [`opened ${topic}`]);
+  }
+  const get = (path: string, token: string): Promise<Response> =>
+    fetch(`${node.addresses.api}${path}`, { headers: { authorization: `Bearer ${token}` } });
+
+  for (const path of ['/v1/query/patterns', '/v1/query/patterns?each', '/loki/api/v1/patterns?query={}']) {
+    expect((await get(path, 'forged')).status, path).toBe(401);
+    const shown = await (await get(path, 'reader')).text();
+    expect([shown.includes('opened web'), shown.includes('vault')], path).toEqual([true, false]);
+  }
+  expect((await get('/v1/query/patterns?topic=vault', 'reader')).status).toBe(403);
+});

@@ -157,7 +157,7 @@ describe('Logs Drilldown', () => {
 
   it('learns that there are volumes and no patterns', async () => {
     expect(await grafana.get('drilldown-limits')).toMatchObject({
-      pattern_ingester_enabled: false,
+      pattern_ingester_enabled: true,
       limits: { volume_enabled: true, max_entries_limit_per_query: 10_000, retention_period: '0s' },
     });
   });

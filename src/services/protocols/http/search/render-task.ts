@@ -1,10 +1,12 @@
 /** Runs in the query pool: from messages of QueryService to the items of an answer's JSON, or to its lines. */
 import { isUtf8 } from 'node:buffer';
 import {
+  FindPatternsResponse,
   GetSourceContextResponse,
   ListSourcesResponse,
   QueryResponse,
   type Hit,
+  type Pattern,
   type Series,
 } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { itemsJson, objectIfAny, objectOf, renderingTask } from './rendering.js';
@@ -12,7 +14,7 @@ import type { Messages } from './searches.js';
 
 export interface RenderJob extends Messages {
   /** A message of TailQuery has its hits where one of Query has them. */
-  readonly of: 'query' | 'context' | 'sources';
+  readonly of: 'query' | 'context' | 'sources' | 'patterns' | 'pattern-records';
   readonly format: 'json' | 'lines';
 }
 
@@ -24,6 +26,8 @@ export const renderSearchTask = renderingTask('render-search', ({ messages, of, 
     const { sources, labelNames } = ListSourcesResponse.decode(message);
     return itemsJson([...labelNames, ...sources.map((source) => ({ ...source, labels: objectOf(source.labels) }))]);
   }
+  if (of === 'patterns') return itemsJson(FindPatternsResponse.decode(message).patterns.map(patternJson));
+  if (of === 'pattern-records') return itemsJson(FindPatternsResponse.decode(message).records);
   const { hits, series } =
     of === 'query' ? QueryResponse.decode(message) : { ...GetSourceContextResponse.decode(message), series: [] };
   if (format === 'lines') return new Uint8Array(Buffer.concat(hits.flatMap(({ line }) => [line, lineFeed])));
@@ -42,6 +46,10 @@ function hitJson({ topic, shard, seq, timeUnixNanos, line, labels, attributes, p
     attributes: objectIfAny(attributes),
     parsed: objectIfAny(parsed),
   };
+}
+
+function patternJson({ change, countBefore, expected, labels, ...pattern }: Pattern): object {
+  return change === '' ? pattern : { ...pattern, change, count_before: countBefore, expected, labels };
 }
 
 function seriesJson({ labels, timesUnixMs, values }: Series): object {

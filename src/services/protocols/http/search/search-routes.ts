@@ -1,4 +1,4 @@
-/** `/v1/query`, `/v1/query/sources` and `/v1/query/context`: the methods of QueryService. */
+/** `/v1/query`, `/v1/query/sources`, `/v1/query/patterns` and `/v1/query/context`: the methods of QueryService. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { ResultType } from '../../../../lib/proto/generated/logboom/v1/query.js';
@@ -18,6 +18,7 @@ const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_tok
 const searchParameters = {
   query: ['query', 'topic', ...pageParameters, 'format', 'follow', 'tail_token'],
   sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial'],
+  patterns: ['query', 'topic', ...timeParameters, 'step', 'compare', 'by_level', 'each', 'allow_partial'],
   context: ['topic', 'shard', 'seq', 'before', 'after', 'format'],
 } as const;
 
@@ -42,6 +43,8 @@ export function searchRoutes(parts: ListenerParts): Route[] {
     route('GET', '/v1/query', pageOrFollow),
     route('POST', '/v1/query', pageOrFollow),
     route('GET', '/v1/query/sources', sources),
+    route('GET', '/v1/query/patterns', patterns),
+    route('POST', '/v1/query/patterns', patterns),
     route('GET', '/v1/query/context', context),
   ];
 }
@@ -59,7 +62,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
   const nowMs = firstMs === undefined ? Math.floor(searches.parts.environment.clock.wallMs()) : Number(firstMs);
   const time = timeOf(query, nowMs);
-  const stepMs = stepMsOf(query);
+  const stepMs = lengthMsOf(query, 'step');
   if (stepMs !== undefined && time.fields.startUnixNanos === undefined)
     throw badParameter('since', 'is needed with step');
   const { messages, rest } = await searches.query(exchange, {
@@ -129,6 +132,26 @@ async function sources(searches: Searches, exchange: Exchange, parameters: URLSe
   });
 }
 
+async function patterns(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const query = new Query(parameters, searchParameters.patterns);
+  const each = isSet(query, 'each');
+  const { messages, rest } = await searches.patterns(exchange, {
+    query: query.text('query') ?? '{}',
+    topics: query.list('topic'),
+    ...timeOf(query, searches.parts.environment.clock.wallMs()).fields,
+    stepMs: lengthMsOf(query, 'step'),
+    compareMs: lengthMsOf(query, 'compare'),
+    byLevel: isSet(query, 'by_level'),
+    each,
+    allowPartial: isSet(query, 'allow_partial'),
+  });
+  await answer(searches, exchange, {
+    job: { messages, of: each ? 'pattern-records' : 'patterns', format: 'json' },
+    name: each ? 'records' : 'patterns',
+    facts: { summary: rest.summary, gaps: rest.gaps, stats: rest.stats },
+  });
+}
+
 async function context(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
   const query = new Query(parameters, searchParameters.context);
   const format = formatOf(query);
@@ -181,10 +204,10 @@ function needed<Name extends string>(query: Query<Name>, name: Name): string {
   return value;
 }
 
-function stepMsOf(query: Query<'step'>): number | undefined {
-  const step = query.text('step');
-  if (step === undefined) return undefined;
-  const stepMs = durationMsOf(step) ?? 0;
-  if (stepMs === 0) throw badParameter('step', 'must be a duration such as 30s');
-  return stepMs;
+function lengthMsOf<Name extends string>(query: Query<Name>, name: Name): number | undefined {
+  const text = query.text(name);
+  if (text === undefined) return undefined;
+  const lengthMs = durationMsOf(text) ?? 0;
+  if (lengthMs === 0) throw badParameter(name, 'must be a duration such as 30s');
+  return lengthMs;
 }

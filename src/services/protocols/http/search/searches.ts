@@ -4,6 +4,7 @@ import { Share } from '../../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Task } from '../../../../lib/platform/worker-pool.js';
 import {
+  FindPatternsResponse,
   GetSourceContextResponse,
   ListSourcesResponse,
   QueryResponse,
@@ -39,6 +40,7 @@ const shapes = {
   query: { codec: QueryResponse, items: [2, 3] },
   tail: { codec: TailQueryResponse, items: [2] },
   sources: { codec: ListSourcesResponse, items: [1, 2] },
+  patterns: { codec: FindPatternsResponse, items: [2, 3] },
   context: { codec: GetSourceContextResponse, items: [2] },
 };
 
@@ -60,6 +62,10 @@ export class Searches {
 
   context({ context }: Exchange, request: RequestInit<'GetSourceContext'>): Promise<Answer<GetSourceContextResponse>> {
     return gathered(shapes.context, this.parts.api.streamEncoded('GetSourceContext', request, context));
+  }
+
+  patterns({ context }: Exchange, request: RequestInit<'FindPatterns'>): Promise<Answer<FindPatternsResponse>> {
+    return gathered(shapes.patterns, this.parts.api.streamEncoded('FindPatterns', request, context));
   }
 
   async sources({ context }: Exchange, request: RequestInit<'ListSources'>): Promise<Answer<ListSourcesResponse>> {

@@ -1,4 +1,4 @@
-/** What there is to query: labels, series, sizes and fields. */
+/** What there is to query: labels, series, sizes, fields and patterns. */
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
@@ -8,6 +8,7 @@ import { nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
 import type { lokiFieldsTask } from './fields-task.js';
+import type { lokiPatternsTask } from './patterns-task.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
 import type { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask, SourcesJob, VolumeJob } from './sources-tasks.js';
 import { warningsOf } from './warnings.js';
@@ -92,6 +93,26 @@ export async function detectedFields(searches: Searches, request: LokiRequest): 
   if (rest.type !== ResultType.RESULT_TYPE_HITS) throw badParameter('query', 'must be a log query');
   const job = { messages, name: exchange.params['name'], limit, warnings: warningsOf(rest.gaps) ?? [] };
   await sendJson(searches, request, await searches.run<typeof lokiFieldsTask>(exchange, 'loki-fields', job));
+}
+
+export async function patterns(searches: Searches, request: LokiRequest): Promise<void> {
+  const range = request.range();
+  const { messages, rest } = await searches.patterns(request.exchange, {
+    query: inLokiMode(request.query()),
+    ...request.tenants,
+    ...rangeFields(range),
+    // The times of samples are whole seconds.
+    stepMs: Math.ceil(request.stepMs(range) / 1000) * 1000,
+    byLevel: true,
+  });
+  const { startUnixMs = 0, stepMs = 0, sampled = false, records, recordsRead } = rest.summary ?? {};
+  const sampling = sampled && `The counts are estimated from ${recordsRead} of ${records} lines.`;
+  const job = { messages, startUnixMs, stepMs, warnings: warningsOf(rest.gaps, sampling) };
+  await sendJson(
+    searches,
+    request,
+    await searches.run<typeof lokiPatternsTask>(request.exchange, 'loki-patterns', job),
+  );
 }
 
 /**

@@ -24,6 +24,7 @@ const handlers: Readonly<Record<string, Handler>> = {
   detected_labels: metadata.detectedLabels,
   detected_fields: metadata.detectedFields,
   'detected_field/:name/values': metadata.detectedFields,
+  patterns: metadata.patterns,
   format_query: formatQuery,
   'drilldown-limits': drilldownLimits,
 };

@@ -1,5 +1,6 @@
 /** What these routes need of the query pool. */
 import { lokiFieldsTask } from './fields-task.js';
+import { lokiPatternsTask } from './patterns-task.js';
 import { lokiResultTask } from './result-task.js';
 import { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
 import { lokiFormatTask, lokiTopicTask } from './text-tasks.js';
@@ -10,6 +11,7 @@ export const lokiTasks = [
   lokiSelectorTask,
   lokiVolumeTask,
   lokiFieldsTask,
+  lokiPatternsTask,
   lokiFormatTask,
   lokiTopicTask,
 ];

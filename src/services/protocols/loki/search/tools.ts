@@ -32,7 +32,7 @@ export function drilldownLimits({ parts }: Searches, request: LokiRequest): Prom
     max_query_lookback: '0s',
     retention_period: '0s',
   };
-  reply(request, 200, { limits, pattern_ingester_enabled: false, version: 'unknown' });
+  reply(request, 200, { limits, pattern_ingester_enabled: true, version: 'unknown' });
   return Promise.resolve();
 }
 

@@ -191,6 +191,95 @@ export interface ListSourcesResponse {
   readonly gaps: readonly Gap[];
 }
 
+export interface FindPatternsRequest {
+  /** These four as in a log query. */
+  readonly query: string;
+  readonly topics: readonly string[];
+  readonly startUnixNanos?: string | undefined;
+  readonly endUnixNanos?:
+    | string
+    | undefined;
+  /** Of the trends; by default one that gives up to 60 steps. The answer has a multiple of it if there would be too many. */
+  readonly stepMs: number;
+  /**
+   * Answers only what is new, gone or surging against this much time before the start. The range then ends at the present at the
+   * latest, and without a start it has this length too.
+   */
+  readonly compareMs: number;
+  /** A pattern comes once for each level that its lines have. A comparison always does this. */
+  readonly byLevel: boolean;
+  /** Answers every record with its pattern, and no patterns. It fails where it would have to sample. */
+  readonly each: boolean;
+  /** These two as in QueryRequest. */
+  readonly allowPartial: boolean;
+  readonly allowMissingTopics: boolean;
+}
+
+export interface Pattern {
+  /** <_> stands for what varies. */
+  readonly pattern: string;
+  /** Stages of LogQL. Appended to the query they find all lines of the pattern, and those of others that fit it too. */
+  readonly filter: string;
+  readonly count: number;
+  /** The detected_level that most of its lines have. */
+  readonly level: string;
+  /** The count in each step. */
+  readonly trend: readonly number[];
+  /** The first 1,024 bytes of one of its lines. */
+  readonly example: string;
+  /** The fields from here on are set in a comparison only. "new", "gone" or "surging". */
+  readonly change: string;
+  readonly countBefore: number;
+  /** What `count` would be at the usual rate of the time before. */
+  readonly expected: number;
+  /** Labels that most of its lines have, and most other lines do not. */
+  readonly labels: readonly LabelShare[];
+}
+
+export interface LabelShare {
+  readonly name: string;
+  readonly value: string;
+  /** Of the pattern's lines, up to 1. */
+  readonly share: number;
+}
+
+export interface PatternRecord {
+  readonly topic: string;
+  readonly shard: number;
+  readonly seq: number;
+  readonly pattern: string;
+}
+
+export interface PatternSummary {
+  /** The hits in the range. */
+  readonly records: number;
+  /** Of those and of records_before, the ones that were read. */
+  readonly recordsRead: number;
+  /** Not all were read: counts are estimates, and a rare pattern may be missing. */
+  readonly sampled: boolean;
+  /** Where the first step of the trends begins. */
+  readonly startUnixMs: number;
+  readonly stepMs: number;
+  /** The hits in the time before, in a comparison. */
+  readonly recordsBefore: number;
+  /** The part of compare_ms in which the topics had begun. With 0, nothing was compared. */
+  readonly comparedMs: number;
+}
+
+/** Messages without patterns and records report progress. */
+export interface FindPatternsResponse {
+  /** The most frequent first; in a comparison, the likeliest cause. */
+  readonly patterns: readonly Pattern[];
+  readonly records: readonly PatternRecord[];
+  readonly stats:
+    | QueryStats
+    | undefined;
+  /** The fields from here on are set in the last message only. */
+  readonly done: boolean;
+  readonly summary: PatternSummary | undefined;
+  readonly gaps: readonly Gap[];
+}
+
 /** The source of a record is its label set. Among records without labels it is the producer. */
 export interface GetSourceContextRequest {
   readonly topic: string;
@@ -1707,6 +1796,784 @@ export const ListSourcesResponse: MessageFns<ListSourcesResponse> = {
   },
 };
 
+function createBaseFindPatternsRequest(): FindPatternsRequest {
+  return {
+    query: "",
+    topics: [],
+    startUnixNanos: undefined,
+    endUnixNanos: undefined,
+    stepMs: 0,
+    compareMs: 0,
+    byLevel: false,
+    each: false,
+    allowPartial: false,
+    allowMissingTopics: false,
+  };
+}
+
+export const FindPatternsRequest: MessageFns<FindPatternsRequest> = {
+  encode(message: FindPatternsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.query !== "") {
+      writer.uint32(10).string(message.query);
+    }
+    for (const v of message.topics) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.startUnixNanos !== undefined) {
+      writer.uint32(25).sfixed64(message.startUnixNanos);
+    }
+    if (message.endUnixNanos !== undefined) {
+      writer.uint32(33).sfixed64(message.endUnixNanos);
+    }
+    if (message.stepMs !== 0) {
+      writer.uint32(40).uint64(message.stepMs);
+    }
+    if (message.compareMs !== 0) {
+      writer.uint32(48).uint64(message.compareMs);
+    }
+    if (message.byLevel !== false) {
+      writer.uint32(56).bool(message.byLevel);
+    }
+    if (message.each !== false) {
+      writer.uint32(64).bool(message.each);
+    }
+    if (message.allowPartial !== false) {
+      writer.uint32(72).bool(message.allowPartial);
+    }
+    if (message.allowMissingTopics !== false) {
+      writer.uint32(80).bool(message.allowMissingTopics);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindPatternsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindPatternsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.query = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.topics.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.startUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.endUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.stepMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.compareMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.byLevel = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.each = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.allowPartial = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.allowMissingTopics = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FindPatternsRequest>): FindPatternsRequest {
+    return FindPatternsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FindPatternsRequest>): FindPatternsRequest {
+    const message = createBaseFindPatternsRequest() as any;
+    message.query = object.query ?? "";
+    message.topics = object.topics?.map((e) => e) || [];
+    message.startUnixNanos = object.startUnixNanos ?? undefined;
+    message.endUnixNanos = object.endUnixNanos ?? undefined;
+    message.stepMs = object.stepMs ?? 0;
+    message.compareMs = object.compareMs ?? 0;
+    message.byLevel = object.byLevel ?? false;
+    message.each = object.each ?? false;
+    message.allowPartial = object.allowPartial ?? false;
+    message.allowMissingTopics = object.allowMissingTopics ?? false;
+    return message;
+  },
+};
+
+function createBasePattern(): Pattern {
+  return {
+    pattern: "",
+    filter: "",
+    count: 0,
+    level: "",
+    trend: [],
+    example: "",
+    change: "",
+    countBefore: 0,
+    expected: 0,
+    labels: [],
+  };
+}
+
+export const Pattern: MessageFns<Pattern> = {
+  encode(message: Pattern, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.pattern !== "") {
+      writer.uint32(10).string(message.pattern);
+    }
+    if (message.filter !== "") {
+      writer.uint32(18).string(message.filter);
+    }
+    if (message.count !== 0) {
+      writer.uint32(24).uint64(message.count);
+    }
+    if (message.level !== "") {
+      writer.uint32(34).string(message.level);
+    }
+    if (message.trend.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.trend) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.example !== "") {
+      writer.uint32(50).string(message.example);
+    }
+    if (message.change !== "") {
+      writer.uint32(58).string(message.change);
+    }
+    if (message.countBefore !== 0) {
+      writer.uint32(64).uint64(message.countBefore);
+    }
+    if (message.expected !== 0) {
+      writer.uint32(73).double(message.expected);
+    }
+    for (const v of message.labels) {
+      LabelShare.encode(v!, writer.uint32(82).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Pattern {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePattern() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.pattern = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.filter = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.count = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.level = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.trend.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.trend.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.example = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.change = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.countBefore = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 73) {
+              break;
+            }
+
+            message.expected = reader.double();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.labels.push(LabelShare.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Pattern>): Pattern {
+    return Pattern.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Pattern>): Pattern {
+    const message = createBasePattern() as any;
+    message.pattern = object.pattern ?? "";
+    message.filter = object.filter ?? "";
+    message.count = object.count ?? 0;
+    message.level = object.level ?? "";
+    message.trend = object.trend?.map((e) => e) || [];
+    message.example = object.example ?? "";
+    message.change = object.change ?? "";
+    message.countBefore = object.countBefore ?? 0;
+    message.expected = object.expected ?? 0;
+    message.labels = object.labels?.map((e) => LabelShare.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseLabelShare(): LabelShare {
+  return { name: "", value: "", share: 0 };
+}
+
+export const LabelShare: MessageFns<LabelShare> = {
+  encode(message: LabelShare, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    if (message.share !== 0) {
+      writer.uint32(25).double(message.share);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LabelShare {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLabelShare() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LabelShare>): LabelShare {
+    return LabelShare.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LabelShare>): LabelShare {
+    const message = createBaseLabelShare() as any;
+    message.name = object.name ?? "";
+    message.value = object.value ?? "";
+    message.share = object.share ?? 0;
+    return message;
+  },
+};
+
+function createBasePatternRecord(): PatternRecord {
+  return { topic: "", shard: 0, seq: 0, pattern: "" };
+}
+
+export const PatternRecord: MessageFns<PatternRecord> = {
+  encode(message: PatternRecord, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.shard !== 0) {
+      writer.uint32(16).uint32(message.shard);
+    }
+    if (message.seq !== 0) {
+      writer.uint32(24).uint64(message.seq);
+    }
+    if (message.pattern !== "") {
+      writer.uint32(34).string(message.pattern);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PatternRecord {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePatternRecord() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.shard = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.seq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.pattern = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PatternRecord>): PatternRecord {
+    return PatternRecord.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PatternRecord>): PatternRecord {
+    const message = createBasePatternRecord() as any;
+    message.topic = object.topic ?? "";
+    message.shard = object.shard ?? 0;
+    message.seq = object.seq ?? 0;
+    message.pattern = object.pattern ?? "";
+    return message;
+  },
+};
+
+function createBasePatternSummary(): PatternSummary {
+  return { records: 0, recordsRead: 0, sampled: false, startUnixMs: 0, stepMs: 0, recordsBefore: 0, comparedMs: 0 };
+}
+
+export const PatternSummary: MessageFns<PatternSummary> = {
+  encode(message: PatternSummary, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.records !== 0) {
+      writer.uint32(8).uint64(message.records);
+    }
+    if (message.recordsRead !== 0) {
+      writer.uint32(16).uint64(message.recordsRead);
+    }
+    if (message.sampled !== false) {
+      writer.uint32(24).bool(message.sampled);
+    }
+    if (message.startUnixMs !== 0) {
+      writer.uint32(32).int64(message.startUnixMs);
+    }
+    if (message.stepMs !== 0) {
+      writer.uint32(40).uint64(message.stepMs);
+    }
+    if (message.recordsBefore !== 0) {
+      writer.uint32(48).uint64(message.recordsBefore);
+    }
+    if (message.comparedMs !== 0) {
+      writer.uint32(56).uint64(message.comparedMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PatternSummary {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePatternSummary() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.records = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recordsRead = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sampled = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.startUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.stepMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.recordsBefore = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.comparedMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PatternSummary>): PatternSummary {
+    return PatternSummary.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PatternSummary>): PatternSummary {
+    const message = createBasePatternSummary() as any;
+    message.records = object.records ?? 0;
+    message.recordsRead = object.recordsRead ?? 0;
+    message.sampled = object.sampled ?? false;
+    message.startUnixMs = object.startUnixMs ?? 0;
+    message.stepMs = object.stepMs ?? 0;
+    message.recordsBefore = object.recordsBefore ?? 0;
+    message.comparedMs = object.comparedMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseFindPatternsResponse(): FindPatternsResponse {
+  return { patterns: [], records: [], stats: undefined, done: false, summary: undefined, gaps: [] };
+}
+
+export const FindPatternsResponse: MessageFns<FindPatternsResponse> = {
+  encode(message: FindPatternsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.patterns) {
+      Pattern.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.records) {
+      PatternRecord.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.stats !== undefined) {
+      QueryStats.encode(message.stats, writer.uint32(34).fork()).join();
+    }
+    if (message.done !== false) {
+      writer.uint32(40).bool(message.done);
+    }
+    if (message.summary !== undefined) {
+      PatternSummary.encode(message.summary, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.gaps) {
+      Gap.encode(v!, writer.uint32(66).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindPatternsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindPatternsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.patterns.push(Pattern.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.records.push(PatternRecord.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.stats = QueryStats.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.done = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.summary = PatternSummary.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.gaps.push(Gap.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FindPatternsResponse>): FindPatternsResponse {
+    return FindPatternsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FindPatternsResponse>): FindPatternsResponse {
+    const message = createBaseFindPatternsResponse() as any;
+    message.patterns = object.patterns?.map((e) => Pattern.fromPartial(e)) || [];
+    message.records = object.records?.map((e) => PatternRecord.fromPartial(e)) || [];
+    message.stats = (object.stats !== undefined && object.stats !== null)
+      ? QueryStats.fromPartial(object.stats)
+      : undefined;
+    message.done = object.done ?? false;
+    message.summary = (object.summary !== undefined && object.summary !== null)
+      ? PatternSummary.fromPartial(object.summary)
+      : undefined;
+    message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    return message;
+  },
+};
+
 function createBaseGetSourceContextRequest(): GetSourceContextRequest {
   return { topic: "", shard: 0, seqs: [], before: 0, after: 0 };
 }
@@ -2725,6 +3592,15 @@ export const QueryServiceDefinition = {
       requestStream: false,
       responseType: ListSourcesResponse as typeof ListSourcesResponse,
       responseStream: false,
+      options: {},
+    },
+    /** Folds the hits of a log query into patterns, or finds the patterns that have changed. The last message has `done` set. */
+    findPatterns: {
+      name: "FindPatterns",
+      requestType: FindPatternsRequest as typeof FindPatternsRequest,
+      requestStream: false,
+      responseType: FindPatternsResponse as typeof FindPatternsResponse,
+      responseStream: true,
       options: {},
     },
     /** The records before and after some records of one shard, from the same source. */

@@ -1,0 +1,79 @@
+/** What `logboom patterns` does. */
+import { Miner } from '../../lib/patterns/miner.js';
+import { UsageError } from '../common/failure.js';
+import { escapeControls } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { jsonLine } from '../search/hit-output.js';
+import { isGlob, labelChoices, logQueryOf, topicNames } from '../search/logql.js';
+import { widestScopeOf } from '../search/patterns.js';
+import { withQueryRun } from '../search/query-run.js';
+import type { QueryRun } from '../search/query-run.js';
+import { expandGlobs, patternsOf } from '../search/run-search.js';
+import type { SearchOptions } from '../search/run-search.js';
+import { printPatterns } from './pattern-output.js';
+
+export interface PatternsOptions extends SearchOptions {
+  readonly compare?: number;
+  readonly each?: boolean;
+}
+
+const linesOfWrite = 1000;
+
+export async function runPatterns(
+  io: CommandIo,
+  topicList: string,
+  text: string | undefined,
+  options: PatternsOptions,
+): Promise<void> {
+  if (options.compare === 0) throw new UsageError('--compare needs a duration, such as 1h');
+  const names = topicNames(topicList);
+  const topics = names.some(isGlob) ? undefined : names;
+  const isUnfiltered = text === undefined && options.regexp === undefined;
+  const filter = isUnfiltered ? { texts: [''] } : patternsOf(text, options);
+  const scope = options.lineBytes ? undefined : widestScopeOf(filter);
+  const query = logQueryOf(names, labelChoices(options.label ?? []), { ...filter, ...(scope && { scope }) });
+  await withQueryRun(io, options, async (run) => {
+    if (topics === undefined) await expandGlobs(run, names);
+    run.begin(query);
+    if (options.each) await printEach(run, query, topics);
+    else {
+      const request = { ...run.request, topics, compareMs: options.compare };
+      const answer = await run.awaited(run.client.search.patterns(query, request));
+      run.count(answer.stats);
+      await printPatterns(run, answer, { query, isComparison: options.compare !== undefined });
+    }
+    run.explain();
+  });
+}
+
+/** The lines are mined here, since the server would take a sample of many. A pattern is known only after the last line. */
+async function printEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
+  const { context } = run;
+  const miner = new Miner();
+  const pages: { topics: string[]; shards: Uint16Array; seqs: Float64Array; shapes: Uint32Array }[] = [];
+  const names = new Map<string, string>();
+  const shared = (name: string): string => names.get(name) ?? (names.set(name, name), name);
+  const read = async (): Promise<void> => {
+    for await (const { hits, stats } of run.client.search.pages(query, { ...run.request, topics })) {
+      run.count(stats);
+      pages.push({
+        topics: hits.map(({ topic }) => shared(topic)),
+        shards: Uint16Array.from(hits, ({ shard }) => shard),
+        seqs: Float64Array.from(hits, ({ seq }) => seq),
+        shapes: Uint32Array.from(hits, ({ line }) => miner.add(line)),
+      });
+    }
+  };
+  await run.awaited(read());
+  const { patterns, patternOfShape } = miner.finish();
+  for (const page of pages) {
+    const lines = page.topics.map((topic, at) => {
+      const [shard, seq] = [page.shards[at], page.seqs[at]];
+      const pattern = patterns[patternOfShape[page.shapes[at] as number] as number];
+      if (context.format === 'json') return jsonLine(context, { topic, shard, seq, pattern });
+      return `${escapeControls(`${topic}#${shard}:${seq}:${pattern}`)}\n`;
+    });
+    for (let at = 0; at < lines.length; at += linesOfWrite)
+      await context.output.write(lines.slice(at, at + linesOfWrite).join(''));
+  }
+}

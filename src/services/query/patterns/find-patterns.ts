@@ -1,0 +1,145 @@
+/** FindPatterns. It runs as a query does, with its turn, time limit and rights; workers see the lines, and this thread only bytes. */
+import { orAborted } from '../../../lib/async/abort.js';
+import type { TaskName } from '../../../lib/platform/worker-pool.js';
+import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import { limitExceeded } from '../common/errors.js';
+import { isLokiMode } from '../common/loki-mode.js';
+import type { QueryParts } from '../common/parts.js';
+import { allTime, type TimeRange } from '../common/records.js';
+import type { QueryRuns } from '../fan-out/fan-out.js';
+import { matchingShards, parseInWorker } from '../fan-out/plan.js';
+import { withProgress } from '../fan-out/progress.js';
+import type { QueryRun } from '../fan-out/query-run.js';
+import { invalidField, timeOf } from '../fan-out/requests.js';
+import type * as folding from './fold-task.js';
+import { outermostNanos, readCells, type Holdings, type Source } from './reading.js';
+import { planOf } from './sampling.js';
+import { lengthMsOf, nanosOf, usualStepMs, widened } from './steps.js';
+
+const foldTask: TaskName<typeof folding.foldTask> = { name: 'fold-patterns' };
+
+/** A sample has a slice for each step, and each slice costs searches. */
+const stepsMax = { sampled: 120, whole: 1000 };
+const heldBytesMin = 16 * 2 ** 20;
+
+export function findPatterns(parts: QueryParts, runs: QueryRuns): QueryMethods['findPatterns'] {
+  return (request, sink, context) =>
+    runs.run(request, context, async (run) => {
+      const { signal } = run.context;
+      const write: typeof sink.write = (message) => orAborted(sink.write(message), signal);
+      const { messages, summary, shards } = await withProgress(
+        { clock: parts.environment.clock, signal },
+        () => write({ stats: run.stats, done: false }),
+        () => run.attempt(() => answer(parts, run, request)),
+      );
+      for (const message of messages) await write(Buffer.from(message.buffer, message.byteOffset, message.length));
+      await write({ stats: { ...run.stats, shards }, done: true, summary, gaps: run.gaps });
+    });
+}
+
+async function answer(
+  parts: QueryParts,
+  run: QueryRun,
+  request: FindPatternsRequest,
+): Promise<folding.Folded & { readonly shards: number }> {
+  const { query } = request;
+  const limits = parts.configuration.query;
+  if (request.each && request.compareMs > 0) throw invalidField('each', 'cannot be used in a comparison');
+  const asked = timeOf(request);
+  const parsed = await parseInWorker(run.turn, query, run.context.signal);
+  if (parsed.type !== 'log') throw invalidField('query', 'must be a log query, such as {app="web"} |= "error"');
+  const listing = await matchingShards(
+    { ...parts, ...run.turn },
+    { ...request, text: query, query: parsed },
+    run.context,
+  );
+  for (const gap of listing.gaps) run.miss(gap);
+  const shards = listing.shards.filter(({ firstSeq, nextSeq }) => nextSeq > firstSeq);
+  const source = { run, limits, query, shards };
+
+  // The end is exclusive, and records of this millisecond may be there already.
+  const nowNanos = nanosOf(Math.floor(parts.environment.clock.wallMs()) + 1);
+  const ranges =
+    request.compareMs > 0
+      ? await comparedRanges(source, asked, nowNanos, request.compareMs)
+      : { range: await boundedRange(source, asked, nowNanos) };
+  const input = await readWithinLimits(source, ranges, request);
+  const options = { each: request.each, byLevel: request.byLevel, needsByte: isLokiMode(query) };
+  const folded = await run.turn.workers.run(foldTask, { ...input, ...options }, [], run.context.signal);
+  return { ...folded, shards: shards.length };
+}
+
+interface Ranges {
+  readonly range: TimeRange;
+  readonly before?: TimeRange;
+}
+
+const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
+const most = (a: bigint, b: bigint): bigint => (a > b ? a : b);
+const floorTo = (nanos: bigint, unit: bigint): bigint => nanos - (((nanos % unit) + unit) % unit);
+
+/** Without a bound, a trend reaches as far as the records do; with only a start, also to the present. */
+async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint): Promise<TimeRange> {
+  let { startNanos, endNanos } = asked;
+  const hasStart = startNanos > allTime.startNanos;
+  if (endNanos === allTime.endNanos) {
+    const lastNanos = (await outermostNanos(source, 'backward')) ?? nowNanos;
+    endNanos = least(allTime.endNanos - 1n, hasStart ? most(lastNanos + 1n, nowNanos) : lastNanos + 1n);
+  }
+  if (!hasStart)
+    startNanos = most(startNanos, floorTo((await outermostNanos(source, 'forward')) ?? endNanos, nanosOf(1000)));
+  return { startNanos, endNanos: most(startNanos, endNanos) };
+}
+
+/** Time in which there could be no records, the future and that before the first one, would make rates look low. */
+async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint, compareMs: number): Promise<Ranges> {
+  const endNanos = least(asked.endNanos, nowNanos);
+  const hasStart = asked.startNanos > allTime.startNanos;
+  const startNanos = hasStart ? asked.startNanos : most(allTime.startNanos, endNanos - nanosOf(compareMs));
+  const firstNanos = (await outermostNanos(source, 'forward')) ?? startNanos;
+  const before = {
+    startNanos: least(startNanos, most(startNanos - nanosOf(compareMs), firstNanos)),
+    endNanos: startNanos,
+  };
+  return { range: { startNanos, endNanos: most(startNanos, endNanos) }, before };
+}
+
+/** Lines that are long and all different take too much memory. Then it begins again with a smaller sample. */
+async function readWithinLimits(source: Source, ranges: Ranges, request: FindPatternsRequest): Promise<folding.Read> {
+  const { patternRecords, resultBytes } = source.limits;
+  const { range, before } = ranges;
+  const stepMs = request.stepMs || usualStepMs(lengthMsOf(range));
+  for (let budget = patternRecords; ;) {
+    const holdings: Holdings = { bytesMax: Math.max(heldBytesMin, resultBytes), bytes: 0, records: 0 };
+    const read = async (time: TimeRange, step: number, records: number): Promise<folding.Period> => {
+      const lengthMs = lengthMsOf(time);
+      const sliceMs = widened(step, lengthMs, stepsMax.sampled);
+      if (lengthMs === 0) return { cells: [], lengthMs, stepMs: step, isSampled: false };
+      const { cells, isSampled } = await planOf(source, time, sliceMs, Math.max(1, records));
+      if (isSampled && request.each) throw tooManyForEach(budget === patternRecords, source.limits);
+      const found = await readCells(source, cells, range.startNanos, holdings);
+      return {
+        cells: found,
+        lengthMs,
+        stepMs: isSampled ? sliceMs : widened(step, lengthMs, stepsMax.whole),
+        isSampled,
+      };
+    };
+    const now = await read(range, stepMs, before === undefined ? budget : Math.ceil(budget / 2));
+    const earlier = before && (await read(before, usualStepMs(lengthMsOf(before)), budget - holdings.records));
+    if (holdings.bytes <= holdings.bytesMax)
+      return { now, before: earlier, startUnixMs: Number(floorTo(range.startNanos, nanosOf(1)) / nanosOf(1)) };
+    if (budget === 1) throw limitExceeded('query.resultBytes', resultBytes, 'The records have too many labels', narrow);
+    budget = Math.max(1, Math.floor(Math.min(budget, holdings.records) / 2));
+  }
+}
+
+const narrow = 'Narrow the time range or the query, or raise the setting.';
+
+function tooManyForEach(isByCount: boolean, { patternRecords, resultBytes }: Source['limits']): Error {
+  const problem = 'There are too many records to list each';
+  return isByCount
+    ? limitExceeded('query.patternRecords', patternRecords, problem, narrow)
+    : limitExceeded('query.resultBytes', resultBytes, problem, narrow);
+}

@@ -1,0 +1,122 @@
+/** Runs in the query pool: from all that was read to the messages of FindPatterns. */
+import { ProtobufWriter } from '../../../lib/base/protobuf.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import { Pattern, PatternRecord, type PatternSummary } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { inMessages } from '../common/messages.js';
+import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { changesOf } from './changes.js';
+import { labelShares } from './label-shares.js';
+import type { ReadCell } from './reading.js';
+import { levelOf, rowsOf, shownLines, trendOf, weightOf, type Row, type RowOptions } from './rows.js';
+import { widened } from './steps.js';
+
+export interface Period {
+  readonly cells: readonly ReadCell[];
+  readonly lengthMs: number;
+  readonly stepMs: number;
+  readonly isSampled: boolean;
+}
+
+export interface Read {
+  readonly now: Period;
+  /** In a comparison. */
+  readonly before: Period | undefined;
+  readonly startUnixMs: number;
+}
+
+export interface Folded {
+  /** Encoded FindPatternsResponses that have only patterns or records. */
+  readonly messages: Uint8Array[];
+  readonly summary: PatternSummary;
+}
+
+/** Of all trends together. */
+const trendValuesMax = 2_000_000;
+const field = { patterns: 2, records: 3 };
+
+export const foldTask: Task<Read & RowOptions & { readonly each: boolean }, Folded> = {
+  name: 'fold-patterns',
+  run({ now, before, startUnixMs, each, byLevel, needsByte }) {
+    const isByLevel = byLevel || before !== undefined;
+    const rows = rowsOf(now.cells, before?.cells ?? [], { byLevel: isByLevel, needsByte });
+    const stepMs = widened(
+      now.stepMs,
+      now.lengthMs,
+      Math.max(1, Math.floor(trendValuesMax / Math.max(1, rows.length))),
+    );
+    const summary = {
+      records: recordsOf(now),
+      recordsRead: [...now.cells, ...(before?.cells ?? [])].reduce((sum, { records }) => sum + records, 0),
+      sampled: now.isSampled || before?.isSampled === true,
+      startUnixMs,
+      stepMs,
+      recordsBefore: before === undefined ? 0 : recordsOf(before),
+      comparedMs: before?.lengthMs ?? 0,
+    };
+    if (each) return { messages: messagesOf(field.records, encodedRecords(rows)), summary };
+    const describe = describing(rows, stepMs, Math.ceil(now.lengthMs / stepMs));
+    const patterns =
+      before === undefined
+        ? rows.map(describe).sort((a, b) => b.count - a.count || (a.filter < b.filter ? -1 : 1))
+        : changedPatterns(rows, describe, now, before);
+    const encoded = patterns.map((pattern) => Pattern.encode(pattern).finish());
+    return { messages: messagesOf(field.patterns, encoded), summary };
+  },
+};
+
+const recordsOf = ({ cells }: Period): number =>
+  Math.round(cells.reduce((sum, { records, weight }) => sum + records * weight, 0));
+
+function describing(rows: readonly Row[], stepMs: number, steps: number): (row: Row) => Pattern {
+  const rowsOfPattern = new Map<string, number>();
+  for (const { pattern } of rows) rowsOfPattern.set(pattern, (rowsOfPattern.get(pattern) ?? 0) + 1);
+  return (row) => {
+    const { pattern, lines } = row;
+    const level = levelOf(shownLines(row));
+    const ofLevel = rowsOfPattern.get(pattern) === 1 ? '' : ` | ${detectedLevelLabel}=${quoted(level)}`;
+    return Pattern.create({
+      pattern,
+      filter: `|> ${quoted(pattern)}${ofLevel}`,
+      count: Math.round(weightOf(lines)),
+      level,
+      trend: trendOf(lines, 0, stepMs, steps).map(Math.round),
+      example: shownLines(row).find(({ kind }) => kind.level === level)?.kind.example ?? '',
+    });
+  };
+}
+
+const quoted = (text: string): string =>
+  /["\\]/.test(text) && !/[`\r]/.test(text) ? `\`${text}\`` : JSON.stringify(text);
+
+function changedPatterns(
+  rows: readonly Row[],
+  describe: (row: Row) => Pattern,
+  now: Period,
+  before: Period,
+): Pattern[] {
+  const sharesOf = labelShares(rows.flatMap(({ lines, linesBefore }) => [...lines, ...linesBefore]));
+  const lengths = { nowMs: now.lengthMs, beforeMs: before.lengthMs, isBeforeSampled: before.isSampled };
+  return changesOf(rows, lengths).map(({ row, change, expected }) => ({
+    ...describe(row),
+    change,
+    countBefore: Math.round(weightOf(row.linesBefore)),
+    expected,
+    labels: sharesOf(shownLines(row)),
+  }));
+}
+
+/** By topic, shard and seq. */
+function encodedRecords(rows: readonly Row[]): Uint8Array[] {
+  return rows
+    .flatMap(({ pattern, lines }) => lines.map(({ cell: { topic, shard }, seq }) => ({ topic, shard, seq, pattern })))
+    .sort((a, b) => (a.topic === b.topic ? a.shard - b.shard || a.seq - b.seq : a.topic < b.topic ? -1 : 1))
+    .map((record) => PatternRecord.encode(record).finish());
+}
+
+function messagesOf(number: number, items: readonly Uint8Array[]): Uint8Array[] {
+  return [...inMessages(items.map((bytes) => ({ bytes })))].map((run) => {
+    const writer = new ProtobufWriter();
+    for (const { bytes } of run) writer.bytes(number, bytes);
+    return writer.finish();
+  });
+}

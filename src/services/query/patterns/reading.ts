@@ -1,0 +1,182 @@
+/** What patterns ask of the shards: the ends of their records, counts over time, and hits. All are searches that queries make too. */
+import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { TaskName } from '../../../lib/platform/worker-pool.js';
+import type { Direction } from '../../../core/streams/index.js';
+import { inLokiMode, isLokiMode, withoutMode } from '../common/loki-mode.js';
+import { encodeHits } from '../common/messages.js';
+import type { QueryParts } from '../common/parts.js';
+import { allTime, type TimeRange } from '../common/records.js';
+import type { HitKey, ShardResult } from '../common/shard-search.js';
+import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
+import type { PinnedShard } from '../fan-out/shards.js';
+import { evaluateTask } from '../shard/pool-tasks.js';
+import type * as masking from './mask-task.js';
+import { lengthMsOf, nanosOf } from './steps.js';
+
+const maskTask: TaskName<typeof masking.maskTask> = { name: 'mask-hits' };
+/** Pages of many shards are on their way at once. */
+const pageBytes = 4 * 2 ** 20;
+
+export interface Source {
+  readonly run: QueryRun;
+  readonly limits: QueryParts['configuration']['query'];
+  readonly query: string;
+  readonly shards: readonly PinnedShard[];
+}
+
+/** Hits of one shard that are to be read: all in the spans, or the first `quota` of `count`. */
+export interface Cell {
+  readonly shard: PinnedShard;
+  readonly spans: readonly TimeRange[];
+  readonly quota: number;
+  /** The hits that it stands for. Undefined: those that it has. */
+  readonly count?: number;
+}
+
+export interface ReadCell {
+  readonly topic: string;
+  readonly shard: number;
+  /** Outputs of `maskTask`. */
+  readonly pages: Uint8Array[];
+  readonly records: number;
+  /** How many hits each one that was read stands for. */
+  readonly weight: number;
+}
+
+/** The time of the shards' oldest or newest record, whether it matches or not. */
+export async function outermostNanos({ run, shards }: Source, direction: Direction): Promise<bigint | undefined> {
+  let found: bigint | undefined;
+  await run.search(
+    shards.map((shard) => ({
+      shard,
+      search: () => ({ type: 'hits', query: '{}', time: allTime, direction, untilNanos: found, limit: 1, bytesMax: 1 }),
+      take({ hits: [hit] }) {
+        if (hit !== undefined && (found === undefined || hit.timeNanos < found === (direction === 'forward')))
+          found = hit.timeNanos;
+      },
+    })),
+  );
+  return found;
+}
+
+/** For each step, the hits of each shard. The last step may be shorter. */
+export async function countsOf(source: Source, range: TimeRange, stepMs: number): Promise<number[][]> {
+  const { run, shards } = source;
+  const whole = Number((range.endNanos - range.startNanos) / nanosOf(stepMs));
+  const restMs = lengthMsOf(range) - whole * stepMs;
+  const counts = Array.from({ length: whole + (restMs > 0 ? 1 : 0) }, () => shards.map(() => 0));
+  const jobsOf = (first: number, count: number, windowMs: number, endNanos: bigint): ShardJob[] => {
+    // The line break ends a comment. A line that a parser fails on is a hit, but would fail a metric query.
+    const text = `sum(count_over_time(${withoutMode(source.query)}\n| drop __error__, __error_details__ [${windowMs}ms]))`;
+    const query = isLokiMode(source.query) ? inLokiMode(text) : text;
+    // A window has its end and lacks its start.
+    const steps = { firstNanos: endNanos - 1n, stepNanos: nanosOf(windowMs), count };
+    const limits = { series: source.limits.series, resultBytes: source.limits.resultBytes };
+    return shards.map((shard, rank) => ({
+      shard,
+      search: () => ({ type: 'samples', query, leaf: 0, steps }),
+      async take({ partial }) {
+        if (partial.length === 0) return;
+        const input = { query, steps, isInstant: false, limits, partials: [partial] };
+        const { messages } = await run.turn.workers.run(evaluateTask, input, [], run.context.signal);
+        for (const { timesUnixMs, values } of QueryResponse.decode(Buffer.concat(messages)).series) {
+          timesUnixMs.forEach((timeMs, at) => {
+            const step = Math.ceil((timeMs - Number(steps.firstNanos / 1_000_000n)) / windowMs);
+            (counts[first + Math.max(0, step)] as number[])[rank] = values[at] as number;
+          });
+        }
+      },
+    }));
+  };
+  await run.search([
+    ...(whole > 0 ? jobsOf(0, whole, stepMs, range.startNanos + nanosOf(stepMs)) : []),
+    ...(restMs > 0 ? jobsOf(whole, 1, restMs, range.endNanos) : []),
+  ]);
+  return counts;
+}
+
+/** What has been read for one answer, and may be. */
+export interface Holdings {
+  readonly bytesMax: number;
+  bytes: number;
+  records: number;
+}
+
+/** In the order of the cells. It stops early when the holdings are over their limit. */
+export async function readCells(
+  source: Source,
+  cells: readonly Cell[],
+  originNanos: bigint,
+  holdings: Holdings,
+): Promise<ReadCell[]> {
+  const cursors = cells.map((cell) => new Cursor(source, cell, originNanos, holdings));
+  for (let open = cursors; open.length > 0 && holdings.bytes <= holdings.bytesMax;) {
+    await source.run.search(open.map((cursor) => cursor.nextPage()));
+    open = open.filter(({ hasMore }) => hasMore);
+  }
+  return cursors.map((cursor) => cursor.result());
+}
+
+class Cursor {
+  /** False also when the shard did not answer, which the run has noted as a gap. */
+  hasMore = true;
+  readonly #source: Source;
+  readonly #cell: Cell;
+  readonly #originNanos: bigint;
+  readonly #holdings: Holdings;
+  readonly #pages: Uint8Array[] = [];
+  #records = 0;
+  #span = 0;
+  #after: HitKey | undefined;
+  #fromSeq: number;
+
+  constructor(source: Source, cell: Cell, originNanos: bigint, holdings: Holdings) {
+    this.#source = source;
+    this.#cell = cell;
+    this.#originNanos = originNanos;
+    this.#holdings = holdings;
+    this.#fromSeq = cell.shard.firstSeq;
+  }
+
+  nextPage(): ShardJob {
+    const { query, limits } = this.#source;
+    const { shard, spans, quota } = this.#cell;
+    const time = spans[this.#span] as TimeRange;
+    const limit = Math.min(limits.hits, quota - this.#records);
+    const bytesMax = Math.min(pageBytes, limits.resultBytes);
+    this.hasMore = false;
+    return {
+      shard: this.#after === undefined ? shard : { ...shard, firstSeq: this.#fromSeq },
+      search: () => ({ type: 'hits', query, time, direction: 'forward', after: this.#after, limit, bytesMax }),
+      take: (result) => this.#take(result),
+    };
+  }
+
+  result(): ReadCell {
+    const { shard, count } = this.#cell;
+    const weight = count === undefined || this.#records === 0 ? 1 : count / this.#records;
+    return { topic: shard.topic, shard: shard.index, pages: this.#pages, records: this.#records, weight };
+  }
+
+  async #take({ hits, hasMore, restFromSeq, trimmed }: ShardResult): Promise<void> {
+    const { run } = this.#source;
+    const { shard, spans, quota } = this.#cell;
+    const holdings = this.#holdings;
+    // A first page that lacks the beginning of a shard is what it would have been a moment later.
+    for (const range of trimmed)
+      if (this.#after !== undefined || range.fromSeq > shard.firstSeq) run.lose(shard, range);
+    if (hits.length > 0 && holdings.bytes <= holdings.bytesMax) {
+      const input = { hits: encodeHits(hits), originNanos: this.#originNanos };
+      const page = await run.turn.workers.run(maskTask, input, [], run.context.signal);
+      this.#pages.push(page);
+      this.#records += hits.length;
+      holdings.bytes += page.length;
+      holdings.records += hits.length;
+    }
+    const last = hasMore ? hits.at(-1) : undefined;
+    this.#after = last && { timeNanos: last.timeNanos, seq: last.seq };
+    this.#fromSeq = restFromSeq;
+    if (last === undefined) this.#span += 1;
+    this.hasMore = this.#span < spans.length && this.#records < quota;
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Chooses the hits to read. Of too many, each slice of time gets an equal part of the budget, and each shard an equal part of that.
+ * What has fewer hits than its part is read whole, so a busy shard or minute does not crowd out the others.
+ */
+import type { TimeRange } from '../common/records.js';
+import type { PinnedShard } from '../fan-out/shards.js';
+import { countsOf, type Cell, type Source } from './reading.js';
+import { lengthMsOf, nanosOf } from './steps.js';
+
+/** Each cell is a search. */
+const shardsOfSliceMax = 16;
+/** A slice that got the part of many empty ones is sliced again, so that its sample is not one stretch. */
+const slicing = { usual: 60, least: 4, depthMax: 4 };
+const goldenRatio = (Math.sqrt(5) - 1) / 2;
+
+export interface Plan {
+  readonly cells: readonly Cell[];
+  readonly isSampled: boolean;
+}
+
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
+
+export async function planOf(source: Source, range: TimeRange, stepMs: number, budget: number): Promise<Plan> {
+  const whole = { cells: source.shards.map((shard) => ({ shard, spans: [range], quota: Infinity })), isSampled: false };
+  if (sumOf(source.shards.map(({ firstSeq, nextSeq }) => nextSeq - firstSeq)) <= budget) return whole;
+  const counts = await countsOf(source, range, stepMs);
+  if (sumOf(counts.map(sumOf)) <= budget) return whole;
+  const runRecords = Math.ceil(budget / slicing.usual);
+  return { cells: await cellsOf(source, { range, stepMs, counts, budget, runRecords, depth: 1 }), isSampled: true };
+}
+
+interface Slices {
+  readonly range: TimeRange;
+  readonly stepMs: number;
+  /** By slice and shard. */
+  readonly counts: readonly (readonly number[])[];
+  readonly budget: number;
+  readonly runRecords: number;
+  readonly depth: number;
+}
+
+async function cellsOf(source: Source, { range, stepMs, counts, budget, runRecords, depth }: Slices): Promise<Cell[]> {
+  const cells: Cell[] = [];
+  const totals = counts.map(sumOf);
+  for (const [index, quota] of fairShares(totals, budget).entries()) {
+    if (quota === 0) continue;
+    const startNanos = range.startNanos + BigInt(index) * nanosOf(stepMs);
+    const slice = { startNanos, endNanos: index === counts.length - 1 ? range.endNanos : startNanos + nanosOf(stepMs) };
+    const pieces = Math.min(lengthMsOf(slice), Math.floor(quota / runRecords));
+    if (quota < (totals[index] as number) && pieces >= slicing.least && depth < slicing.depthMax) {
+      const finer = { range: slice, stepMs: Math.ceil(lengthMsOf(slice) / pieces), budget: quota, runRecords };
+      const finerCounts = await countsOf(source, slice, finer.stepMs);
+      cells.push(...(await cellsOf(source, { ...finer, counts: finerCounts, depth: depth + 1 })));
+    } else {
+      const phase = ((index + 1) * goldenRatio) % 1;
+      cells.push(...cellsOfSlice(source.shards, counts[index] as number[], slice, { quota, phase }));
+    }
+  }
+  return cells;
+}
+
+/** @param phase from 0 to 1. It differs from slice to slice, or what is logged at every full minute would be read every time. */
+function cellsOfSlice(
+  shards: readonly PinnedShard[],
+  counts: readonly number[],
+  { startNanos, endNanos }: TimeRange,
+  { quota, phase }: { readonly quota: number; readonly phase: number },
+): Cell[] {
+  const standsFor = counts.filter((count) => count > 0).length > shardsOfSliceMax ? drawn(counts, phase) : counts;
+  const available = counts.map((count, rank) => (standsFor[rank] === 0 ? 0 : count));
+  const middle = startNanos + BigInt(Math.floor(Number(endNanos - startNanos) * phase));
+  const around = [
+    { startNanos: middle, endNanos },
+    { startNanos, endNanos: middle },
+  ];
+  return fairShares(available, quota).flatMap((share, rank) => {
+    const spans = share === counts[rank] ? [{ startNanos, endNanos }] : around;
+    return share === 0
+      ? []
+      : [{ shard: shards[rank] as PinnedShard, spans, quota: share, count: standsFor[rank] as number }];
+  });
+}
+
+/** Draws shards at even distances among all hits, and answers the hits that each then stands for. */
+function drawn(counts: readonly number[], phase: number): number[] {
+  const distance = sumOf(counts) / shardsOfSliceMax;
+  const drawsBelow = (hits: number): number => Math.ceil(hits / distance - phase);
+  let passed = 0;
+  return counts.map((count) => {
+    passed += count;
+    return (drawsBelow(passed) - drawsBelow(passed - count)) * distance;
+  });
+}
+
+/** Equal parts of the budget, but no more than is wanted, and at least 1 where anything is. */
+function fairShares(wanted: readonly number[], budget: number): number[] {
+  const shares = wanted.map(() => 0);
+  const ascending = [...wanted.keys()].sort((a, b) => (wanted[a] as number) - (wanted[b] as number));
+  let left = budget;
+  for (const [done, index] of ascending.entries()) {
+    const share = Math.min(wanted[index] as number, Math.max(1, Math.floor(left / (wanted.length - done))));
+    shares[index] = share;
+    left -= share;
+  }
+  return shares;
+}

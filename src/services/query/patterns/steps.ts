@@ -1,0 +1,25 @@
+/** The steps of trends, and of the slices of time from which a sample is taken. */
+import type { TimeRange } from '../common/records.js';
+
+const [secondMs, minuteMs, hourMs] = [1000, 60_000, 3_600_000];
+const roundStepsMs = [
+  ...[1, 2, 5, 10, 15, 30].map((count) => count * secondMs),
+  ...[1, 2, 5, 10, 15, 30].map((count) => count * minuteMs),
+  ...[1, 2, 3, 6, 12].map((count) => count * hourMs),
+];
+const dayMs = 24 * hourMs;
+const usualSteps = 60;
+
+export const nanosOf = (ms: number): bigint => BigInt(ms) * 1_000_000n;
+
+/** Rounded up. */
+export const lengthMsOf = ({ startNanos, endNanos }: TimeRange): number =>
+  Number((endNanos - startNanos + 999_999n) / 1_000_000n);
+
+export function usualStepMs(lengthMs: number): number {
+  return roundStepsMs.find((stepMs) => stepMs * usualSteps >= lengthMs) ?? widened(dayMs, lengthMs, usualSteps);
+}
+
+/** The least multiple of the step of which `stepsMax` cover the length. */
+export const widened = (stepMs: number, lengthMs: number, stepsMax: number): number =>
+  stepMs * Math.max(1, Math.ceil(lengthMs / stepMs / stepsMax));
