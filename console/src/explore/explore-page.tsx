@@ -11,6 +11,7 @@ import { Text } from '../ui/text.js';
 import { modeOf } from './logql.js';
 import { LogsView } from './logs-view.js';
 import { MetricView } from './metric-view.js';
+import { PatternsView } from './patterns/patterns-view.js';
 import { SqlView } from './sql-view.js';
 import { Toolbar } from './toolbar.js';
 import { adjust, useLinkProblems, useView } from './view.js';
@@ -50,7 +51,7 @@ export function ExplorePage(): JSX.Element {
     allowsPartial,
     view.live === 'off',
   ]);
-  const Answer = modeOf(text) === 'metric' ? MetricView : LogsView;
+  const Answer = modeOf(text) === 'metric' ? MetricView : view.tab === 'patterns' ? PatternsView : LogsView;
   return (
     <div class="explore">
       <Toolbar view={view} topics={names} onRefresh={() => setRound(round + 1)} />

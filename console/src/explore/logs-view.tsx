@@ -1,14 +1,15 @@
 /** The answer to a log query: facets, histogram, hits and details. It is made anew for each search. */
 import type { JSX } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { counted, formatCount, formatDuration } from '../lib/format.js';
+import { counted, formatCount } from '../lib/format.js';
 import { useStore } from '../lib/store.js';
 import { useLoad } from '../lib/use-load.js';
-import { Chart, Swatch } from '../ui/chart.js';
+import { Swatch } from '../ui/chart.js';
 import { Button, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
 import { Empty, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
+import { Bars } from './bars.js';
 import { Details } from './details.js';
 import { Download } from './download.js';
 import { Facets } from './facets.js';
@@ -89,6 +90,17 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
               )}
               {histogram.data && <Levels view={view} histogram={histogram.data} />}
               <span class="grow" />
+              {view.to !== '' && (
+                <span class="wide-only">
+                  <Button
+                    kind="quiet"
+                    small
+                    onClick={() => search(view, { tab: 'patterns', spike: `${view.from}/${view.to}` })}
+                  >
+                    What is different here?
+                  </Button>
+                </span>
+              )}
               <span class="facets-button">
                 <Button
                   kind="quiet"
@@ -109,7 +121,9 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
               <Button kind="quiet" small icon="download" label="Download" onClick={() => setDialog('download')} />
             </div>
             <div class="histogram">
-              {histogram.data && <Bars view={view} histogram={histogram.data} />}
+              {histogram.data && (
+                <Bars histogram={histogram.data} onSelect={(span) => search(view, { ...rangeOf(span), live: 'off' })} />
+              )}
               {histogram.isLoading && <Spinner label="Counting" />}
             </div>
           </div>
@@ -167,21 +181,6 @@ function Levels({ view, histogram }: HistogramProps): JSX.Element {
       ))}
     </div>
   );
-}
-
-function Bars({ view, histogram }: HistogramProps): JSX.Element {
-  const { xs, stepMs, fromMs, toMs } = histogram;
-  const series = useMemo(
-    () => histogram.levels.map(({ level, values }) => ({ label: level || 'none', values, color: colorOfLevel(level) })),
-    [histogram],
-  );
-  const zoom = (first: number, last: number): void =>
-    search(view, {
-      ...rangeOf({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) }),
-      live: 'off',
-    });
-  const label = `Records by level, ${formatDuration(stepMs)} per bar`;
-  return <Chart kind="bars" height={124} hasLegend={false} onSelect={zoom} {...{ label, xs, series, stepMs }} />;
 }
 
 function NoHits({ view }: { readonly view: View }): JSX.Element {

@@ -36,7 +36,7 @@ export interface Run {
   readonly nowMs: number;
 }
 
-const nanosText = (timeMs: number | undefined, less = 0n): string | undefined =>
+export const nanosText = (timeMs: number | undefined, less = 0n): string | undefined =>
   timeMs === undefined ? undefined : String(nanosOf(timeMs) - less);
 
 /** By POST, because page tokens can outgrow the URL that a proxy takes. */

@@ -18,7 +18,7 @@ export function ViewTabs({ view }: { readonly view: View }): JSX.Element {
     href: hrefOfView({ ...view, tab }),
     isCurrent: view.tab === tab,
   });
-  return <Tabs label="Language" tabs={[tabOf('Logs', 'logs'), tabOf('SQL', 'sql')]} />;
+  return <Tabs label="Language" tabs={[tabOf('Logs', 'logs'), tabOf('Patterns', 'patterns'), tabOf('SQL', 'sql')]} />;
 }
 
 interface ToolbarProps {

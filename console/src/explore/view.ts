@@ -4,7 +4,7 @@ import { filterText, parseFilter, toggled, type Filter, type Search } from './lo
 import { isValidRange, type TimeRange } from './time-range.js';
 
 export interface View extends Search, TimeRange {
-  readonly tab: 'logs' | 'sql';
+  readonly tab: 'logs' | 'patterns' | 'sql';
   /** Empty: all that the token may read. */
   readonly topic: string;
   readonly isOldestFirst: boolean;
@@ -14,6 +14,8 @@ export interface View extends Search, TimeRange {
   readonly record: string;
   readonly showsContext: boolean;
   readonly sql: string;
+  /** The time whose patterns are compared with those before it, as two ISO times with `/` between; or empty. */
+  readonly spike: string;
 }
 
 const defaultRange = { from: '1h', to: '' };
@@ -24,9 +26,9 @@ export function useView(): View {
   const asked = { from: text('from'), to: text('to') };
   const range = isValidRange(asked) ? asked : defaultRange;
   const isOldestFirst = text('order') === 'oldest';
-  const live = text('live');
+  const [live, tab] = [text('live'), text('tab')];
   return {
-    tab: text('tab') === 'sql' ? 'sql' : 'logs',
+    tab: tab === 'sql' || tab === 'patterns' ? tab : 'logs',
     topic: text('topic'),
     text: text('q'),
     filters: params.getAll('where').flatMap((filter) => parseFilter(filter) ?? []),
@@ -38,6 +40,7 @@ export function useView(): View {
     record: text('record'),
     showsContext: params.has('context'),
     sql: text('sql'),
+    spike: text('spike'),
   };
 }
 
@@ -59,7 +62,7 @@ export function useLinkProblems(): string[] {
 
 export function hrefOfView(view: View): string {
   return hrefOf(['explore'], {
-    tab: view.tab === 'sql' ? 'sql' : undefined,
+    tab: view.tab === 'logs' ? undefined : view.tab,
     topic: view.topic,
     q: view.text,
     where: view.filters.map(filterText),
@@ -71,12 +74,13 @@ export function hrefOfView(view: View): string {
     record: view.record,
     context: view.showsContext ? 1 : undefined,
     sql: view.sql,
+    spike: view.tab === 'patterns' ? view.spike : undefined,
   });
 }
 
 /** Another search: Back returns from it. */
 export function search(view: View, change: Partial<View>): void {
-  navigate(hrefOfView({ ...view, record: '', showsContext: false, ...change }));
+  navigate(hrefOfView({ ...view, record: '', showsContext: false, spike: '', ...change }));
 }
 
 /** Another look at the same search, which leaves no entry in the history. */
