@@ -1138,6 +1138,9 @@ components:
         records_done: { type: integer, format: int64 }
         records_total: { type: integer, format: int64 }
         elapsed_ms: { type: number }
+        remote_requests: { type: integer, format: int64 }
+        remote_bytes: { type: integer, format: int64 }
+        cached_bytes: { type: integer, format: int64 }
     AppendResult:
       type: object
       required: [accepted, rejected, problems]
