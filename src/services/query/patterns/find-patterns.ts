@@ -84,11 +84,11 @@ async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint):
   let { startNanos, endNanos } = asked;
   const hasStart = startNanos > allTime.startNanos;
   if (endNanos === allTime.endNanos) {
-    const lastNanos = (await outermostNanos(source, 'backward')) ?? nowNanos;
+    const lastNanos = (await outermostNanos(source, asked, 'backward')) ?? nowNanos;
     endNanos = least(allTime.endNanos - 1n, hasStart ? most(lastNanos + 1n, nowNanos) : lastNanos + 1n);
   }
   if (!hasStart)
-    startNanos = most(startNanos, floorTo((await outermostNanos(source, 'forward')) ?? endNanos, nanosOf(1000)));
+    startNanos = most(startNanos, floorTo((await outermostNanos(source, asked, 'forward')) ?? endNanos, nanosOf(1000)));
   return { startNanos, endNanos: most(startNanos, endNanos) };
 }
 
@@ -97,11 +97,13 @@ async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint
   const endNanos = least(asked.endNanos, nowNanos);
   const hasStart = asked.startNanos > allTime.startNanos;
   const startNanos = hasStart ? asked.startNanos : most(allTime.startNanos, endNanos - nanosOf(compareMs));
-  const firstNanos = (await outermostNanos(source, 'forward')) ?? startNanos;
-  const before = {
-    startNanos: least(startNanos, most(startNanos - nanosOf(compareMs), firstNanos)),
-    endNanos: startNanos,
-  };
+  const wanted = { startNanos: most(allTime.startNanos, startNanos - nanosOf(compareMs)), endNanos: startNanos };
+  // The oldest record of all may be in the repository, so this looks for the nearest ones.
+  const hasEarlier =
+    (await outermostNanos(source, { ...allTime, endNanos: wanted.startNanos }, 'backward')) !== undefined;
+  const before = hasEarlier
+    ? wanted
+    : { ...wanted, startNanos: (await outermostNanos(source, wanted, 'forward')) ?? startNanos };
   return { range: { startNanos, endNanos: most(startNanos, endNanos) }, before };
 }
 

@@ -5,7 +5,7 @@ import type { Direction } from '../../../core/streams/index.js';
 import { inLokiMode, isLokiMode, withoutMode } from '../common/loki-mode.js';
 import { encodeHits } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
-import { allTime, type TimeRange } from '../common/records.js';
+import type { TimeRange } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
 import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
@@ -43,13 +43,17 @@ export interface ReadCell {
   readonly weight: number;
 }
 
-/** The time of the shards' oldest or newest record, whether it matches or not. */
-export async function outermostNanos({ run, shards }: Source, direction: Direction): Promise<bigint | undefined> {
+/** The time of the shards' oldest or newest record in the range, whether it matches or not. */
+export async function outermostNanos(
+  { run, shards }: Source,
+  time: TimeRange,
+  direction: Direction,
+): Promise<bigint | undefined> {
   let found: bigint | undefined;
   await run.search(
     shards.map((shard) => ({
       shard,
-      search: () => ({ type: 'hits', query: '{}', time: allTime, direction, untilNanos: found, limit: 1, bytesMax: 1 }),
+      search: () => ({ type: 'hits', query: '{}', time, direction, untilNanos: found, limit: 1, bytesMax: 1 }),
       take({ hits: [hit] }) {
         if (hit !== undefined && (found === undefined || hit.timeNanos < found === (direction === 'forward')))
           found = hit.timeNanos;
