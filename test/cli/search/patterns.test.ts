@@ -7,7 +7,7 @@ import { ServedCommands } from '../served-commands.js';
 
 const served = new ServedCommands([
   ...['--partitions=2', '--api-enabled', '--api-port=0'],
-  ...['--query-hits=700', '--query-pattern-records=12000'],
+  ...['--query-hits=700', '--query-pattern-records=12000', '--query-result-bytes=16MiB'],
 ]);
 const { run } = served;
 
@@ -97,7 +97,7 @@ describe('patterns', () => {
     expect(found[0]).toMatchObject({
       pattern: 'level=info msg=paid order=<_>',
       example: 'level=info msg=paid order=0',
-      trend: Array(60).fill(30),
+      trend: Array<number>(60).fill(30),
     });
     expect(found.map(({ trend }) => sum(trend))).toEqual(found.map(({ count }) => count));
     expect(summary).toMatchObject({
@@ -194,6 +194,20 @@ describe('of more records than it reads', () => {
     expect((await api({ topic: 'flood', each: 'true' })).body).toMatchObject({
       error: { reason: 'QUERY_LIMIT_EXCEEDED' },
     });
+  });
+
+  test('long lines that all differ make the sample smaller', async () => {
+    const random = new SeededRandom(testSeed());
+    const noise = (): string =>
+      random
+        .bytes(500)
+        .toString('hex')
+        .replaceAll(/\d/g, (digit) => 'ghijklmnop'[Number(digit)]!);
+    await fill('noise', [times(9000, (n) => ({ value: noise(), timeMs: minute(0) + 10 * n }))]);
+    const { patterns: found, summary } = await served.client.search.patterns('{topic="noise"}');
+    expect(summary).toMatchObject({ records: 9000, sampled: true });
+    expect(summary.recordsRead).toBeLessThan(9000);
+    expect(found[0]!.pattern).toBe('<_>');
   });
 
   test('of many shards it draws some for each time', async () => {
