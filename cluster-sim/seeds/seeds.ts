@@ -237,4 +237,12 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 60_000,
     found: 'a client stayed with an isolated node, at which every call ran into its deadline (routes.ts)',
   },
+  {
+    seed: 9024,
+    profile: 'tiering',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'a read of the store failed just after an archive entry was applied, and stopped the replica (committed-archive.ts)',
+  },
 ];

@@ -57,9 +57,14 @@ export class CommittedArchive {
     this.#watchers.push(onArchived);
   }
 
-  /** Rereads the archive state, after an entry was applied or a snapshot replaced the store. */
-  update(reader: StateReader): void {
+  /** A snapshot has replaced the store. */
+  installed(reader: StateReader): void {
     this.#restoredLsn = decodeRestoredLsn(reader.getIndex(restoredKey));
+    this.update(reader);
+  }
+
+  /** An entry has just written the archive state. No other key may be read here, because a failed read would stop the replica. */
+  update(reader: StateReader): void {
     const before = this.#state;
     const after = decodeArchive(reader.getIndex(archiveKey));
     // A reopened store replays older entries. Keep the newer values, which the group has committed.

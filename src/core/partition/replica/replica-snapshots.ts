@@ -510,7 +510,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         await finishInstallation(environment.disk, directory, log, replica.raftStatus);
       };
       const isInUse = await replica.replaceStore(swap, (store) => {
-        this.#committed.update(store);
+        this.#committed.installed(store);
         this.#age.beginAt(store.appliedLsn);
       });
       // The next start finishes the installation.
