@@ -9,6 +9,7 @@ import type { SealingStep } from '../plan.js';
 import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import { HistoryBook, type KnownSegment } from './history-book.js';
 import { describeConfiguration, isQuorum } from './quorums.js';
+import type { ReplicaRecord } from './replica-record.js';
 import { SegmentObjects } from './segment-objects.js';
 import { isSegment, segmentPath, segmentPaths } from './segment-places.js';
 import { TierChecker } from './tier-checker.js';
@@ -88,11 +89,7 @@ export class SegmentChecker {
     this.#requireOutsideOfApply(node, name);
     if (kind === 'get') this.objects.reads(nodeId, name);
     if (kind !== 'put' || !name.includes('/segments/')) return;
-    const { checker } = this.#cluster;
-    this.objects.uploads(
-      name,
-      (partitionId) => checker.record(partitionId, node.replicaIdIn(partitionId))?.archivedLsn ?? 0,
-    );
+    this.objects.uploads(name, (partitionId) => this.#recordOf(node, partitionId)?.archivedLsn ?? 0);
     this.onStep('upload', node, Number(name.split('/')[1]));
   }
 
@@ -208,8 +205,8 @@ export class SegmentChecker {
     const { partitionId, id, path } = file;
     const { ended, sealed } = this.history.of(partitionId);
     const [segment, endedLsn = Infinity] = [sealed.get(id), ended.get(id)];
-    const persistedLsn = this.#cluster.checker.record(partitionId, node.replicaIdIn(partitionId))?.persisted ?? 0;
-    const appliedLsn = replicaOn(node, partitionId)?.lsns.applied ?? 0;
+    const record = this.#recordOf(node, partitionId);
+    const [persistedLsn, appliedLsn] = [record?.persisted ?? 0, record?.applied ?? 0];
     // A file that may be given up need not wait for its retirement to be persisted.
     const liveLsn = segment !== undefined && this.tiers.mayBeRemote(segment) ? persistedLsn : appliedLsn;
     if (this.#cluster.plan.tiering !== undefined && segment !== undefined && liveLsn < endedLsn) {
@@ -224,6 +221,10 @@ export class SegmentChecker {
         `node ${node.id}, partition ${partitionId}: deletes ${path} with persisted LSN ${persistedLsn}; the log ends it at ${endedLsn}`,
     );
     return 'sweep';
+  }
+
+  #recordOf(node: SimulatedNode, partitionId: number): ReplicaRecord | undefined {
+    return this.#cluster.checker.record(partitionId, node.replicaIdIn(partitionId));
   }
 
   #requireOutsideOfApply(node: SimulatedNode, what: string): void {

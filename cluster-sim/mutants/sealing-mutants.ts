@@ -35,7 +35,7 @@ export const sealingMutants = {
     provenBy: 'archived-segments-are-whole',
     patches: [
       replace('src/core/snapshot/write/segment-objects.ts', '[bytes]', '[bytes.with(0, bytes[0] ^ 1)]'),
-      replace('src/core/snapshot/write/segment-objects.ts', 'await archive.isSound(segment, signal)', 'true'),
+      replace('src/core/snapshot/write/segment-objects.ts', 'if (await archive.isSound(segment, signal))', 'if (true)'),
     ],
   },
   'segments-are-uploaded-again': {
@@ -83,7 +83,7 @@ export const sealingMutants = {
   'named-segment-is-collected': {
     description: 'garbage collection does not see that manifests name segments',
     provenBy: 'needed-segments-stay',
-    patches: [replace('src/core/snapshot/gc/named-chunks.ts', 'of segments) yield', 'of []) yield')],
+    patches: [replace('src/core/snapshot/gc/named-chunks.ts', 'place } of segments)', 'place } of [])')],
   },
   'segment-goes-without-grace': {
     description: 'a segment that no manifest names is deleted at once',
