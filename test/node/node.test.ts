@@ -9,7 +9,7 @@ import { startNode, loadConfiguration } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
 import type { AppendResponseMessage, ClusterResponses, StreamResponses } from '../support/messages.js';
 import { healthClient, reflectionClient } from '../support/standard-clients.js';
-import { sealedRunFlags, tieredRunFlags } from '../support/sealing/sealed-run.js';
+import { isTieredRun, sealedRunFlags, tieredRunFlags } from '../support/sealing/sealed-run.js';
 import {
   batchOf,
   clusterClient,
@@ -421,7 +421,8 @@ describe('the cluster', () => {
     ]);
   });
 
-  test('ListPartitions keeps the LSN order', async () => {
+  // The tiered run takes snapshots, and deletes files of streams that have no limits.
+  test.skipIf(isTieredRun)('ListPartitions keeps the LSN order', async () => {
     const { partitions, metadata } = await unary<ClusterResponses>(cluster)('listPartitions', {});
     expect(partitions.map((partition) => partition.id)).toEqual([1, 2, 3]);
     expect(partitions.reduce((sum, { slotCount }) => sum + slotCount, 0)).toBe(4096);
@@ -436,7 +437,7 @@ describe('the cluster', () => {
     }
   });
 
-  test('VerifyPartition reads everything and tells its digest', async () => {
+  test.skipIf(isTieredRun)('VerifyPartition reads everything and tells its digest', async () => {
     const partition = (await call('createStream', { name: 'verified', ifNotExists: true })).stream.partition;
     await append('verified', ['a', 'b']);
     const { messages, ended } = collect(cluster.verifyPartition({ partition }));

@@ -10,6 +10,7 @@ import { loadConfiguration, restoreNode, withRepository } from '../../../src/nod
 import { FileObjectStore } from '../../../src/core/object-store/file.js';
 import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import { callsOf, type Call } from '../groups/support.js';
+import { isTieredRun } from '../../support/sealing/sealed-run.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { appendLines, definitionIn, linesIn, objectsIn, reasonOf } from './support.js';
@@ -124,31 +125,35 @@ test('a file with the wrong range stops its partition, and is not uploaded', asy
   expect(objectsIn(place)).toEqual([]);
 });
 
-test('the writer of a deleted export adds no object beside those of the one that has adopted them', async () => {
-  const { root, place, call } = await start();
-  await call('CreateTopic', { name: 't' });
-  await call('CreateExport', { definition: definitionIn(root) });
-  const lines = await appendLines(call, 't', 'a', 2);
-  const take = vi.spyOn(ShardStep.prototype, 'take');
-  let goOn: (() => void) | undefined;
-  const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
-  put.mockImplementationOnce(async function (this: FileObjectStore, ...request) {
-    await new Promise<void>((resolve) => (goOn = resolve));
-    return this.putIfAbsent(...request);
-  });
-  const flushed = reasonOf(call('FlushExport', { name }));
-  await expect.poll(() => goOn).toBeDefined();
-  await call('DeleteExport', { name });
-  expect(await flushed).toBe('EXPORT_NOT_FOUND');
+// In the tiered run, a snapshot would make the put that is held here.
+test.skipIf(isTieredRun)(
+  'the writer of a deleted export adds no object beside those of the one that has adopted them',
+  async () => {
+    const { root, place, call } = await start();
+    await call('CreateTopic', { name: 't' });
+    await call('CreateExport', { definition: definitionIn(root) });
+    const lines = await appendLines(call, 't', 'a', 2);
+    const take = vi.spyOn(ShardStep.prototype, 'take');
+    let goOn: (() => void) | undefined;
+    const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
+    put.mockImplementationOnce(async function (this: FileObjectStore, ...request) {
+      await new Promise<void>((resolve) => (goOn = resolve));
+      return this.putIfAbsent(...request);
+    });
+    const flushed = reasonOf(call('FlushExport', { name }));
+    await expect.poll(() => goOn).toBeDefined();
+    await call('DeleteExport', { name });
+    expect(await flushed).toBe('EXPORT_NOT_FOUND');
 
-  lines.push(...(await appendLines(call, 't', 'b', 2)));
-  await call('CreateExport', { definition: definitionIn(root), adopt: true });
-  await call('FlushExport', { name });
-  goOn?.();
-  await Promise.all(take.mock.results.map(({ value }) => value as Promise<unknown>));
-  expect(linesIn(place)).toEqual(lines);
-  expect((await call('ReadArchive', { archive: name, topic: 't' })).recordCount).toBe(4);
-});
+    lines.push(...(await appendLines(call, 't', 'b', 2)));
+    await call('CreateExport', { definition: definitionIn(root), adopt: true });
+    await call('FlushExport', { name });
+    goOn?.();
+    await Promise.all(take.mock.results.map(({ value }) => value as Promise<unknown>));
+    expect(linesIn(place)).toEqual(lines);
+    expect((await call('ReadArchive', { archive: name, topic: 't' })).recordCount).toBe(4);
+  },
+);
 
 test('adopted objects are continued at their end, and only what retention has deleted since is a gap', async () => {
   const { root, place, call } = await start();
@@ -174,49 +179,53 @@ test('adopted objects are continued at their end, and only what retention has de
   expect(linesIn(place)).toEqual([...first, second[3]]);
 });
 
-test('after a restore, and after a second one of the same snapshots, each record is in one object', async () => {
-  const root = await temporaryDirectory();
-  const place = path.join(root, name);
-  const url = pathToFileURL(path.join(root, 'snapshots')).href;
-  const flags = [`--export-allowed-locations=${root}`];
-  const first = await startTestNode({ flags: [...flags, `--snapshots-repository=${url}`] });
-  const before = callsOf(() => first.node.api);
-  // The positions are in partition 1, whose snapshot is the earlier one.
-  const { topic } = await before('CreateTopic', { name: 't', shards: 2 });
-  expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
-  await before('CreateExport', { definition: definitionIn(root) });
-  const lines = await appendLines(before, 't', 'in the snapshot', 2);
-  await before('CreateSnapshot', { partition: 1 });
-  lines.push(...(await appendLines(before, 't', 'lost by the restore', 2)));
-  lines.push(...(await appendLines(before, 't#1', 'exported', 2)));
-  await before('FlushExport', { name });
-  lines.push(...(await appendLines(before, 't#1', 'half exported', 2)));
-  await before('FlushExport', { name });
-  lines.push(...(await appendLines(before, 't#1', 'not exported', 2)));
-  await before('CreateSnapshot', { partition: 2 });
-  await first.stop();
-  // As if the node had died between the index entry and the data object.
-  rmSync(path.join(place, objectsIn(place).findLast((object) => object.includes('/001-')) ?? ''));
+// It chooses what its snapshots hold, and the tiered run takes more.
+test.skipIf(isTieredRun)(
+  'after a restore, and after a second one of the same snapshots, each record is in one object',
+  async () => {
+    const root = await temporaryDirectory();
+    const place = path.join(root, name);
+    const url = pathToFileURL(path.join(root, 'snapshots')).href;
+    const flags = [`--export-allowed-locations=${root}`];
+    const first = await startTestNode({ flags: [...flags, `--snapshots-repository=${url}`] });
+    const before = callsOf(() => first.node.api);
+    // The positions are in partition 1, whose snapshot is the earlier one.
+    const { topic } = await before('CreateTopic', { name: 't', shards: 2 });
+    expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
+    await before('CreateExport', { definition: definitionIn(root) });
+    const lines = await appendLines(before, 't', 'in the snapshot', 2);
+    await before('CreateSnapshot', { partition: 1 });
+    lines.push(...(await appendLines(before, 't', 'lost by the restore', 2)));
+    lines.push(...(await appendLines(before, 't#1', 'exported', 2)));
+    await before('FlushExport', { name });
+    lines.push(...(await appendLines(before, 't#1', 'half exported', 2)));
+    await before('FlushExport', { name });
+    lines.push(...(await appendLines(before, 't#1', 'not exported', 2)));
+    await before('CreateSnapshot', { partition: 2 });
+    await first.stop();
+    // As if the node had died between the index entry and the data object.
+    rmSync(path.join(place, objectsIn(place).findLast((object) => object.includes('/001-')) ?? ''));
 
-  for (const attempt of ['restored', 'restored-again']) {
-    const directory = path.join(root, attempt);
-    const { signal } = new AbortController();
-    const { configuration } = loadConfiguration({
-      flags: [`--data-dir=${directory}`, '--partitions=2', '--wal-segment-bytes=32MiB'],
-    });
-    const sourceClusterId = first.node.clusterId;
-    const options = { sourceClusterId, joinPlan: undefined, without: [], allowMissing: false, signal };
-    await withRepository(url, { signal, writes: true }, (repository, environment) =>
-      restoreNode(environment, repository, configuration, options),
-    );
-    const { node, stop } = await startTestNode({ directory, flags });
-    const call = callsOf(() => node.api);
-    for (const stream of ['t', 't#1']) lines.push(...(await appendLines(call, stream, attempt, 3)));
-    expect((await call('FlushExport', { name })).export).toMatchObject({ lagRecords: 0, lostRecords: 0 });
-    expect(linesIn(place)).toEqual(lines.toSorted());
-    // The archive is the history of this cluster: without what the restore has lost.
-    const page = await call('ReadArchive', { archive: name, topic: 't' });
-    expect(page.recordCount).toBe(2 + 3 + (6 + 3));
-    await stop();
-  }
-});
+    for (const attempt of ['restored', 'restored-again']) {
+      const directory = path.join(root, attempt);
+      const { signal } = new AbortController();
+      const { configuration } = loadConfiguration({
+        flags: [`--data-dir=${directory}`, '--partitions=2', '--wal-segment-bytes=32MiB'],
+      });
+      const sourceClusterId = first.node.clusterId;
+      const options = { sourceClusterId, joinPlan: undefined, without: [], allowMissing: false, signal };
+      await withRepository(url, { signal, writes: true }, (repository, environment) =>
+        restoreNode(environment, repository, configuration, options),
+      );
+      const { node, stop } = await startTestNode({ directory, flags });
+      const call = callsOf(() => node.api);
+      for (const stream of ['t', 't#1']) lines.push(...(await appendLines(call, stream, attempt, 3)));
+      expect((await call('FlushExport', { name })).export).toMatchObject({ lagRecords: 0, lostRecords: 0 });
+      expect(linesIn(place)).toEqual(lines.toSorted());
+      // The archive is the history of this cluster: without what the restore has lost.
+      const page = await call('ReadArchive', { archive: name, topic: 't' });
+      expect(page.recordCount).toBe(2 + 3 + (6 + 3));
+      await stop();
+    }
+  },
+);
