@@ -483,6 +483,9 @@ paths:
                       records_scanned: { type: integer, format: int64 }
                       bytes_scanned: { type: integer, format: int64 }
                       elapsed_ms: { type: number }
+                      remote_requests: { type: integer, format: int64 }
+                      remote_bytes: { type: integer, format: int64 }
+                      cached_bytes: { type: integer, format: int64 }
             application/x-ndjson:
               schema: { type: string, description: One row on each line. }
             text/csv:

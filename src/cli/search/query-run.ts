@@ -192,7 +192,7 @@ export class QueryRun {
 export function remoteLines(work: Pick<QueryStats, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'>): string[] {
   const { remoteRequests, remoteBytes, cachedBytes } = work;
   if (remoteRequests + cachedBytes === 0) return [];
-  const fetched = `${formatCount(remoteRequests)} requests, ${formatBytes(remoteBytes)} fetched`;
+  const fetched = `${formatCount(remoteRequests)} ${remoteRequests === 1 ? 'request' : 'requests'}, ${formatBytes(remoteBytes)} fetched`;
   return [`remote   ${fetched}, ${formatBytes(cachedBytes)} from the cache`];
 }
 

@@ -103,7 +103,8 @@ export class Sql {
     const connection = this.#connection;
     const { clock } = connection;
     const { signal, deadlineMs, noPushdown } = options;
-    const request = { statement, parameters: options.parameters?.map(parameterMessage), format, noPushdown };
+    const parameters = options.parameters?.map(parameterMessage);
+    const request = { statement, parameters, format, noPushdown, allowPartial: options.onGap !== undefined };
     const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
     const call = { what: methods.ExecuteSql.path, idempotent: true };
     const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {

@@ -6,6 +6,7 @@ import { LocalCall, pulled } from '../../server/api/local-call.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
 import type { SegmentIndex } from '../query/common/segments.js';
+import { isInRepository } from '../query/fan-out/open-shard.js';
 import { invalidField } from '../query/fan-out/requests.js';
 import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement } from './common/sql.js';
 import { loadBytes, LocalShards } from './feed/local-shards.js';
@@ -39,7 +40,9 @@ export class SqlService implements Sql {
       },
       selectRanges: (request, { signal }) => local.select(request, signal),
       loadRange: async (request, { signal, onFinished }) => {
-        const release = await parts.services.readBudget.acquire(loadBytes, signal);
+        const { readBudget, remoteReadBudget } = parts.services;
+        const budget = isInRepository(parts, request.stream, request.fromSeq) ? remoteReadBudget : readBudget;
+        const release = await budget.acquire(loadBytes, signal);
         return local.load(request, signal).finally(() => onFinished(release));
       },
     };
@@ -80,10 +83,10 @@ export class SqlService implements Sql {
   }
 }
 
-function executionOf({ statement, parameters, format, noPushdown }: ExecuteSqlRequest): Execution {
+function executionOf({ statement, parameters, format, noPushdown, allowPartial }: ExecuteSqlRequest): Execution {
   const encoding = encodings[format];
   if (encoding === undefined) throw invalidField('format', 'is not a format that this node knows');
-  return { text: statement, parameters: parameters.map(parameterOf), encoding, noPushdown };
+  return { text: statement, parameters: parameters.map(parameterOf), encoding, noPushdown, allowPartial };
 }
 
 function parameterOf({ boolean, integer, real, text, blob, json }: SqlValue): Parameter {

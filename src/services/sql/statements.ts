@@ -67,7 +67,7 @@ export class Statements {
       limitExceeded('sql.timeoutMs', timeoutMs, 'The statement took too long', advice);
     let label = 'complete';
     const work = async (context: CallContext): Promise<Outcome> => {
-      const tables = new Tables(this.#parts, this.#local, context);
+      const tables = new Tables(this.#parts, this.#local, context, job.type === 'execute' && job.allowPartial === true);
       const emitInTime: Emit = (event) => orAborted(emit(event), context.signal);
       const conversation = new Conversation(this.#parts, tables, context, emitInTime);
       const outcome = await this.#inTurn(job, conversation, context).finally(() =>

@@ -1,8 +1,11 @@
 /** Search and SQL in a node whose history has left its disk. */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { Gap } from '../../../src/client/index.js';
+import { ShardResponses } from '../../../src/services/query/fan-out/shard-messages.js';
+import { runHere } from '../../cli/command-runner.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { rounds } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -93,7 +96,11 @@ test('an object that is removed or damaged is an error or a gap that names its s
   });
   expect((await failureOf(ask(node, 'SELECT max(line) FROM web'))).message).toContain('seqs 50 to 99');
   const gaps: Gap[] = [];
-  const { hits } = await client.search.page('{} |= "served"', { limit: 1000, allowPartial: true, onGap: (gap) => gaps.push(gap) });
+  const { hits } = await client.search.page('{} |= "served"', {
+    limit: 1000,
+    allowPartial: true,
+    onGap: (gap) => gaps.push(gap),
+  });
   expect(gaps).toMatchObject([
     { topic: 'web', reason: 'DATA_CORRUPT', fromSeq: 50, toSeq: 100 },
     { topic: 'web', reason: 'DATA_CORRUPT', fromSeq: 150, toSeq: 200 },
@@ -101,6 +108,19 @@ test('an object that is removed or damaged is an error or a gap that names its s
   // The sound blocks of the damaged object may be in the answer.
   const whole = [...lines.slice(0, 50), ...lines.slice(100, 150)];
   expect(hits.filter(({ seq }) => seq < 150).map(({ seq }) => lines[seq])).toEqual(whole);
+  for (const noPushdown of [false, true]) {
+    const lost: Gap[] = [];
+    const statement = "SELECT count(*)::INT AS n FROM web WHERE line LIKE '%served%'";
+    const { rows } = await client.sql.query(statement, { noPushdown, onGap: (gap) => lost.push(gap) });
+    expect([rows, lost.map(({ fromSeq }) => fromSeq)]).toEqual([[{ n: 100 }], [50, 150]]);
+  }
+  // As another node asks for it.
+  const shard = { stream: 'web', epoch: (await client.streams.get('web')).epoch, toSeq: 200, query: '{}' };
+  const search = { ...shard, hits: { limit: 75, maxBytes: 1e6 }, gapReasons: ['DATA_CORRUPT'] };
+  const responses = new ShardResponses();
+  for await (const message of node.node.api.stream('SearchShard', search, {})) responses.add(message);
+  expect(responses.result).toMatchObject({ hasMore: true, gaps: [{ fromSeq: 50, toSeq: 100 }] });
+
   const { stats } = await client.search.page('{}', { limit: 40 });
   expect([stats.remoteRequests, stats.cachedBytes > 0]).toEqual([0, true]);
 });
@@ -109,7 +129,11 @@ test('the context of a record and a filtered tail are read from it', async () =>
   const { node } = await startTiered('--sealing-segment-batches=1');
   const client = clientOf(node);
   await client.topics.create('web');
-  const append = (from: number) => node.append('web', Array.from({ length: 50 }, (_, at) => `request ${from + at} was served. `.repeat(8)));
+  const append = (from: number) =>
+    node.append(
+      'web',
+      Array.from({ length: 50 }, (_, at) => `request ${from + at} was served. `.repeat(8)),
+    );
   await append(0);
   const { tailToken } = await client.search.page('{}');
   for (const from of [50, 100]) await append(from);
@@ -117,6 +141,47 @@ test('the context of a record and a filtered tail are read from it', async () =>
   const around = await client.search.context({ topic: 'web', shard: 0, seqs: [50] }, { before: 1, after: 1 }).next();
   expect(around.value).toMatchObject({ hits: [{ seq: 49 }, { seq: 50 }, { seq: 51 }] });
   const seqs: number[] = [];
-  for await (const { seq } of client.search.tail('{} |~ "request (7|12)3 "', { tailToken })) if (seqs.push(seq) === 2) break;
+  for await (const { seq } of client.search.tail('{} |~ "request (7|12)3 "', { tailToken }))
+    if (seqs.push(seq) === 2) break;
   expect(seqs).toEqual([73, 123]);
+});
+
+test('while it is away, only the queries that need it fail, and --explain shows what they fetch otherwise', async () => {
+  const { node, repository } = await startTiered('--sealing-segment-batches=1');
+  const client = clientOf(node);
+  await client.topics.create('web');
+  await client.topics.create('plain', { indexDisabled: true });
+  const lines = Array.from({ length: 50 }, (_, seq) => `request ${seq} was served. `.repeat(8));
+  await node.append('web', lines);
+  await node.append(
+    'plain',
+    Array.from({ length: 50 }, () => randomBytes(4096).toString('hex')),
+  );
+  await leaveDisk(node, ['web', 'plain']);
+  await client.topics.update('web', { localBytes: 2 ** 30, localAgeMs: 1 });
+  renameSync(repository, `${repository}.away`);
+  writeFileSync(repository, '');
+  await node.append('web', ['the newest']);
+
+  const newest = await client.search.page('{topic="web"}', { reverse: true, limit: 1 });
+  expect(newest.hits).toMatchObject([{ seq: 50 }]);
+  const ask = async (allowPartial: boolean) => {
+    const messages = [];
+    for await (const message of node.node.api.stream('Query', { query: '{topic="web"}', allowPartial }, {}))
+      messages.push(message);
+    return messages;
+  };
+  expect(await failureOf(ask(false))).toMatchObject({
+    reason: 'REPOSITORY_UNAVAILABLE',
+    message: expect.stringContaining(repository) as unknown,
+    facts: { topic: 'web', from_seq: 0, to_seq: 49 },
+  });
+  expect((await ask(true)).at(-1)?.gaps).toMatchObject([{ reason: 'REPOSITORY_UNAVAILABLE', fromSeq: 0, toSeq: 50 }]);
+
+  rmSync(repository);
+  renameSync(`${repository}.away`, repository);
+  for (const topic of ['web', 'plain']) {
+    const { errors } = await runHere(['search', topic, 'e', '--explain', '--address', node.node.addresses.grpc]);
+    expect(errors).toMatch(/^remote {3}[1-9]\d* requests?, [\d.]+ KiB fetched, .* from the cache$/m);
+  }
 });

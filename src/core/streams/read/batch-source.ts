@@ -103,7 +103,7 @@ async function getSealed(
     if (seqs === undefined) seqsBySegment.set(segment, [firstSeq]);
     else seqs.push(firstSeq);
   }
-  const { files, isCompact, signal } = reader.sealed as SealedHistory;
+  const { files, isCompact, signal, usage } = reader.sealed as SealedHistory;
   const found = new Map<number, StoredRecords>();
   for (const [segment, seqs] of seqsBySegment) {
     const table = await tableOf(reader, segment);
@@ -113,7 +113,7 @@ async function getSealed(
       const other = segments[place + distance];
       return other !== undefined && other.fromSeq < storeSeq ? other : undefined;
     };
-    const payloads = await files.payloads(segment, { indexes, isCompact, neighbour }, signal);
+    const payloads = await files.payloads(segment, { indexes, isCompact, neighbour, usage }, signal);
     indexes.forEach((index, at) => {
       const { codec, recordCount, uncompressedBytes, contentCrc, firstSeq, appendTimeMs, producer } = headerAt(
         table,

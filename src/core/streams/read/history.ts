@@ -1,6 +1,6 @@
 /** What a read of batches goes through: the state store, which has the tail of each stream, and the sealed segments. */
 import type { Lsn } from '../../../lib/base/ids.js';
-import type { SegmentReader } from '../../../lib/base/ports/segment-codec.js';
+import type { ColdUsage, SegmentReader } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
 import type { SealedSegment } from '../common/types.js';
 import type { ClearingWork } from '../state/clearing-work.js';
@@ -18,6 +18,7 @@ export interface SealedHistory {
   readonly signal: AbortSignal | undefined;
   /** See `PayloadsWanted`. */
   readonly isCompact: boolean;
+  readonly usage?: ColdUsage | undefined;
   /** As they are now, whatever view of the stream the reader began with. */
   segmentsOf(streamId: number): readonly SealedSegment[];
   /** This replica's store has the stream's retained batches from this seq on, also those that are sealed; 0 if it has all. */
@@ -38,6 +39,8 @@ export interface HistoryOptions {
   /** Set it if the payloads go to a client as they are. */
   readonly isCompact?: boolean;
   readonly gate?: RemoteGate | undefined;
+  /** See `SegmentPayloadsWanted`. */
+  readonly usage?: ColdUsage | undefined;
 }
 
 /** For one request: a replica's store changes when it is reopened. */
@@ -48,18 +51,20 @@ export function historyReader(replica: HistoryHolder, options: HistoryOptions = 
 class ReplicaHistory implements HistoryReader, SealedHistory {
   readonly signal: AbortSignal | undefined;
   readonly isCompact: boolean;
+  readonly usage: ColdUsage | undefined;
   readonly #replica: HistoryHolder;
   readonly #machine: HistoryHolder['machine'];
   readonly #reader: StateReader;
   readonly #gate: RemoteGate | undefined;
 
-  constructor(replica: HistoryHolder, { signal, isCompact = false, gate }: HistoryOptions) {
+  constructor(replica: HistoryHolder, { signal, isCompact = false, gate, usage }: HistoryOptions) {
     this.#replica = replica;
     this.#machine = replica.machine;
     this.#reader = replica.reader;
     this.#gate = gate;
     this.signal = signal;
     this.isCompact = isCompact;
+    this.usage = usage;
   }
 
   get sealed(): SealedHistory {

@@ -146,6 +146,8 @@ export interface PayloadsRead extends PayloadsWanted {
 export interface SegmentPayloadsWanted extends PayloadsWanted {
   /** The segment of the stream that lies so many after this one, or before it, if readers need it. It may be read ahead. */
   readonly neighbour?: (distance: number) => PlacedSegment | undefined;
+  /** Counts the objects that are fetched for this reader. */
+  readonly usage?: ColdUsage | undefined;
 }
 
 export interface FetchedRange {

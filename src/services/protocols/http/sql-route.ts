@@ -48,7 +48,12 @@ export function sqlRoute(parts: ListenerParts): Route {
       const [allowsPartial, noPushdown] = [isSet(query, 'allow_partial'), isSet(query, 'no_pushdown')];
       if (allowsPartial && name !== 'json')
         throw badParameter('allow_partial', 'needs format=json, which lists the gaps');
-      const request = { ...(await statementOf(exchange)), format: format.wire, noPushdown };
+      const request = {
+        ...(await statementOf(exchange)),
+        format: format.wire,
+        noPushdown,
+        allowPartial: allowsPartial,
+      };
       const messages = parts.api.stream('ExecuteSql', request, exchange.context);
       const checked = allowsPartial ? messages : withoutGaps(messages);
       await send(parts, exchange, format.type, name === 'json' ? asObject(checked) : asLines(checked));

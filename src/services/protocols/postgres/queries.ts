@@ -61,18 +61,20 @@ export class Queries {
   open(text: string, parameters: readonly Parameter[], formats: Formats, copy?: CopyOptions): Rows {
     const encoding: Encoding = copy ? { kind: 'copy', options: copy } : { kind: 'postgres', binary: formats };
     const allowsPartial = this.#facts().settings.get('allow_partial') === 'on';
-    return new Rows(formats, allowsPartial, (signal) => this.#execute(text, parameters, encoding, signal));
+    return new Rows(formats, allowsPartial, (signal) =>
+      this.#execute(text, parameters, { encoding, allowPartial: allowsPartial }, signal),
+    );
   }
 
   async *#execute(
     text: string,
     parameters: readonly Parameter[],
-    encoding: Encoding,
+    how: { readonly encoding: Encoding; readonly allowPartial: boolean },
     signal: AbortSignal,
   ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
     const statement = this.#statement(text, parameters);
-    yield* this.#sql.execute({ ...statement, encoding }, context);
+    yield* this.#sql.execute({ ...statement, ...how }, context);
   }
 
   #statement(text: string, given: readonly Parameter[]): Statement {

@@ -1,10 +1,10 @@
 /** Finds a pinned shard among the replicas on this node. */
 import { withTimeout } from '../../../server/api/common/timeout.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { requireEpoch, requireStream, type StreamView } from '../../../core/streams/index.js';
 import { localShard } from '../common/local-shard.js';
 import type { QueryParts } from '../common/parts.js';
-import type { LocalShard } from '../common/shard-search.js';
+import { isRemoteAt, type LocalShard } from '../common/shard-search.js';
 import { invalidField } from './requests.js';
 import type { PinnedShard } from './shards.js';
 
@@ -17,6 +17,19 @@ export const holdsShard = (parts: Parts, shard: PinnedShard): boolean => streamO
 export async function openShard(parts: Parts, shard: PinnedShard, signal: AbortSignal): Promise<LocalShard> {
   const stream = streamOf(parts, shard) ?? (await confirmedStreamOf(parts, shard, signal));
   return localShard(parts.services.router.replicaOfStream(shard.stream), stream.id);
+}
+
+/** Whether the record has left the disks, as far as a replica here can tell. Who waits for the repository takes no turn of local reads. */
+export function isInRepository({ services: { router, hasReplica } }: Parts, name: string, seq: number): boolean {
+  if (!hasReplica(router.partitionOf(name))) return false;
+  try {
+    const replica = router.replicaOfStream(name);
+    const stream = replica.machine.streamByName(name);
+    return stream !== undefined && isRemoteAt(localShard(replica, stream.id), seq);
+  } catch (error) {
+    if (isLogboomError(error)) return false;
+    throw error;
+  }
 }
 
 function streamOf({ services }: Parts, { stream: name, epoch, nextSeq }: PinnedShard): StreamView | undefined {

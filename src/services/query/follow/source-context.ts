@@ -14,6 +14,7 @@ import { readLimits, type Direction } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { encodeHits, inMessages, messageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
+import { isInRepository } from '../fan-out/open-shard.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
 import type * as inWorker from './neighbours-task.js';
 import { acceptCodecs, onBehalfOf, sliceOf } from './pages.js';
@@ -41,12 +42,14 @@ interface Context {
 
 export function sourceContexts(parts: QueryParts): QueryMethods['getSourceContext'] {
   const { concurrent, waiting, resultBytes } = parts.configuration.query;
-  const turns = new Semaphore(concurrent, { max: waiting, setting: 'query.waiting', what: 'searches for context' });
+  const limit = { max: waiting, setting: 'query.waiting', what: 'searches for context' };
+  const [localTurns, remoteTurns] = [new Semaphore(concurrent, limit), new Semaphore(concurrent, limit)];
   return async (request, sink, context) => {
     requireValid(request);
     const send = async (seqs: readonly number[]): Promise<void> => {
       const fits = await withTimeLimit(parts, context, async (call) => {
-        const release = await turns.acquire(1, call.signal);
+        const isRemote = isInRepository(parts, shardName(request.topic, request.shard), Math.min(...seqs));
+        const release = await (isRemote ? remoteTurns : localTurns).acquire(1, call.signal);
         try {
           const search = new GroupSearch(parts, request, call, seqs);
           if (!(await search.run())) return false;

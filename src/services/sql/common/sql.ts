@@ -65,6 +65,8 @@ export type Encoding =
 export interface Execution extends Statement {
   readonly encoding: Encoding;
   readonly noPushdown?: boolean;
+  /** As in ExecuteSqlRequest. */
+  readonly allowPartial?: boolean;
 }
 
 export interface Description {

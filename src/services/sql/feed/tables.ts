@@ -34,13 +34,15 @@ export class Tables {
   readonly #local: LocalShards;
   readonly #segments: SegmentFeed;
   readonly #context: CallContext;
+  readonly #allowsPartial: boolean;
   readonly #tables: Table[] = [];
   readonly #numbers = new Map<string, number>();
   /** By their content: a table may be scanned several times. */
   readonly #gaps = new Map<string, Gap>();
 
-  constructor(parts: TableParts, local: LocalShards, context: CallContext) {
+  constructor(parts: TableParts, local: LocalShards, context: CallContext, allowsPartial: boolean) {
     this.#parts = parts;
+    this.#allowsPartial = allowsPartial;
     this.#local = local;
     this.#segments = local.segmentFeed(context.signal, this.usage);
     this.#context = context;
@@ -126,24 +128,41 @@ export class Tables {
     }
   }
 
-  async *#topicPages(
-    shards: readonly PinnedShard[],
+  async *#topicPages(shards: readonly PinnedShard[], request: ScanRequest): AsyncGenerator<Page, void, void> {
+    for (const shard of shards) {
+      // The next one is the last.
+      const left = [this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, request.filter)];
+      for (let range = left.pop(); range !== undefined; range = left.pop()) {
+        let { fromSeq } = range;
+        try {
+          for await (const page of this.#rangePages(shard, range, request)) {
+            fromSeq = page.toSeq;
+            yield page;
+          }
+        } catch (error) {
+          const lost = this.#loseCorrupt(shard, { fromSeq, toSeq: range.toSeq }, error);
+          left.push({ fromSeq: lost.toSeq, toSeq: range.toSeq }, { fromSeq, toSeq: lost.fromSeq });
+        }
+      }
+    }
+  }
+
+  async *#rangePages(
+    shard: PinnedShard,
+    whole: SeqRange,
     { filter, wanted, mayEndEarly }: ScanRequest,
   ): AsyncGenerator<Page, void, void> {
-    for (const shard of shards) {
-      const whole = this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, filter);
-      if (recordsIn(whole) === 0) continue;
-      const stretches: Iterable<Stretch> | AsyncIterable<Stretch> =
-        wanted === undefined ? [whole] : this.#segments.stretches(whole, { shard, filter, wanted, mayEndEarly });
-      for await (const { rows, ...range } of stretches) {
-        if (rows === undefined) {
-          yield* this.#batchPages(shard, range, filter);
-          continue;
-        }
-        this.#context.caller.require(readRight, shard.topic);
-        this.work.recordsSkipped += recordsIn(range) - countOf(rows);
-        if (rows.length > 0) yield { ...range, shard: shard.index, rows };
+    if (recordsIn(whole) === 0) return;
+    const stretches: Iterable<Stretch> | AsyncIterable<Stretch> =
+      wanted === undefined ? [whole] : this.#segments.stretches(whole, { shard, filter, wanted, mayEndEarly });
+    for await (const { rows, ...range } of stretches) {
+      if (rows === undefined) {
+        yield* this.#batchPages(shard, range, filter);
+        continue;
       }
+      this.#context.caller.require(readRight, shard.topic);
+      this.work.recordsSkipped += recordsIn(range) - countOf(rows);
+      if (rows.length > 0) yield { ...range, shard: shard.index, rows };
     }
   }
 
@@ -207,9 +226,25 @@ export class Tables {
     });
   }
 
-  /** Deleted records that follow each other are one gap, whatever segments they were in. */
+  /** Answers the records of the range that the error says are lost. @throws the error, unless they may be a gap */
+  #loseCorrupt(shard: PinnedShard, range: SeqRange, error: unknown): SeqRange {
+    if (!this.#allowsPartial || !isLogboomError(error, 'DATA_CORRUPT')) throw error;
+    const { from_seq: firstSeq = 0, to_seq: lastSeq = -1 } = error.facts;
+    const lost = overlap(range, { fromSeq: Number(firstSeq), toSeq: Number(lastSeq) + 1 });
+    if (recordsIn(lost) === 0) throw error;
+    this.#lose(shard, this.#joined(shard, lost, error.reason), error);
+    return lost;
+  }
+
   #loseTrimmed(shard: PinnedShard, range: SeqRange): void {
     const reason = 'RECORD_TRIMMED';
+    const { fromSeq, toSeq } = this.#joined(shard, range, reason);
+    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the statement began.`;
+    this.#lose(shard, { fromSeq, toSeq }, { reason, message });
+  }
+
+  /** Records that follow each other are one gap, whatever segments they were in. It takes the place of those before the range. */
+  #joined(shard: PinnedShard, range: SeqRange, reason: Reason): SeqRange {
     let { fromSeq } = range;
     for (const [key, gap] of this.#gaps) {
       const isOfShard = gap.topic === shard.topic && gap.shard === shard.index;
@@ -217,8 +252,7 @@ export class Tables {
       fromSeq = Math.min(fromSeq, gap.fromSeq);
       this.#gaps.delete(key);
     }
-    const message = `Retention deleted the records from seq ${fromSeq} to ${range.toSeq - 1} after the statement began.`;
-    this.#lose(shard, { fromSeq, toSeq: range.toSeq }, { reason, message });
+    return { fromSeq, toSeq: range.toSeq };
   }
 
   #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): void {

@@ -65,13 +65,13 @@ export class ColdBatches {
     signal: AbortSignal,
     decode: (source: SegmentSource) => Promise<Uint8Array[]>,
   ): Promise<Uint8Array[]> {
-    const payloads = this.#mending(segment, signal, () => this.#cold.withWhole(segment, signal, decode));
+    const payloads = this.#mending(segment, signal, () => this.#cold.withWhole(segment, signal, decode, wanted.usage));
     this.#fetchAhead(segment, wanted);
     return payloads;
   }
 
   /** The further a reader has come, the more is fetched for it, so that little is wasted on one that stops. */
-  #fetchAhead(segment: PlacedSegment, { neighbour }: SegmentPayloadsWanted): void {
+  #fetchAhead(segment: PlacedSegment, { neighbour, usage }: SegmentPayloadsWanted): void {
     if (neighbour === undefined || this.#cold.signal.aborted) return;
     const visit = this.#visits.get(segment.id) ?? { calls: 0, run: this.#runTo(neighbour) };
     this.#visits.set(segment.id, visit);
@@ -84,7 +84,7 @@ export class ColdBatches {
     for (let distance = 1; distance <= count; distance += 1) {
       const ahead = neighbour(visit.run < 0 ? -distance : distance);
       if (ahead === undefined || (bytes += ahead.fileBytes) > this.#cold.aheadBytes) return;
-      if (this.#isRemote(ahead)) this.#cold.fetchAhead(ahead);
+      if (this.#isRemote(ahead)) this.#cold.fetchAhead(ahead, usage);
     }
   }
 

@@ -6,6 +6,7 @@ import type {
   ByteRange,
   ColdReadOptions,
   ColdSegments,
+  ColdUsage,
   PlacedSegment,
   SegmentSource,
 } from '../../../../lib/base/ports/segment-codec.js';
@@ -82,9 +83,10 @@ export class ColdReads implements ColdSegments {
     segment: PlacedSegment,
     signal: AbortSignal,
     use: (source: SegmentSource) => Promise<Result>,
+    usage?: ColdUsage,
   ): Promise<Result> {
     const known = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
-    const lease = known === undefined ? this.#fetch(segment, wholeOf(segment), 'scan') : this.#cache.lease(known);
+    const lease = known === undefined ? this.#fetchWhole(segment, usage) : this.#cache.lease(known);
     try {
       const path = this.#cache.pathOf(lease.piece);
       if (lease.bytes === undefined) return await use(path);
@@ -102,11 +104,11 @@ export class ColdReads implements ColdSegments {
   }
 
   /** Begins to fetch the whole file, unless that would keep a reader waiting. The reader that comes to it meets any error itself. */
-  fetchAhead(segment: PlacedSegment): void {
+  fetchAhead(segment: PlacedSegment, usage?: ColdUsage): void {
     const cache = this.#cache;
     if (cache.find(this.#keyOf(segment), wholeOf(segment)) !== undefined || !cache.hasRoomFor(segment.fileBytes))
       return;
-    const lease = this.#fetch(segment, wholeOf(segment), 'scan');
+    const lease = this.#fetchWhole(segment, usage);
     const release = (): void => lease.release();
     lease.bytes?.then(release, release);
   }
@@ -142,6 +144,14 @@ export class ColdReads implements ColdSegments {
         lease.release();
       }
     }
+  }
+
+  #fetchWhole(segment: PlacedSegment, usage: ColdUsage | undefined): Lease {
+    if (usage !== undefined) {
+      usage.requests += 1;
+      usage.bytes += segment.fileBytes;
+    }
+    return this.#fetch(segment, wholeOf(segment), 'scan');
   }
 
   #fetch(segment: PlacedSegment, range: ByteRange, kind: PieceKind): Lease {

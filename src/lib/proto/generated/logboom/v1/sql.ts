@@ -67,6 +67,8 @@ export interface ExecuteSqlRequest {
   readonly format: SqlFormat;
   /** Reads every record, without asking the search index. The answer is the same. */
   readonly noPushdown: boolean;
+  /** A sealed segment of which no sound copy is left is a gap, and does not fail the statement. */
+  readonly allowPartial: boolean;
 }
 
 export interface SqlStats {
@@ -375,7 +377,7 @@ export const SqlRow: MessageFns<SqlRow> = {
 };
 
 function createBaseExecuteSqlRequest(): ExecuteSqlRequest {
-  return { statement: "", parameters: [], format: 0, noPushdown: false };
+  return { statement: "", parameters: [], format: 0, noPushdown: false, allowPartial: false };
 }
 
 export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
@@ -391,6 +393,9 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     }
     if (message.noPushdown !== false) {
       writer.uint32(32).bool(message.noPushdown);
+    }
+    if (message.allowPartial !== false) {
+      writer.uint32(40).bool(message.allowPartial);
     }
     return writer;
   },
@@ -440,6 +445,14 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
             message.noPushdown = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.allowPartial = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -461,6 +474,7 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     message.parameters = object.parameters?.map((e) => SqlValue.fromPartial(e)) || [];
     message.format = object.format ?? 0;
     message.noPushdown = object.noPushdown ?? false;
+    message.allowPartial = object.allowPartial ?? false;
     return message;
   },
 };
