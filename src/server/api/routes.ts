@@ -82,7 +82,8 @@ export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, loc
 export const pageSource =
   (decode: (bytes: Buffer) => { readonly maxBytes: number | undefined }): Route<Buffer> =>
   ({ forwarding, reads }, name, local) => {
-    const reserve: Forwarded['reserve'] = (bytes, { signal }) => reads.reserve(decode(bytes).maxBytes, signal);
+    const reserve: Forwarded['reserve'] = (bytes, { signal }, isRemote) =>
+      reads.reserve(decode(bytes).maxBytes, signal, isRemote);
     return forwarding.bytes({ name, isIdempotent: true, takesBound: true, answersPages: true, reserve }, local);
   };
 

@@ -6,7 +6,7 @@ export const memoryBytesMin = 1024 * mib;
 
 /**
  * The most that each setting may be by default. With two threads of each kind, and the four budgets that `read.inFlightBytes`
- * sets, they add up to 23/32 of the memory. The rest is for the main thread, the segments that
+ * sets, they add up to 23/32 of the memory, and to 25/32 while history is read in the repository. The rest is for the main thread, the segments that
  * are being built, native libraries and the process that writes log.file.
  */
 export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> {
@@ -15,6 +15,7 @@ export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> 
     ['append.inFlightBytes', part(32)],
     ['ingest.inFlightBytes', part(32)],
     ['read.inFlightBytes', part(32)],
+    ['coldReads.memoryBytes', part(32)],
     ['stateStore.dirtyBudgetBytes', part(32)],
     ['workers.heapBytes', part(16)],
     ['query.heapBytes', part(16)],

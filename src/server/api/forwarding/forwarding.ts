@@ -42,8 +42,8 @@ export interface ForwardedMethod {
   readonly isLasting?: boolean;
   /** It answers pages: what it reserved is given back when the answer has left this node, and not as soon as it is here. */
   readonly answersPages?: boolean;
-  /** Takes a share of what the node may hold in memory. */
-  readonly reserve?: (request: Buffer, context: CallContext) => Promise<() => void> | (() => void);
+  /** Takes a share of what the node may hold in memory. @param isRemote the leader may wait for the repository, as this node has */
+  readonly reserve?: (request: Buffer, context: CallContext, isRemote?: boolean) => Promise<() => void> | (() => void);
 }
 
 /** Its first message says where the tail begins, and waits for no append. */
@@ -56,6 +56,11 @@ const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'REPOSITORY_UNAVAILABLE') ||
   isLogboomError(error, 'STATE_STORE_FAILED') ||
   isLogboomError(error, 'PARTITION_STOPPED');
+
+const ofRemoteRecords = ({ reserve, ...method }: ForwardedMethod): ForwardedMethod => ({
+  ...method,
+  ...(reserve && { reserve: (bytes, context) => reserve(bytes, context, true) }),
+});
 
 /** Each method wraps `local`, which carries a request out on this node, in the way to the node that is to do so. */
 export class Forwarding {
@@ -134,8 +139,10 @@ export class Forwarding {
   ): Promise<Buffer> {
     if (stream === undefined) return local();
     const partitionId = this.#parts.partitionOf(stream);
-    const atLeader = (signal = context.signal): Promise<Buffer> =>
-      this.#toLeader(method, partitionId, bytes, { ...context, signal }, local);
+    const atLeader = (signal = context.signal, failureHere?: unknown): Promise<Buffer> => {
+      const passed = isLogboomError(failureHere, 'REPOSITORY_UNAVAILABLE') ? ofRemoteRecords(method) : method;
+      return this.#toLeader(passed, partitionId, bytes, { ...context, signal }, local);
+    };
     return method.takesBound === true && this.#isForAnyReplica(bytes, partitionId)
       ? this.#nearest(partitionId, context, local, atLeader)
       : atLeader();
@@ -153,7 +160,7 @@ export class Forwarding {
     partitionId: PartitionId,
     context: CallContext,
     here: () => Promise<Answer>,
-    atLeader: (signal?: AbortSignal) => Promise<Answer>,
+    atLeader: (signal?: AbortSignal, failureHere?: unknown) => Promise<Answer>,
   ): Promise<Answer> {
     const { leaders, clock } = this.#parts;
     try {
@@ -162,7 +169,12 @@ export class Forwarding {
       const isLast = context.isForwarded || leaders.routeOf(partitionId)?.type !== 'remote';
       if (isLast || !replicaIsUnfit(error)) throw error;
       try {
-        return await withTimeout(clock, context, () => error, atLeader);
+        return await withTimeout(
+          clock,
+          context,
+          () => error,
+          (signal) => atLeader(signal, error),
+        );
       } catch (refusal) {
         throw isLogboomError(refusal, 'NOT_LEADER') ? error : refusal;
       }

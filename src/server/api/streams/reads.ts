@@ -233,8 +233,9 @@ export class Reads {
   }
 
   /** Takes the share of the read budget that a page of `maxBytes` needs; resolves with the function that gives it back. */
-  reserve(maxBytes: number | undefined, signal: AbortSignal): Promise<() => void> {
-    return this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
+  reserve(maxBytes: number | undefined, signal: AbortSignal, isRemote = false): Promise<() => void> {
+    const { budget, remoteBudget, recordBytesMax } = this.#parts;
+    return (isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
   }
 
   /** The replica of a stream once it shows what the read must see. */
@@ -271,8 +272,7 @@ export class Reads {
     { signal, onFinished }: CallContext,
     read: () => Promise<Page>,
   ): Promise<Page> {
-    const { budget, remoteBudget, recordBytesMax } = this.#parts;
-    const release = await (lane.isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
+    const release = await this.reserve(maxBytes, signal, lane.isRemote);
     const page = this.#pages.load(lane, signal, read);
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);

@@ -31,7 +31,7 @@ export function streamCalls(forwarding: Forwarding, { streams, reads, tails }: L
         name: 'Read',
         ...bounded,
         answersPages: true,
-        reserve: (bytes, { signal }) => reads.reserve(decodeReadRequest(bytes).maxBytes, signal),
+        reserve: (bytes, { signal }, isRemote) => reads.reserve(decodeReadRequest(bytes).maxBytes, signal, isRemote),
       },
       (bytes, context) => reads.read(bytes, context),
     ),

@@ -51,7 +51,7 @@ export class ColdBench {
     const environment = { clock: this.clock, disk: this.disk, logger: noLogger, metrics };
     this.cache = new ColdCache(environment, { ...uncachedOptions, ...options }, this.directory);
     const remote: RemoteSegments = {
-      holds: ({ id }) => this.objects.has(id),
+      holds: () => true,
       readRange: async ({ id }, offset, length) => this.garble(await this.#get(id, offset, length)),
       readWhole: ({ id, fileBytes }) => this.#get(id, 0, fileBytes),
       isKept: async () => true,

@@ -18,7 +18,9 @@ import { Semaphore, waitingReads } from '../../../../src/lib/async/semaphore.js'
 import type { Carriers, Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
 import type { ForwardingParts } from '../../../../src/server/api/forwarding/forwarding.js';
 import type { CallContext } from '../../../../src/server/api/common/context.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { patienceMs } from '../../../support/patience.js';
+import { streamCodecs } from '../../../support/proto-codecs.js';
 
 test('an append that was passed on counted as in flight until its client took the answer', async () => {
   const held = new Set<string>();
@@ -72,6 +74,35 @@ test('a read that comes back to this node, which has come to lead, does not wait
   for (const release of releases) release();
   await expect(budget.acquire(100, context.signal)).resolves.toBeTypeOf('function');
 });
+
+test.each([
+  ['REPOSITORY_UNAVAILABLE', true],
+  ['SEGMENT_UNAVAILABLE', false],
+] as const)(
+  'a read that fails here with %s goes to the leader, within the budget of its kind',
+  async (reason, isRemote) => {
+    const node = { nodeId: asNodeId(2), address: 'n2:7400' };
+    const forwarding = new Forwarding({
+      leaders: {
+        routeOf: () => ({ type: 'remote', ...node }),
+        run: (_partition: unknown, _call: unknown, { remote }: Carriers<Buffer>) => remote(node),
+      },
+      remote: { unary: async () => Buffer.from('there') },
+      clock: new ManualClock(),
+      partitionOf: () => asPartitionId(1),
+      hasReplica: () => true,
+    } as unknown as ForwardingParts);
+    const { signal } = new AbortController();
+    const context = { signal, isForwarded: false, deadlineUnixMs: Infinity } as unknown as CallContext;
+    const reserved: boolean[] = [];
+    const reserve = (_request: Buffer, _context: CallContext, ofRemote = false) => (reserved.push(ofRemote), () => {});
+    const read = forwarding.bytes({ name: 'Read', isIdempotent: true, takesBound: true, reserve }, () =>
+      Promise.reject(new LogboomError(reason, 'not here')),
+    );
+    const request = streamCodecs('Read').encodeRequest({ stream: 's', bound: { atLeastLsn: 1 } });
+    expect([String(await read(request, context)), reserved]).toEqual(['there', [isRemote]]);
+  },
+);
 
 test('a tail that was passed on to a leader that does not answer was waited for without end', async () => {
   const world = new World();
