@@ -310,7 +310,7 @@ describe('query', () => {
     const { text, errors } = await run(['query', '{topic="web"} |= "disk"', '--explain']);
     expect(text).toBe('error: disk\n');
     expect(errors).toMatch(
-      /^query +\{topic="web"\} \|= "disk"\nshards +1\nblocks +\d+ skipped.*\nrecords .*\nbytes .*\ntime /,
+      /^query +\{topic="web"\} \|= "disk"\nshards +1\nblocks +\d+ skipped.*\nrecords .*\nbytes .*\n(remote .*\n)?time /,
     );
   });
 

@@ -8,6 +8,7 @@ import { appendLines, definitionIn, linesIn } from '../../services/export/suppor
 import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../services/groups/support.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
+import { isTieredRun } from '../../support/sealing/sealed-run.js';
 
 interface Notice {
   readonly code: string;
@@ -74,7 +75,8 @@ const subjectsOf = (notices: readonly Notice[], code: string): string[] =>
 const firstSeqOf = async (call: Call, name: string): Promise<number | undefined> =>
   (await call('GetStream', { name })).stream?.firstSeq;
 
-test('the partition of the groups is the older one: shards, held records and exported files are kept', async () => {
+// It chooses what its snapshots hold, and the tiered run takes more.
+test.skipIf(isTieredRun)('the partition of the groups is the older one: shards, held records and exported files are kept', async () => {
   const { call: before, root, restore, start } = await scene();
   await before('CreateTopic', { name: 't' });
   await before('CreateTopic', { name: 'grown' });
@@ -172,7 +174,8 @@ test('a deletion that a snapshot has cut short spares the shard of a later topic
     expect.soft((await call('CreateTopic', { name, shards: 2 })).topic?.shards[1]?.nextSeq, name).toBe(0);
 });
 
-test('the partition of the groups is the newer one: checkpoints that are ahead are reported', async () => {
+// It chooses what its snapshots hold, and the tiered run takes more.
+test.skipIf(isTieredRun)('the partition of the groups is the newer one: checkpoints that are ahead are reported', async () => {
   const { call: before, root, restore, start } = await scene();
   for (const name of ['t', 'web', 'out']) await before('CreateTopic', { name });
   for (const stream of ['t', 'web']) await append(before, stream, 2);

@@ -9,6 +9,7 @@ import { commit, committed, joinAlone } from './groups/support.js';
 import { startKafkaNode, startSecuredKafkaNode } from './support/kafka-node.js';
 import { fetchOne, listOffset, produce, textBatch } from './support/record-calls.js';
 import type { KafkaClient } from './support/kafka-client.js';
+import { isTieredRun } from '../../../support/sealing/sealed-run.js';
 
 const { alterConfigs, createTopics, describeConfigs, describeLogDirs, incrementalAlterConfigs } = messages;
 const [set, remove, append, subtract] = [0, 1, 2, 3];
@@ -129,7 +130,8 @@ test("Kafka's configs of tiered storage set the local limits", async () => {
   expect(await after(['retention.ms', '9000'])).toBe('0: -2 -2 false');
 });
 
-test('without a repository, tiered storage can only be off', async () => {
+// The tiered run has one.
+test.skipIf(isTieredRun)('without a repository, tiered storage can only be off', async () => {
   const { node, connect } = await startKafkaNode();
   await node.api.call('CreateTopic', { name: 'web' }, {});
   const client = await connect();

@@ -12,6 +12,7 @@ import { commit } from './groups/support.js';
 import { restoredDirectory, startKafkaNode } from './support/kafka-node.js';
 import { fetchOne, listOffset } from './support/record-calls.js';
 import type { KafkaClient } from './support/kafka-client.js';
+import { isTieredRun } from '../../../support/sealing/sealed-run.js';
 
 async function epochOf(client: KafkaClient): Promise<number> {
   return (await client.call(metadata, { topics: [{ name: 'web' }] })).topics[0]!.partitions[0]!.leaderEpoch;
@@ -36,7 +37,8 @@ async function afterSecondOf(epoch: number): Promise<void> {
   await expect.poll(() => Date.now(), { timeout: 30_000 }).toBeGreaterThan(Date.UTC(2020, 0) + (epoch + 1) * 1000);
 }
 
-test('each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot', async () => {
+// It chooses what its snapshots hold, and the tiered run takes more.
+test.skipIf(isTieredRun)('each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot', async () => {
   const url = pathToFileURL(path.join(await temporaryDirectory(), 'snapshots')).href;
   const first = await startKafkaNode([`--snapshots-repository=${url}`]);
   await first.node.api.call('CreateTopic', { name: 'web' }, {});
