@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { MemoryObjectStore } from '../../../../cluster-sim/memory-object-store.js';
 import { ObjectStoreError } from '../../../../src/core/object-store/types.js';
 import { defaultArchivingOptions, type ArchivingOptions } from '../../../../src/core/partition/index.js';
@@ -124,6 +124,29 @@ describe('a group with sealed segments', () => {
         expect(puts).toBeGreaterThan(0);
         expect(puts / 10).toBeLessThanOrEqual(2 * defaultSnapshotSizes.chunksInFlightMax);
         expect(leader.replica.status.snapshotFailure).toContain('InvalidAccessKeyId');
+      },
+      3_600_000,
+    );
+  });
+
+  test('keeps a file for as long as the failed deletion of its damaged object may still arrive', () => {
+    const objects = sharedObjects();
+    return three(
+      4,
+      archived(objects),
+      async (group, { replica }) => {
+        const segment = { ...(await seal(group, 1))[0]!, sealLsn: 0, fromSeq: 0, toSeq: 1 };
+        await replica.snapshot();
+        const [name] = namesOf(objects) as [string];
+        const isKept = (): Promise<boolean> => replica.segments.remote.isKept(segment, signal);
+        damage(objects, name);
+        vi.spyOn(objects, 'delete').mockRejectedValueOnce(new ObjectStoreError('UNAVAILABLE', 'there was no answer'));
+        expect(await isKept()).toBe(false);
+        await group.until(() => isSound(objects, name));
+        await group.world.sleep(5000);
+        expect(await isKept()).toBe(false);
+        await group.world.sleep(600_000);
+        expect(await isKept()).toBe(true);
       },
       3_600_000,
     );
