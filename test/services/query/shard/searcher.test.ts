@@ -106,6 +106,8 @@ interface Case {
 function setUp({ lines: given, isInOrder, layout, cuts, query }: Case, time: TimeRange) {
   const lines = isInOrder ? given.toSorted((a, b) => Number(a.timeNanos - b.timeNanos)) : given;
   const shard = new FakeShard(folder, lines, layout);
+  // As in a real index, a search that begins again is not offered the files that it has found damaged.
+  shard.segmentsOf = async () => shard.segments.filter((each) => !shard.discarded.includes(each));
   const fromSeq = Math.min(cuts[0], lines.length);
   const range = { fromSeq, toSeq: Math.max(fromSeq, lines.length - cuts[1]) };
   const matches = lines
