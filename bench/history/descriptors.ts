@@ -18,7 +18,9 @@ import { ClusterProcesses } from '../support/cluster-process.js';
 import { anonymousBytesOf } from '../support/proc.js';
 import { say } from './sides.js';
 
-const { values } = parseArgs({ options: { segments: { type: 'string', default: '100000' } } });
+const { values } = parseArgs({
+  options: { segments: { type: 'string', default: '100000' }, profile: { type: 'string' } },
+});
 const count = Number(values.segments);
 const topic = 'old';
 const repository = mkdtempSync(path.join(tmpdir(), 'logboom-bench-repository-'));
@@ -99,7 +101,8 @@ async function measure(client: LogboomClient, step: string, work: () => Promise<
   done.catch(() => {});
   while (!state.isDone) {
     const sentMs = performance.now();
-    await client.append('probe', ['a line']);
+    // An election fails it, and is counted below.
+    await client.append('probe', ['a line']).catch(() => {});
     state.slowestMs = Math.max(state.slowestMs, performance.now() - sentMs);
     await delay(10);
   }
@@ -112,6 +115,7 @@ async function measure(client: LogboomClient, step: string, work: () => Promise<
 
 const cluster = await ClusterProcesses.start({
   parentDirectory: tmpdir(),
+  nodeFlags: values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`],
   flags: [
     '--partitions=1',
     `--snapshots-repository=${repository}`,
@@ -130,11 +134,11 @@ try {
   for (const node of cluster.nodes) node.start();
   await cluster.ready();
   await client.append(topic, ['a recent line']);
-  const snapshot = (): Promise<unknown> => client.cluster.createSnapshot(1, { timeoutMs: 3_600_000 });
+  const snapshot = (): Promise<unknown> => client.cluster.createSnapshot(1, { deadlineMs: 3_600_000 });
   const follower = async () => cluster.node(((await cluster.leaderOf(1, client)) % 3) + 1);
   const restart = async (): Promise<void> => {
     const node = await follower();
-    await node.end('SIGKILL');
+    await node.end('SIGTERM');
     node.start();
     await node.ready();
     await delay(5000);

@@ -231,18 +231,20 @@ export class FileObjectStore implements ObjectStore {
    */
   async #walk(above: string, request: WalkRequest): Promise<void> {
     const { prefix, after, limit, signal, found } = request;
+    // A directory may have 100,000 files, so all but the cheapest work on each is done between the calls to the disk.
+    const rest = prefix.slice(above.length);
     const children = (await this.#entries(above))
-      .filter(({ name, kind }) => kind !== 'other' && isObjectName(above + name))
-      .map(({ name, kind }) => ({ name: above + name + (kind === 'directory' ? '/' : ''), kind }))
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
-    for (const { name, kind } of children) {
+      .map(({ name, kind }) => ({ own: kind === 'directory' ? `${name}/` : name, kind }))
+      .filter(({ own, kind }) => kind !== 'other' && (own.startsWith(rest) || rest.startsWith(own)))
+      .sort((a, b) => (a.own < b.own ? -1 : 1));
+    for (const { own, kind } of children) {
       if (found.length >= limit) return;
       signal?.throwIfAborted();
+      const name = above + own;
       if (kind === 'directory') {
-        const mayMatch = name.startsWith(prefix) || prefix.startsWith(name);
         const isBefore = after > name && !after.startsWith(name);
-        if (mayMatch && !isBefore) await this.#walk(name, request);
-      } else if (name.startsWith(prefix) && name > after) {
+        if (!isBefore && isObjectName(name.slice(0, -1))) await this.#walk(name, request);
+      } else if (name.startsWith(prefix) && name > after && isObjectName(name)) {
         const entry = await this.#entry(name);
         if (entry !== undefined) found.push(entry);
       }

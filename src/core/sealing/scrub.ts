@@ -1,6 +1,7 @@
 /** Checks a replica's files against their hashes, slowly and all the time, so that damage is repaired before a reader meets it. */
 import { nextInteger } from '../../lib/base/ports/random.js';
 import type { SealedSegment } from '../streams/index.js';
+import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** Shares of the interval: between two looks for new and for lost files, and for checking all. Together they leave some of it over. */
@@ -8,23 +9,24 @@ const shares = { look: 1 / 16, checks: 7 / 8 };
 
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
+  readonly #tiers: Pick<Tiers, 'isRemote'>;
   /** The ids of the segments, that which has waited longest first. */
   readonly #queue = new Set<number>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ReplicaSealingParts) {
+  constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'isRemote'>) {
     this.#parts = parts;
+    this.#tiers = tiers;
   }
 
   /** Checks one file, if that is due. @throws LogboomError while the replica cannot be read; DiskError */
   async step(): Promise<void> {
     const { replica, environment, options } = this.#parts;
-    const { count } = replica.machine.segments;
-    if (count === 0) return this.#queue.clear();
+    if (replica.machine.segments.count === 0) return this.#queue.clear();
     const nowMs = environment.clock.monotonicMs();
     if (nowMs >= this.#lookedAtMs + shares.look * options.scrubIntervalMs) await this.#look();
-    const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / count;
+    const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.size);
     const segment = nowMs < dueMs ? undefined : this.#next();
     if (segment === undefined) return;
     // What a step is late by is made up for, or the wait for the next round would be added to every pause.
@@ -39,7 +41,7 @@ export class Scrub {
   async #look(): Promise<void> {
     const { replica, environment } = this.#parts;
     this.#lookedAtMs = environment.clock.monotonicMs();
-    const all = [...replica.machine.segments.all()];
+    const all = [...replica.machine.segments.all()].filter((segment) => !this.#tiers.isRemote(segment));
     // The first pass begins at any file, so that a node which is often restarted gets to all of them.
     const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;
     for (const { id } of [...all.slice(start), ...all.slice(0, start)]) this.#queue.add(id);
@@ -51,7 +53,7 @@ export class Scrub {
     for (const id of this.#queue) {
       this.#queue.delete(id);
       const segment = segments.byId(id);
-      if (segment === undefined) continue;
+      if (segment === undefined || this.#tiers.isRemote(segment)) continue;
       this.#queue.add(id);
       return segment;
     }

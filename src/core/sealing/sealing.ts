@@ -150,7 +150,7 @@ class ReplicaSealing {
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts, tiers), new Scrub(parts)];
+    const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts, tiers), new Scrub(parts, tiers)];
     [this.#sealer, this.#keeper, this.#tiers] = [sealer, keeper, tiers];
     const rounds = [
       () => sealer.round(),
