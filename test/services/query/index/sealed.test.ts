@@ -310,7 +310,10 @@ async function compare(bench: SealedBench, from: number): Promise<boolean> {
     expect(count).toSatisfy((records: number) => records <= most && records >= expected().length);
     return true;
   } catch (error) {
-    if (isLogboomError(error, 'SEGMENT_UNAVAILABLE') && bench.files.damaged.length > 0) return false;
+    if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+    // The file may have been repaired while the search's other tasks ended.
+    const failed = bench.sealed.find(({ id }) => id === error.facts['segment']);
+    if (bench.files.damaged.length > 0 || (failed !== undefined && spoilt.has(failed))) return false;
     throw error;
   }
 }
