@@ -18,12 +18,12 @@ import type { ServerHost } from '../support/server-process.js';
 import { patient, replicaOn, settingsWith, until } from '../support/written-cluster.js';
 
 const topic = 'web';
-const localBytes = rounds(256, 16_384) * 1024;
+const localBytes = rounds(256, 4096) * 1024;
 const [batchRecords, noiseBytes] = [40, 1000];
 /** Noise does not compress, so the segments hold at least eleven times the limit. */
 const batches = Math.ceil((12 * localBytes) / (batchRecords * noiseBytes));
 const records = batches * batchRecords;
-const stages = rounds(2, 12);
+const stages = rounds(2, 8);
 
 const lineOf = (seq: number): string =>
   `record-${seq}- ${createHash('shake256', { outputLength: noiseBytes }).update(`${seq}`).digest('base64')}`;

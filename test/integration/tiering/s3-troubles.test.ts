@@ -50,14 +50,15 @@ async function troubled(segments: number, limits: Partial<AttemptLimits> = {}) {
 }
 
 describe.skipIf(s3ServerBinary === undefined)('a repository on S3', () => {
-  test('that denies every upload gets no second request for a segment, and none for most', async () => {
+  test('that denies every upload gets two requests for a segment at most, and none for most', async () => {
     const { proxy, history, archive } = await troubled(30);
     const denied: string[] = [];
     proxy.trouble = (incoming, response) =>
       isUpload(incoming) && denied.push(incoming.url!) > 0 && refuse(response, 403, 'InvalidAccessKeyId');
     await expect(history.write(archive)).rejects.toThrow('InvalidAccessKeyId');
-    expect(denied.length).toBeLessThanOrEqual(2 * smallSnapshots.chunksInFlightMax);
-    expect(new Set(denied).size).toBe(denied.length);
+    expect(new Set(denied).size).toBeLessThanOrEqual(2 * smallSnapshots.chunksInFlightMax);
+    // The second one follows after the credentials were read again.
+    for (const url of denied) expect(denied.filter((each) => each === url).length).toBeLessThanOrEqual(2);
   });
 
   test('that takes an upload and never answers fails the snapshot in time, and the next one succeeds', async () => {
