@@ -3,7 +3,7 @@ import { FindPatternsResponse } from '../../../../lib/proto/generated/logboom/v1
 import { renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
 
-interface PatternsJob extends Messages {
+export interface PatternsJob extends Messages {
   readonly startUnixMs: number;
   readonly stepMs: number;
   readonly warnings: readonly string[] | undefined;
