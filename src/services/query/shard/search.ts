@@ -167,7 +167,17 @@ export class Search {
     this.#frontier.add(wanted);
   }
 
+  /** It never throws, because nobody awaits the end of a job. A replica that has stopped cannot tell where a part is. */
   #startJobs(): void {
+    try {
+      this.#startWhatFits();
+    } catch (error) {
+      this.#stop.abort(error);
+    }
+    if (this.#jobs + this.#remoteJobs.running === 0) this.#onIdle();
+  }
+
+  #startWhatFits(): void {
     while (!this.#stop.signal.aborted) {
       const { next } = this.#frontier;
       if (next === undefined || !this.#mayImprovePage(next) || this.#comesAfterFailure(next)) break;
@@ -180,7 +190,6 @@ export class Search {
         this.#addWanted(next.open());
       } else this.#start(next, isRemote);
     }
-    if (this.#jobs + this.#remoteJobs.running === 0) this.#onIdle();
   }
 
   #hasRoom(part: Part, isRemote: boolean): boolean {

@@ -129,6 +129,13 @@ describe.each(['stored', 'plain'] as const)('with %s files', (how) => {
   });
 });
 
+it('a search fails with the error of a replica that stops between two of its jobs', async () => {
+  const bench = await benchWith(8);
+  const failure = new Error('the replica has stopped');
+  bench.duringSearch = async () => (bench.failure = failure);
+  await expect(bench.search({ ...all, direction: 'backward' })).rejects.toBe(failure);
+});
+
 it('a lost object does not fail a page that ends before it', async () => {
   const bench = await benchWith(8);
   bench.repository.lost.add(bench.sealed[2]!.id);

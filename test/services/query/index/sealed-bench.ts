@@ -52,6 +52,8 @@ export class SealedBench {
   indexer: Indexer;
   isSealing = true;
   hasOtherCopies = true;
+  /** The replica has stopped, and throws this. */
+  failure: Error | undefined;
   passes = 0;
   buildsAtOnceMax = 0;
   /** Runs before each task of a search. */
@@ -78,9 +80,15 @@ export class SealedBench {
     const cold = (this.repository = new FakeRepository(objects, readsOf(objects)));
     partition.featureLevel = 3;
     partition.timeMs = 1_800_000_000_000;
+    const machine = () => {
+      if (this.failure !== undefined) throw this.failure;
+      return partition.machine;
+    };
     this.#replica = {
       partitionId: 1,
-      machine: partition.machine,
+      get machine() {
+        return machine();
+      },
       reader: partition.store,
       segments: { files, cold, reads: cold.behind(files, readsOf(files)) },
       get lsns() {
