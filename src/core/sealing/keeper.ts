@@ -84,6 +84,8 @@ export class Keeper {
     const { environment, options, room, remoteReads, signal } = this.#parts;
     if (environment.clock.monotonicMs() < this.#returnAtMs) return;
     this.returnProblem = '';
+    // During a pause, those at the back may have passed the limits again.
+    for (const segment of this.returning.values()) if (!this.#isNeeded(segment)) this.returning.delete(segment);
     for (const segment of this.returning.values()) {
       if (signal.aborted) return;
       // They can be read where they are, so they must not take the space that appends need.

@@ -6,9 +6,17 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { indexAbove, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
 
-interface StreamTiers {
+interface Boundary {
   /** The segments that end at or below it are beyond the limits. */
-  coldSeq: number;
+  readonly coldSeq: number;
+  /** Those that end at or below it have exceeded `localBytes`, the limit of that time. */
+  readonly fullSeq: number;
+  readonly localBytes: number;
+}
+
+const noBoundary: Boundary = { coldSeq: 0, fullSeq: 0, localBytes: 0 };
+
+interface StreamTiers extends Boundary {
   /** No file of a segment below it is here. */
   localSeq: number;
 }
@@ -33,18 +41,16 @@ export class Tiers {
 
   /** Applies the limits as they are now. Answers the segments that were beyond them and no longer are. */
   look(): SealedSegment[] {
-    const { replica, environment } = this.#parts;
-    const { machine } = replica;
-    const nowMs = environment.clock.wallMs();
+    const { machine } = this.#parts.replica;
     const returned: (readonly SealedSegment[])[] = [];
     for (const id of new Set([...this.#streams.keys(), ...machine.segments.streamIds()])) {
-      const [stream, segments] = [machine.streamById(id), machine.segments.of(id)];
-      const coldSeq = stream === undefined ? 0 : coldSeqOf(stream, segments, nowMs);
+      const [boundary, segments] = [this.#boundaryOf(id), machine.segments.of(id)];
+      const { coldSeq } = boundary;
       const before = this.#streams.get(id) ?? { coldSeq: 0, localSeq: 0 };
       if (coldSeq < before.coldSeq)
         returned.push(segments.slice(indexAbove(segments, coldSeq), indexAbove(segments, before.coldSeq)));
       if (coldSeq === 0) this.#streams.delete(id);
-      else this.#streams.set(id, { coldSeq, localSeq: Math.min(before.localSeq, coldSeq) });
+      else this.#streams.set(id, { ...boundary, localSeq: Math.min(before.localSeq, coldSeq) });
       this.#nextToGiveUp(id);
     }
     return returned.flat();
@@ -94,7 +100,18 @@ export class Tiers {
     }
   }
 
-  /** Passes those of which there is no file. */
+  #boundaryOf(streamId: number): Boundary {
+    const { replica, environment } = this.#parts;
+    const [stream, segments] = [replica.machine.streamById(streamId), replica.machine.segments.of(streamId)];
+    if (stream === undefined) return noBoundary;
+    const { localBytes = 0 } = stream.config;
+    const before = this.#streams.get(streamId);
+    // The tail shrinks when it is sealed. Files that returned for that would have to leave again as the next tail grows.
+    const fullSeq = Math.max(fullSeqOf(stream, segments), before?.localBytes === localBytes ? before.fullSeq : 0);
+    return { coldSeq: coldSeqOf(stream, segments, fullSeq, environment.clock.wallMs()), fullSeq, localBytes };
+  }
+
+  /** Passes those of which there is no file, and a damaged file that is all that is left of its segment. */
   #nextToGiveUp(streamId: number): SealedSegment | undefined {
     const { machine, segments: own } = this.#parts.replica;
     const tiers = this.#streams.get(streamId);
@@ -103,14 +120,14 @@ export class Tiers {
     for (let at = indexAbove(segments, tiers.localSeq); ; at += 1) {
       const segment = segments[at];
       if (segment === undefined || !this.isRemote(segment)) return undefined;
-      if (own.files.takesSpace(segment)) return segment;
+      if (own.files.has(segment) || (own.files.takesSpace(segment) && !own.remote.lost.has(segment.id))) return segment;
       tiers.localSeq = segment.toSeq;
     }
   }
 
   /** False if the repository has not shown that it keeps the segment. */
   async #giveUp(segment: SealedSegment): Promise<boolean> {
-    const { replica, remoteReads, environment, metrics, signal } = this.#parts;
+    const { replica, remoteReads, metrics, signal } = this.#parts;
     const release = await remoteReads.acquire(1, signal);
     try {
       if (!(await replica.segments.remote.isKept(segment, signal))) return false;
@@ -121,24 +138,27 @@ export class Tiers {
       release();
     }
     // The limits may have been raised while the object was read.
-    const { machine } = replica;
-    const stream = machine.streamById(segment.streamId);
-    const coldSeq = stream && coldSeqOf(stream, machine.segments.of(stream.id), environment.clock.wallMs());
-    if (segment.toSeq > (coldSeq ?? 0) || !this.isRemote(segment)) return false;
+    if (segment.toSeq > this.#boundaryOf(segment.streamId).coldSeq || !this.isRemote(segment)) return false;
     await replica.segments.files.giveUp(segment);
     metrics.count('givenUp');
     return true;
   }
 }
 
-/** The end of the newest segment that is too old, or that no longer fits beside the newer ones and the tail; 0 if there is none. */
-function coldSeqOf(stream: StreamView, segments: readonly SealedSegment[], nowMs: number): number {
-  if (!isTiered(stream.config)) return 0;
-  const { localAgeMs = 0, localBytes = 0 } = stream.config;
+/** The end of the newest segment that no longer fits beside the newer ones and the tail; 0 if there is none. */
+function fullSeqOf(stream: StreamView, segments: readonly SealedSegment[]): number {
+  const { localBytes = 0 } = stream.config;
+  if (localBytes === 0) return 0;
   let bytes = stream.bytesThrough - (segments.at(-1)?.bytesThrough ?? 0);
-  const cold = segments.findLast(({ fileBytes, last }) => {
-    bytes += fileBytes;
-    return (localBytes > 0 && bytes > localBytes) || (localAgeMs > 0 && last.appendTimeMs + localAgeMs <= nowMs);
-  });
+  return segments.findLast(({ fileBytes }) => (bytes += fileBytes) > localBytes)?.toSeq ?? 0;
+}
+
+/** The end of the newest segment that is too old or does not fit; 0 if there is none. */
+function coldSeqOf(stream: StreamView, segments: readonly SealedSegment[], fullSeq: number, nowMs: number): number {
+  if (!isTiered(stream.config)) return 0;
+  const { localAgeMs = 0 } = stream.config;
+  const cold = segments.findLast(
+    ({ toSeq, last }) => toSeq <= fullSeq || (localAgeMs > 0 && last.appendTimeMs + localAgeMs <= nowMs),
+  );
   return cold?.toSeq ?? 0;
 }

@@ -162,3 +162,39 @@ test('seals a stream that is too short-lived for segments, if it has local limit
   await node.tick(10);
   expect(node.sealed).toHaveLength(2);
 });
+
+test('files do not return because a tail has shrunk by being sealed', async () => {
+  const node = await archived(2);
+  const localBytes = 4 * bytesOf(node.sealed);
+  await limit(node, { localBytes });
+  await node.partition.mustAppend('app', ['x'.repeat(localBytes)]);
+  await node.tick(5);
+  expect(await onDisk(node)).toEqual([false, false]);
+  await node.append('app', 1);
+  await node.tick(10);
+  await limit(node, { localAgeMs: 0 });
+  expect(await onDisk(node)).toEqual([false, false, true]);
+  await limit(node, { localBytes: localBytes + 1 });
+  expect(await onDisk(node)).toEqual([true, true, true]);
+});
+
+test('a damaged file whose object is lost stays, and does not keep the later files on the disk', async () => {
+  const node = await archived(3);
+  const [first] = node.sealed;
+  node.objects.delete(first!.id);
+  node.segments.files.noteDamage(first!, 'it has another hash');
+  node.remote.lost.set(first!.id, 'it has no copy');
+  await limit(node, { localBytes: 1 });
+  expect(await onDisk(node)).toEqual([true, false, false]);
+});
+
+test('while the disk is short, files that are beyond the limits again no longer count as returning', async () => {
+  const node = await archived(3);
+  await limit(node, { localBytes: 1 });
+  node.disk.freeBytes = async () => -1;
+  await limit(node, { localBytes: 0 });
+  const { fileBytes } = node.sealed[2]!;
+  await limit(node, { localBytes: fileBytes });
+  await node.tick(40);
+  expect(node.status).toMatchObject({ returningBytes: fileBytes, remoteBytes: bytesOf(node.sealed) });
+});
