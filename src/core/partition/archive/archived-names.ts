@@ -3,19 +3,30 @@ import { orAborted } from '../../../lib/async/abort.js';
 import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
 import type { CommittedArchive } from './committed-archive.js';
 
-type Names = ReadonlyMap<number, ManifestSegment>;
+export type Names = ReadonlyMap<number, ManifestSegment>;
 
 export class ArchivedNames {
   readonly #committed: Pick<CommittedArchive, 'state'>;
   readonly #stopping: AbortSignal;
+  readonly #onChanged: (names: Names, before: Names) => void;
   readonly #guessed = new Map<number, ManifestSegment>();
   #manifest = '';
   #names = new Map<number, ManifestSegment>();
   #loading: Promise<unknown> | undefined;
 
-  constructor(committed: Pick<CommittedArchive, 'state'>, stopping: AbortSignal) {
+  constructor(
+    committed: Pick<CommittedArchive, 'state'>,
+    stopping: AbortSignal,
+    onChanged: (names: Names, before: Names) => void,
+  ) {
     this.#committed = committed;
     this.#stopping = stopping;
+    this.#onChanged = onChanged;
+  }
+
+  /** Whether the manifest that was read last is the archived one. */
+  get isCurrent(): boolean {
+    return this.#manifest === this.#committed.state.manifest;
   }
 
   /** From the manifest that was read last. A later snapshot nearly always names the same object. */
@@ -37,10 +48,12 @@ export class ArchivedNames {
 
   note(name: string, { segments }: Manifest): void {
     if (name === this.#manifest) return;
+    const before = this.#names;
     this.#manifest = name;
     this.#names = new Map();
     this.#guessed.clear();
     for (const segment of segments) this.#names.set(segment.id, segment);
+    this.#onChanged(this.#names, before);
   }
 
   /** Remembers an object that was found by a listing, until the next manifest is read. */

@@ -5,9 +5,9 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import type { ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
-import { ArchivedNames } from './archived-names.js';
+import { ArchivedNames, type Names } from './archived-names.js';
 import { noRepository } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 
@@ -38,8 +38,8 @@ export class ArchivedSegments {
   constructor(parts: ArchivedSegmentsParts) {
     this.#parts = parts;
     const { environment, options, jitter, committed, signal } = parts;
-    this.names = new ArchivedNames(committed, signal);
-    committed.onRead = (name, manifest) => this.#onRead(name, manifest);
+    this.names = new ArchivedNames(committed, signal, (names, before) => this.#takeMarks(names, before));
+    committed.onRead = (name, manifest) => this.names.note(name, manifest);
     this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstLookMs, options.scrubIntervalMs);
   }
 
@@ -71,13 +71,10 @@ export class ArchivedSegments {
     this.#suspects.add(id);
   }
 
-  #onRead(name: string, manifest: Manifest): void {
-    for (const id of this.#lost.keys()) {
-      if (this.names.known(id)?.place === 'missing') this.#lost.delete(id);
-    }
-    this.names.note(name, manifest);
-    for (const { id, name: object, place } of manifest.segments)
-      if (place === 'missing') this.#lost.set(id, `the object ${this.archive.prefixes.segments}${object} is missing`);
+  #takeMarks(names: Names, before: Names): void {
+    for (const id of this.#lost.keys()) if (before.get(id)?.place === 'missing') this.#lost.delete(id);
+    for (const { id, name, place } of names.values())
+      if (place === 'missing') this.#lost.set(id, `the object ${name} is missing`);
   }
 
   /** From any object that holds the segment. @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
@@ -109,7 +106,7 @@ export class ArchivedSegments {
     const { environment, options, replica, repository, committed, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     const isScrubDue = replica.isLeader && options.scrubIntervalMs > 0 && nowMs >= this.#scrubAtMs;
-    if ((!isScrubDue && this.#suspects.size === 0) || this.#underWay !== undefined || nowMs < this.#retryAtMs) return;
+    if ((!isScrubDue && !this.#hasDoubts) || this.#underWay !== undefined || nowMs < this.#retryAtMs) return;
     if (repository?.problem !== '' || committed.state.archivedLsn === 0) return;
     this.#underWay = (isScrubDue ? this.#scrub() : Promise.resolve())
       .then(() => this.#repairSuspects())
@@ -135,6 +132,11 @@ export class ArchivedSegments {
     return repository.archive(partitionId);
   }
 
+  /** Only a leader reads each new manifest by itself, and any replica must learn that a lost object is back. */
+  get #hasDoubts(): boolean {
+    return this.#suspects.size > 0 || (this.#lost.size > 0 && !this.names.isCurrent);
+  }
+
   async #scrub(): Promise<void> {
     const { environment, options, signal } = this.#parts;
     if (this.#left.length === 0) {
@@ -150,7 +152,7 @@ export class ArchivedSegments {
 
   /** A suspect that the archived snapshot does not name has been retired, or is in the next snapshot's care. */
   async #repairSuspects(): Promise<void> {
-    if (this.#suspects.size === 0) return;
+    if (!this.#hasDoubts) return;
     const archived = await this.names.current(this.archive, this.#parts.signal);
     for (const id of [...this.#suspects]) {
       const segment = archived.get(id);

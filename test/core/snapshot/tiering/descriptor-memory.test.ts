@@ -27,7 +27,7 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
   const { manifest } = await history.write(await history.repository.archive());
   const model = [...history.log.machine.segments.all()][0]!;
   const table = new SegmentTable();
-  const names = new ArchivedNames({ state: undefined as never }, new AbortController().signal);
+  const names = new ArchivedNames({ state: undefined as never }, new AbortController().signal, () => {});
   const register = (): void => {
     const segments = Array.from({ length: count }, (_, at) => {
       const [id, sha256] = [2 * at + 1, createHash('sha256').update(`${at}`).digest('hex')];

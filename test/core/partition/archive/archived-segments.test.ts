@@ -1,0 +1,33 @@
+/** What a replica knows of the objects that the repository has lost. */
+import { expect, test } from 'vitest';
+import {
+  ArchivedSegments,
+  type ArchivedSegmentsParts,
+} from '../../../../src/core/partition/archive/archived-segments.js';
+import { defaultArchivingOptions } from '../../../../src/core/partition/common/snapshot-options.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+test('a former leader learns from later snapshots that a lost object is back', async () => {
+  const manifestWith = (place: string): object => ({ segments: [{ id: 7, name: '7-object', place }] });
+  const manifests: Record<string, object> = { second: manifestWith('missing'), third: manifestWith('remote') };
+  const committed = { state: { archivedLsn: 10, manifest: 'first' }, onRead: (_name: string, _manifest: object) => {} };
+  const segments = new ArchivedSegments({
+    environment: { clock: new ManualClock(), logger: noLogger },
+    options: defaultArchivingOptions,
+    jitter: 1,
+    signal: new AbortController().signal,
+    replica: { isLeader: false },
+    repository: { problem: '', archive: () => ({ read: async (name: string) => manifests[name] }) },
+    committed,
+  } as unknown as ArchivedSegmentsParts);
+  const lostAfter = async (manifest: string): Promise<number[]> => {
+    committed.state = { archivedLsn: committed.state.archivedLsn + 1, manifest };
+    segments.tick();
+    await segments.ended();
+    return [...segments.lost.keys()];
+  };
+  committed.onRead('first', manifestWith('missing'));
+  expect(await lostAfter('second')).toEqual([7]);
+  expect(await lostAfter('third')).toEqual([]);
+});
