@@ -83,7 +83,8 @@ running. Credentials come from the environment, as they do for a node.
 Exits with code 1 if an object is corrupt or missing, or if a restore would
 reject the repository, for example because a partition has no usable snapshot.
 After --remove-damaged, a running cluster notices the missing object within
-minutes and takes a new snapshot, with a sound copy from a replica.
+minutes and takes a new snapshot, with a sound copy from a replica. Segments of
+topics with local limits are never deleted, because they may be the only copy.
 
 Examples:
   logboom snapshot verify --config /etc/logboom.yaml
@@ -191,11 +192,10 @@ async function verifyOne(
       ...(bytesPerSecond === undefined ? {} : { bytesPerSecondMax: bytesPerSecond }),
     }),
   );
-  if (removeDamaged) await remove(archive, found.damaged, { signal });
+  const removed = removeDamaged ? await remove(archive, found.damaged, { signal }) : [];
   const isUsable = found.snapshots.some(({ isConfirmed, problems }) => isConfirmed && problems.length === 0);
   const isWell =
     isUsable && found.damaged.length === 0 && found.snapshots.every(({ problems }) => problems.length === 0);
-  const removed = removeDamaged ? found.damaged.map(({ object }) => object) : [];
   if (format === 'json') {
     await output.write(toJsonLine({ cluster, partition, isWell, isUsable, ...found, removed }));
   } else {
@@ -231,7 +231,10 @@ function verificationText(
     if (!isConfirmed) lines.push('    not confirmed by a majority, so it is never used');
     for (const problem of problems) lines.push(`    ${problem}`);
   }
-  for (const { object } of damaged) lines.push(`  ${removed.includes(object) ? 'removed' : 'damaged'}: ${object}`);
+  for (const { object, mayBeOnlyCopy } of damaged) {
+    const note = mayBeOnlyCopy ? ' (perhaps the only copy: see "An object is lost" in docs/operate/tiering.md)' : '';
+    lines.push(`  ${removed.includes(object) ? 'removed' : 'damaged'}: ${object}${note}`);
+  }
   return `${lines.join('\n')}\n`;
 }
 

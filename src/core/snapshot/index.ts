@@ -20,3 +20,4 @@ export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';
 export type { WriteSnapshotParts } from './write/writer.js';
 export { isLiveEntry } from './common/liveness.js';
+export { restorePlanName } from './format/names.js';

@@ -14,7 +14,6 @@ import { supportedFeatureLevel } from '../../core/metadata/index.js';
 import type { FormationRecord } from '../cluster/common/formation-record.js';
 
 export const planVersion = 1;
-export const planName = 'restore.json';
 
 const identity = z.string().regex(/^[0-9a-f]{14}$/);
 const lsn = z.int().min(1).transform(asLsn);

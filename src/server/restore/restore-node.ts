@@ -36,7 +36,7 @@ import {
   segmentTarget,
 } from '../../core/partition/index.js';
 import type { ReplicaPlacement, RestoredLog, RestoredReplica } from '../../core/partition/index.js';
-import { copyRemoteSegments, manifestSha256, restoreSnapshot } from '../../core/snapshot/index.js';
+import { copyRemoteSegments, manifestSha256, restorePlanName, restoreSnapshot } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotProgress, SnapshotRepository } from '../../core/snapshot/index.js';
 import { LevelDbProvider, openStateStore } from '../../core/state-store/index.js';
 import { StreamsStateMachine } from '../../core/streams/index.js';
@@ -48,7 +48,7 @@ import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/d
 import { partitionManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
 import { makePlan, nodesOf, type PlanOptions } from './make-plan.js';
-import { claimName, encodePlan, parsePlan, planName, planSchema, recordOf } from './plan.js';
+import { claimName, encodePlan, parsePlan, planSchema, recordOf } from './plan.js';
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
 
 export interface RestoreOptions extends PlanOptions {
@@ -93,10 +93,10 @@ export async function planRestore(
     checkBegins(configuration);
     return makePlan(environment, repository, configuration, options);
   }
-  const bytes = await repository.readDocument(joinPlan, planName, options).catch((error: unknown) => {
+  const bytes = await repository.readDocument(joinPlan, restorePlanName, options).catch((error: unknown) => {
     throw isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ? noPlan(repository, joinPlan) : error;
   });
-  const plan = parsePlan(`${joinPlan}/${planName}`, bytes);
+  const plan = parsePlan(`${joinPlan}/${restorePlanName}`, bytes);
   checkConfiguration(configuration, plan);
   return plan;
 }
@@ -258,7 +258,7 @@ class NodeRestore {
     const { signal, onRestored } = this.#options;
     const { disk } = this.#environment;
     const directory = this.#directory;
-    await this.#repository.writeDocument(plan.clusterId, planName, encodePlan(plan), { signal });
+    await this.#repository.writeDocument(plan.clusterId, restorePlanName, encodePlan(plan), { signal });
     if (!(await disk.exists(`${directory}/partitions`))) {
       checkSpace(plan, nodeId, directory, await disk.freeBytes(directory));
       await disk.makeDirectory(`${directory}/partitions`);

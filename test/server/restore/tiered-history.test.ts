@@ -61,6 +61,18 @@ test('a restore copies it within the repository, and the new cluster does withou
   await expect.poll(() => filesOf(node), patience).toHaveLength(4);
 }, 180_000);
 
+test('a restored cluster that is started with another repository takes no snapshot until it has been copied', async () => {
+  const { directory, repository } = await history();
+  const [data, other] = [`${directory}/restored`, `${directory}/other`];
+  expect((await runHere(['snapshot', 'restore', ...flagsFor(repository), `--data-dir=${data}`])).code).toBe(0);
+  const node = await startTestNode({ flags: flagsFor(other), directory: data });
+  const refused = await snapshot(node);
+  expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining('Moving the repository')]);
+  await cp(repository, other, { recursive: true, filter: (name) => !name.endsWith('/repository.json') });
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  expect(await linesOf(node)).toEqual(lines);
+}, 180_000);
+
 test('a repository that lacks it takes no snapshot until it has been copied', async () => {
   const { directory, repository, data, cluster } = await history();
   const moved = `${directory}/moved`;

@@ -187,6 +187,7 @@ export class Archiver {
           view: await this.#parts.logicalView(state),
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
           loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
+          hasFile: (segment) => this.#parts.segments.files.takesSpace(segment),
           remoteLsn: committed.remoteLsn,
           isFirst: committed.state.archivedLsn === 0,
           signal,

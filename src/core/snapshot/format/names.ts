@@ -102,3 +102,6 @@ export function randomHex(random: Random, words: number): string {
 const descending = (number: number): string =>
   (Number.MAX_SAFE_INTEGER - number).toString(16).padStart(numberDigits, '0');
 const ascending = (hex: string): number => whole(Number.MAX_SAFE_INTEGER - Number.parseInt(hex, 16));
+
+/** Of the document that a restore stores under the new cluster's id. */
+export const restorePlanName = 'restore.json';

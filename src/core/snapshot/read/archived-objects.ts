@@ -12,6 +12,7 @@ import {
   manifestPrefix,
   parseManifestName,
   partitionPrefixes,
+  restorePlanName,
   segmentPrefix,
   type PartitionPrefixes,
 } from '../format/names.js';
@@ -103,6 +104,13 @@ export class ArchivedObjects implements ChunkSource {
     for await (const { name } of listAll(this.tools.store, `${prefix}${segmentPrefix(segment)}`, options))
       copies.push({ id, sha256, fileBytes, name: name.slice(prefix.length) });
     return copies;
+  }
+
+  /** Whether the cluster was restored within this repository. */
+  async hasRestorePlan(signal: AbortSignal): Promise<boolean> {
+    const { store } = this.tools;
+    const object = `${this.clusterId}/${restorePlanName}`;
+    return (await onObject(store, object, () => store.list(object, { signal, limit: 1 }))).length > 0;
   }
 
   /** The size of each object below one of the prefixes, by the rest of its name. */

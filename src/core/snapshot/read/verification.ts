@@ -33,6 +33,8 @@ export interface VerifiedSnapshot extends ManifestEntry {
 export interface DamagedObject {
   readonly object: string;
   readonly problem: string;
+  /** It is a segment that may have left the disks. Left out if not. */
+  readonly mayBeOnlyCopy?: true;
 }
 
 export interface ArchiveVerification {
@@ -124,6 +126,10 @@ class Verification {
       snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
     }
     const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
+    const remote = new Set<string>();
+    for (const { manifest } of found)
+      for (const { name, place } of manifest?.segments ?? [])
+        if (place !== undefined) remote.add(`${prefixes.segments}${name}`);
     return {
       snapshots,
       chunks: this.#read.size,
@@ -131,7 +137,11 @@ class Verification {
       storedBytes: this.#storedBytes,
       unreferencedChunks: [...chunks.keys()].filter((name) => !named.has(name)).length,
       unreferencedSegments: [...segments.keys()].filter((name) => !this.#readSegments.has(name)).length,
-      damaged: [...this.#damaged].map(([object, problem]) => ({ object, problem })),
+      damaged: [...this.#damaged].map(([object, problem]) => ({
+        object,
+        problem,
+        ...(remote.has(object) && { mayBeOnlyCopy: true }),
+      })),
     };
   }
 
@@ -269,12 +279,17 @@ const isMissing = ({ cause }: LogboomError): boolean => isLogboomError(cause, 'S
 
 /**
  * Deletes objects that were found to be corrupt. The cluster's next check of its snapshots finds them missing, and
- * takes a new snapshot, which does not use those chunks and uploads those segments again.
+ * takes a new snapshot, which does not use those chunks and uploads those segments again. A segment that may be the only
+ * copy stays, because its sound blocks can still be read.
+ *
+ * @returns the objects that were deleted
  */
 export async function removeDamaged(
   { tools }: ArchivedObjects,
   damaged: readonly DamagedObject[],
   options: ObjectOptions = {},
-): Promise<void> {
-  for (const { object } of damaged) await onObject(tools.store, object, () => tools.store.delete([object], options));
+): Promise<string[]> {
+  const objects = damaged.flatMap(({ object, mayBeOnlyCopy }) => (mayBeOnlyCopy ? [] : object));
+  for (const object of objects) await onObject(tools.store, object, () => tools.store.delete([object], options));
+  return objects;
 }

@@ -18,6 +18,8 @@ export interface SegmentSources {
   readonly remoteLsn?: number;
   /** The group has no archived snapshot yet. */
   readonly isFirst?: boolean;
+  /** Whether this replica has a file of the segment, sound or not. */
+  readonly hasFile?: (segment: SegmentRef) => boolean;
 }
 
 interface FoundObject {
@@ -27,6 +29,8 @@ interface FoundObject {
    * or has the wrong size. Storing it again under that name mends the older snapshots too. `none`: there is no name.
    */
   readonly state: 'sound' | 'unchecked' | 'lost' | 'none';
+  /** The newest snapshot has marked it as remote or as missing. */
+  readonly wasRemote: boolean;
   /** The newest snapshot has marked it as missing. */
   readonly wasMissing: boolean;
   /** Some object has the segment's id and hash in its name. */
@@ -83,12 +87,20 @@ export async function findObjects(
     const [old, left] = [named.get(segmentPrefix(segment)), pending.get(segmentPrefix(segment))];
     const name = old?.name ?? left;
     const wasHere = isOwnRepository && old !== undefined;
-    const facts = { name, wasMissing: old?.place === 'missing', hasCopy: copied.has(segment.id), wasHere };
+    const marks = { wasRemote: old?.place !== undefined, wasMissing: old?.place === 'missing' };
+    const facts = { name, ...marks, hasCopy: copied.has(segment.id), wasHere };
     if (name === undefined) return { state: 'none', ...facts };
     if (sizes.get(name) !== segment.fileBytes) return { state: 'lost', ...facts };
     const isSound = (old !== undefined && !facts.wasMissing) || checked.has(name);
     return { state: isSound ? 'sound' : 'unchecked', ...facts };
   };
+}
+
+/** Whether the segment has left the disks and is not back. That lasts for days after its stream's limits are removed. */
+export function isAway(segment: SegmentRef, found: FoundObject, sources: SegmentSources): boolean {
+  const { hasFile, remoteLsn = 0, isFirst = false } = sources;
+  const isRestored = isFirst && segment.id <= remoteLsn;
+  return (found.wasRemote || isRestored) && hasFile?.(segment) === false;
 }
 
 interface SegmentToKeep {
@@ -108,12 +120,14 @@ interface SegmentToKeep {
 export async function keepSegment(
   archive: ArchivedObjects,
   { sealed, segment, found, admit }: SegmentToKeep,
-  { loadSegment, remoteLsn = 0, isFirst = false }: SegmentSources,
+  sources: SegmentSources,
   signal: AbortSignal,
 ): Promise<'found' | 'uploaded' | 'missing'> {
-  const wasGivenUp = (sealed.tieredLsn ?? Infinity) <= remoteLsn;
+  const { loadSegment, hasFile, remoteLsn = 0, isFirst = false } = sources;
+  const wasGivenUp = (sealed.tieredLsn ?? Infinity) <= remoteLsn || isAway(segment, found, sources);
   // The replicas have been asked for it before, and there may be thousands of these.
-  if (loadSegment === undefined || (wasGivenUp && found.wasMissing && !found.hasCopy)) return 'missing';
+  const isHopeless = wasGivenUp && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
+  if (loadSegment === undefined || isHopeless) return 'missing';
   await admit();
   if (found.state === 'unchecked' && (await archive.isSound(segment, signal))) return 'found';
   let bytes: Uint8Array;
@@ -121,7 +135,9 @@ export async function keepSegment(
     bytes = await loadSegment(segment, signal);
   } catch (error) {
     if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasGivenUp || found.wasMissing)) throw error;
-    if (found.wasMissing || found.wasHere || isFirst) return 'missing';
+    if (found.wasMissing || found.wasHere) return 'missing';
+    // A cluster may be restored from one repository and started with another, which then lacks what the restore has copied.
+    if (isFirst && (await archive.hasRestorePlan(signal))) return 'missing';
     throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
   }
   await storeSegment(archive, segment, bytes, signal);

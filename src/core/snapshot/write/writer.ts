@@ -22,7 +22,7 @@ import { contentHashOf, encodingOf, fileBytesOf, recordsChunksOf, snapshotBytes 
 import { chunkName, manifestName, segmentName } from '../format/names.js';
 import { Pace } from './pace.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
-import { findObjects, keepSegment, type SegmentSources } from './segment-objects.js';
+import { findObjects, isAway, keepSegment, type SegmentSources } from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
@@ -237,7 +237,10 @@ export class SnapshotWriter {
       const { id, sha256, fileBytes, tieredLsn = Infinity } = sealed;
       const found = find(sealed);
       const name = found.name ?? segmentName(sealed, facts.lsn, this.#archive.tools.random);
-      const isRemote = loadSegment === undefined ? tieredLsn <= remoteLsn : tieredLsn !== Infinity;
+      const isRemote =
+        loadSegment === undefined
+          ? tieredLsn <= remoteLsn
+          : tieredLsn !== Infinity || isAway(sealed, found, this.#parts);
       const segment: ManifestSegment = { id, sha256, fileBytes, name, ...(isRemote && { place: 'remote' }) };
       segments.push(segment);
       if (at % pageEntries === pageEntries - 1) await sleep(this.#archive.tools.clock, 0);

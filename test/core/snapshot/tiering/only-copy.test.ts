@@ -1,8 +1,14 @@
 /** Snapshots and their collection, where no replica has the files of the segments. */
 import { expect, test } from 'vitest';
-import { CollectionMemory, type PartitionArchive } from '../../../../src/core/snapshot/index.js';
+import {
+  CollectionMemory,
+  removeDamaged,
+  verifyArchive,
+  type PartitionArchive,
+} from '../../../../src/core/snapshot/index.js';
+import { updateStreamCommand } from '../../../../src/core/streams/index.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { fileOf, History } from '../history.js';
+import { fileOf, flip, History } from '../history.js';
 import { graceMs, reasonOf, TestRepository } from '../support.js';
 
 const { signal } = new AbortController();
@@ -12,6 +18,7 @@ const tiered = { localBytes: 1 };
 const writeWithoutFiles = (history: History, archive: PartitionArchive) =>
   history.write(archive, {
     remoteLsn: history.log.log.length,
+    hasFile: () => false,
     loadSegment: () => Promise.reject(new LogboomError('SEGMENT_UNAVAILABLE', 'nobody answers')),
   });
 
@@ -90,4 +97,43 @@ test('every manifest that is listed during a collection can be read with all its
   store.intercept = async ({ kind }) => void (kind === 'delete' && problems.push(await reasonOf(readAll())));
   await collectAll(history, archive, archived);
   expect([new Set(problems), reads > 0, history.objects]).toEqual([new Set([undefined]), true, []]);
+});
+
+test('removing what is damaged spares a segment that may be the only copy', async () => {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  const [object] = history.objects as [string];
+  const stored = history.store.objects.get(object)!;
+  history.store.objects.set(object, { ...stored, bytes: flip(stored.bytes) });
+  const { damaged } = await verifyArchive(archive);
+  expect(damaged).toMatchObject([{ object, mayBeOnlyCopy: true }]);
+  expect([await removeDamaged(archive, damaged), history.objects]).toEqual([[], [object]]);
+});
+
+test('an object that is lost after the limits were removed, and before its file is back, stops no snapshot', async () => {
+  const history = await History.of(2, tiered);
+  const archive = await history.repository.archive();
+  const placesAfter = async (write: () => ReturnType<History['write']>): Promise<unknown[]> => {
+    await history.seal(0);
+    return (await write()).manifest.segments.map(({ place }) => place);
+  };
+  const { manifest } = await history.write(archive);
+  history.log.run(updateStreamCommand(history.log.view('a'), { localBytes: 0 }, history.log.limits));
+  expect(await placesAfter(() => writeWithoutFiles(history, archive))).toEqual(['remote', 'remote']);
+  history.store.objects.delete(archive.prefixes.segments + manifest.segments[0]!.name);
+  expect(await placesAfter(() => writeWithoutFiles(history, archive))).toEqual(['missing', 'remote']);
+  expect(await placesAfter(() => history.write(archive, { hasFile: () => true }))).toEqual([undefined, undefined]);
+});
+
+test('a leader that has the file of a missing segment stores it again', async () => {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  history.store.objects.delete(history.objects[0]!);
+  await history.seal(0);
+  await writeWithoutFiles(history, archive);
+  await history.seal(0);
+  const { manifest } = await history.write(archive, { remoteLsn: history.log.log.length, hasFile: () => true });
+  expect([manifest.segments[0]?.place, history.objects.length]).toEqual(['remote', 1]);
 });
