@@ -37,14 +37,14 @@ describe('a seed takes the same course each time', () => {
 });
 
 test('a few seeds of `tiering` give files up, read their records from the repository, and bring them back', async () => {
-  const reached = new Set<string>();
-  for (const seed of [1, 2, 3]) {
+  let wanted = ['files given up under faults', 'pages read that no disk has', 'given-up files brought back'];
+  // Any change of the server gives a seed another course, so further ones run until all is reached.
+  for (let seed = 1; seed <= 2 || (seed <= 20 && wanted.length > 0); seed += 1) {
     const { outcome, counts } = await run(makePlan(seed, 'tiering', 40_000));
     expect(describeOutcome(outcome)).toBe('passed');
-    for (const [name, count] of Object.entries(counts)) if (count > 0) reached.add(name);
+    wanted = wanted.filter((name) => (counts[name] ?? 0) === 0);
   }
-  const wanted = ['files given up under faults', 'pages read that no disk has', 'given-up files brought back'];
-  expect(wanted.filter((name) => !reached.has(name))).toEqual([]);
+  expect(wanted).toEqual([]);
 });
 
 test('seeds differ', async () => {
