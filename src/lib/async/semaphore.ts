@@ -37,6 +37,11 @@ export class Semaphore {
     return this.#used;
   }
 
+  /** Another semaphore, with this part of the maximum and the same limit of waiters. */
+  fraction(part: number): Semaphore {
+    return new Semaphore(part * this.#max, this.#waiting);
+  }
+
   /** Whether somebody waits for what others hold. */
   get isAwaited(): boolean {
     return this.#waiters.length > 0;

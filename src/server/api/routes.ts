@@ -82,15 +82,14 @@ export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, loc
 export const pageSource =
   (decode: (bytes: Buffer) => { readonly maxBytes: number | undefined }): Route<Buffer> =>
   ({ forwarding, reads }, name, local) => {
-    const reserve: Forwarded['reserve'] = (bytes, { signal }, isRemote) =>
-      reads.reserve(decode(bytes).maxBytes, signal, isRemote);
-    return forwarding.bytes({ name, isIdempotent: true, takesBound: true, answersPages: true, reserve }, local);
+    const holdPage: Forwarded['holdPage'] = (bytes, ...rest) => reads.holdForwarded(decode(bytes).maxBytes, ...rest);
+    return forwarding.bytes({ name, isIdempotent: true, takesBound: true, holdPage }, local);
   };
 
 /** The same for a page of a checkpoint, which only the leader answers. */
 export const checkpointLeader: Route<unknown> = ({ forwarding, reads }, name, local) => {
-  const reserve: Forwarded['reserve'] = (_bytes, { signal }) => reads.reserve(checkpointPageBytesMax, signal);
-  return forwarding.bytes({ name, isIdempotent: true, answersPages: true, reserve }, local);
+  const holdPage: Forwarded['holdPage'] = (_bytes, ...rest) => reads.holdForwarded(checkpointPageBytesMax, ...rest);
+  return forwarding.bytes({ name, isIdempotent: true, holdPage }, local);
 };
 
 export const partitionLeader =

@@ -40,11 +40,17 @@ export interface ForwardedMethod {
   readonly outlivesLeadership?: boolean;
   /** It waits at the leader for long, as a tail does. */
   readonly isLasting?: boolean;
-  /** It answers pages: what it reserved is given back when the answer has left this node, and not as soon as it is here. */
-  readonly answersPages?: boolean;
-  /** Takes a share of what the node may hold in memory. @param isRemote the leader may wait for the repository, as this node has */
-  readonly reserve?: (request: Buffer, context: CallContext, isRemote?: boolean) => Promise<() => void> | (() => void);
+  /** Takes a share of what the node may hold in memory, until the answer is here. */
+  readonly reserve?: (request: Buffer, context: CallContext) => Promise<() => void> | (() => void);
+  /**
+   * For pages, in place of `reserve`: runs `send` within a share that lasts until the answer has left this node.
+   *
+   * @param isRemote the leader may wait for the repository, as this node has
+   */
+  readonly holdPage?: (request: Buffer, context: CallContext, send: SendForPage, isRemote?: boolean) => Promise<Buffer>;
 }
+
+type SendForPage = (signal: AbortSignal) => Promise<Buffer>;
 
 /** Its first message says where the tail begins, and waits for no append. */
 const tailBeginsWithinMs = 10_000;
@@ -57,9 +63,9 @@ const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'STATE_STORE_FAILED') ||
   isLogboomError(error, 'PARTITION_STOPPED');
 
-const ofRemoteRecords = ({ reserve, ...method }: ForwardedMethod): ForwardedMethod => ({
+const ofRemoteRecords = ({ holdPage, ...method }: ForwardedMethod): ForwardedMethod => ({
   ...method,
-  ...(reserve && { reserve: (bytes, context) => reserve(bytes, context, true) }),
+  ...(holdPage && { holdPage: (bytes, context, send) => holdPage(bytes, context, send, true) }),
 });
 
 /** Each method wraps `local`, which carries a request out on this node, in the way to the node that is to do so. */
@@ -196,16 +202,15 @@ export class Forwarding {
       {
         local,
         remote: async (node) => {
+          const send: SendForPage = (stop) =>
+            remote.unary(node, forwardedCall(method, partitionId, context, stop), bytes);
+          if (method.holdPage !== undefined) return method.holdPage(bytes, context, send);
           const release = await method.reserve?.(bytes, context);
           try {
-            const answer = await remote.unary(node, forwardedCall(method, partitionId, context, signal), bytes);
-            if (release !== undefined && method.answersPages === true) context.onFinished(release);
-            else release?.();
-            return answer;
-          } catch (error) {
-            // Who carries it out next may be this node, which asks for a share of its own.
+            return await send(signal);
+          } finally {
+            // Also after a failure: who carries it out next may be this node, which asks for a share of its own.
             release?.();
-            throw error;
           }
         },
       },

@@ -2,6 +2,7 @@
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Init } from '../../../lib/proto/codec.js';
+import { Lanes } from '../../../lib/async/lanes.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import {
@@ -168,8 +169,10 @@ class ShareTooSmall extends Error {
 export class Reads {
   readonly #parts: ReaderParts;
   readonly #pages: Pages;
+  readonly #forwarded: Lanes;
 
   constructor(parts: ReaderParts, pages: Pages) {
+    this.#forwarded = new Lanes(parts.environment.clock, parts.budget, parts.remoteBudget);
     this.#parts = parts;
     this.#pages = pages;
   }
@@ -232,10 +235,17 @@ export class Reads {
     });
   }
 
-  /** Takes the share of the read budget that a page of `maxBytes` needs; resolves with the function that gives it back. */
-  reserve(maxBytes: number | undefined, signal: AbortSignal, isRemote = false): Promise<() => void> {
-    const { budget, remoteBudget, recordBytesMax } = this.#parts;
-    return (isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
+  /** Counts a page that another node reads against the budgets here, until it has left this node. */
+  async holdForwarded(
+    maxBytes: number | undefined,
+    { signal, onFinished }: CallContext,
+    send: (signal: AbortSignal) => Promise<Buffer>,
+    isRemote = false,
+  ): Promise<Buffer> {
+    const bytes = pageBytes(maxBytes, this.#parts.recordBytesMax);
+    const { result, release } = await this.#forwarded.run(bytes, signal, send, isRemote);
+    onFinished(release);
+    return result;
   }
 
   /** The replica of a stream once it shows what the read must see. */
@@ -272,7 +282,8 @@ export class Reads {
     { signal, onFinished }: CallContext,
     read: () => Promise<Page>,
   ): Promise<Page> {
-    const release = await this.reserve(maxBytes, signal, lane.isRemote);
+    const { budget, remoteBudget, recordBytesMax } = this.#parts;
+    const release = await (lane.isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
     const page = this.#pages.load(lane, signal, read);
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);

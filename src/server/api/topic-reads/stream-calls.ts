@@ -30,8 +30,7 @@ export function streamCalls(forwarding: Forwarding, { streams, reads, tails }: L
       {
         name: 'Read',
         ...bounded,
-        answersPages: true,
-        reserve: (bytes, { signal }, isRemote) => reads.reserve(decodeReadRequest(bytes).maxBytes, signal, isRemote),
+        holdPage: (bytes, ...rest) => reads.holdForwarded(decodeReadRequest(bytes).maxBytes, ...rest),
       },
       (bytes, context) => reads.read(bytes, context),
     ),

@@ -1,6 +1,8 @@
 /** ReadTopic and TailTopic. The node that is asked merges; the shards are read where they are. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
+import { withAnySignal } from '../../../lib/async/abort.js';
+import { Lanes } from '../../../lib/async/lanes.js';
 import { Semaphore, waitingReads } from '../../../lib/async/semaphore.js';
 import { readTopicResponse, tailTopicResponse } from '../../../lib/proto/hot-messages.js';
 import { pageBytes, pageLimit } from '../../../core/streams/index.js';
@@ -10,7 +12,7 @@ import type { ReadRequest, TailRequest } from '../wire/requests.js';
 import { queuedPagesMax, readMergedPage } from './merged-page.js';
 import { MergedTail, type TailMessage } from './merged-tail.js';
 import { ShardCalls, type ShardCallsParts } from './shard-calls.js';
-import { recordsOf, type ShardPage } from './shard-queue.js';
+import { recordsOf, type ReadShard, type ShardPage } from './shard-queue.js';
 import { shardStarts } from './topic-start.js';
 import { encodeTopicToken, isOfSeveralShards } from './topic-token.js';
 
@@ -34,12 +36,12 @@ const oneShard = readTopicResponse.encode({ shardCount: 1 });
 export class TopicReads {
   readonly #parts: TopicReadsParts;
   /** Bounds the pages that are being merged. It is not the read budget, because they wait for that while they hold this. */
-  readonly #merging: Semaphore;
+  readonly #merging: Lanes;
 
   constructor(parts: TopicReadsParts) {
     this.#parts = parts;
     const { inFlightBytes, waitingItems } = parts.settings;
-    this.#merging = new Semaphore(inFlightBytes, waitingReads(waitingItems));
+    this.#merging = new Lanes(parts.clock, new Semaphore(inFlightBytes, waitingReads(waitingItems)));
   }
 
   async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
@@ -51,9 +53,11 @@ export class TopicReads {
       return Buffer.concat([await this.#parts.read(bytes, context), oneShard]);
     }
     refuseFieldsOfOneShard(request, shardCount);
-    const release = await this.#merging.acquire((1 + queuedPagesMax) * pageBytes(request.maxBytes), context.signal);
+    const mergedBytes = (1 + queuedPagesMax) * pageBytes(request.maxBytes);
+    const { result: page, release } = await this.#merging.run(mergedBytes, context.signal, (signal) =>
+      this.#mergedPage(request, until(signal, shards.read), shardCount),
+    );
     try {
-      const page = await this.#mergedPage(request, shards, shardCount);
       context.onFinished(await this.#parts.budget.acquire(page.length, context.signal, { alwaysWaits: true }));
       return page;
     } finally {
@@ -61,12 +65,12 @@ export class TopicReads {
     }
   }
 
-  async #mergedPage(request: ReadRequest, shards: ShardCalls, shardCount: number): Promise<Buffer> {
+  async #mergedPage(request: ReadRequest, read: ReadShard, shardCount: number): Promise<Buffer> {
     const { direction } = request;
     const limit = Math.min(pageLimit(request.limit), this.#parts.pageRecordsMax);
     const scope = { name: request.stream, direction, crc32: this.#parts.crc32 };
-    const starts = await shardStarts(shards.read, scope, shardCount, request.start);
-    const page = await readMergedPage(shards.read, { starts, direction, limit, maxBytes: pageBytes(request.maxBytes) });
+    const starts = await shardStarts(read, scope, shardCount, request.start);
+    const page = await readMergedPage(read, { starts, direction, limit, maxBytes: pageBytes(request.maxBytes) });
     return readTopicResponse.encode({
       batches: page.batches,
       recordCount: recordsOf(page.batches),
@@ -114,6 +118,13 @@ export class TopicReads {
     await tail.run(starts, context.signal);
   }
 }
+
+const until =
+  (stop: AbortSignal, read: ReadShard): ReadShard =>
+  (shard, request) =>
+    request.signal === undefined
+      ? read(shard, { ...request, signal: stop })
+      : withAnySignal([stop, request.signal], (signal) => read(shard, { ...request, signal }));
 
 /** A seq, an epoch and an LSN count within one shard. */
 export function refuseFieldsOfOneShard(

@@ -16,11 +16,13 @@ import { makeNodeChannels } from '../../../../src/server/api/forwarding/node-cha
 import { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
 import { Semaphore, waitingReads } from '../../../../src/lib/async/semaphore.js';
 import type { Carriers, Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
-import type { ForwardingParts } from '../../../../src/server/api/forwarding/forwarding.js';
+import type { ForwardedMethod, ForwardingParts } from '../../../../src/server/api/forwarding/forwarding.js';
 import type { CallContext } from '../../../../src/server/api/common/context.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { patienceMs } from '../../../support/patience.js';
 import { streamCodecs } from '../../../support/proto-codecs.js';
+
+type HoldPage = NonNullable<ForwardedMethod['holdPage']>;
 
 test('an append that was passed on counted as in flight until its client took the answer', async () => {
   const held = new Set<string>();
@@ -38,7 +40,9 @@ test('an append that was passed on counted as in flight until its client took th
   const request = Buffer.from(new ProtobufWriter().string(1, 's').finish());
   const call = async (name: 'Append' | 'Read', answersPages: boolean): Promise<void> => {
     const reserve = (): (() => void) => (held.add(name), () => void held.delete(name));
-    const method = forwarding.bytes({ name, isIdempotent: false, answersPages, reserve }, async () => request);
+    const holdPage: HoldPage = (_request, { signal, onFinished }, send) => (onFinished(reserve()), send(signal));
+    const share = answersPages ? { holdPage } : { reserve };
+    const method = forwarding.bytes({ name, isIdempotent: false, ...share }, async () => request);
     expect(String(await method(request, context))).toBe('there');
   };
   await call('Append', false);
@@ -95,8 +99,8 @@ test.each([
     const { signal } = new AbortController();
     const context = { signal, isForwarded: false, deadlineUnixMs: Infinity } as unknown as CallContext;
     const reserved: boolean[] = [];
-    const reserve = (_request: Buffer, _context: CallContext, ofRemote = false) => (reserved.push(ofRemote), () => {});
-    const read = forwarding.bytes({ name: 'Read', isIdempotent: true, takesBound: true, reserve }, () =>
+    const holdPage: HoldPage = (_request, _context, send, ofRemote = false) => (reserved.push(ofRemote), send(signal));
+    const read = forwarding.bytes({ name: 'Read', isIdempotent: true, takesBound: true, holdPage }, () =>
       Promise.reject(new LogboomError(reason, 'not here')),
     );
     const request = streamCodecs('Read').encodeRequest({ stream: 's', bound: { atLeastLsn: 1 } });

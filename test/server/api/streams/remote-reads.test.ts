@@ -1,5 +1,6 @@
 /** Reads of history that only the repository has: the same answers as before, and what happens when the repository fails. */
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { DiskError, type Disk } from '../../../../src/lib/base/ports/disk.js';
 import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
@@ -172,6 +173,42 @@ test(
     wake();
     await expect.poll(firstSeq, patience).toBeGreaterThan(21);
     await cold;
+  },
+  timeoutMs,
+);
+
+test(
+  'merged pages, HTTP reads and Kafka fetches that wait for it leave their memory to local ones',
+  async () => {
+    const { node, call, giveUp, bucket, hang, wake } = await start(['--read-in-flight-bytes=16MiB', '--api-enabled']);
+    await node.fill('t');
+    await giveUp('t');
+    await node.client.topics.update('t', { shards: 2 });
+    await node.restart();
+    await node.client.topics.create('local', { shards: 2 });
+    await node.client.append('local', textsAt([0]));
+    const merged = async (topic: string) => (await call('ReadTopic', { topic, maxBytes: 4 * 2 ** 20 })).recordCount;
+    const overHttp = async (topic: string) => {
+      const url = `${node.started.node.addresses.api}/v1/topics/${topic}/records?shard=0`;
+      return ((await (await fetch(url)).json()) as { records: unknown[] }).records.length;
+    };
+    const fetched = async (topic: string) => {
+      const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 2 ** 20 }];
+      const { responses } = await (await kafkaOf(node)).call(fetchApi, { topics: [{ topic, partitions }] });
+      return decodeBatches(responses[0]!.partitions[0]!.records).length;
+    };
+    hang();
+    let ended = 0;
+    // Each kind asks for more than all of its memory.
+    const cold = [merged, overHttp, fetched].flatMap((read) =>
+      range(0, read === fetched ? 9 : 5).map(() => read('t').finally(() => (ended += 1))),
+    );
+    await expect.poll(() => bucket.waiting, patience).toBeGreaterThan(0);
+    await pause(300);
+    expect(await Promise.all([merged, overHttp, fetched].map((read) => read('local')))).toEqual([1, 1, 1]);
+    expect(ended).toBe(0);
+    wake();
+    expect((await Promise.all(cold)).slice(0, 10)).toEqual(range(0, 10).map(() => recordCount));
   },
   timeoutMs,
 );

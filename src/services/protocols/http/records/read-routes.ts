@@ -54,7 +54,6 @@ class HttpReads {
 
   records(exchange: Exchange): Promise<void> {
     const { api, environment } = this.#parts;
-    const { context } = exchange;
     const query = new Query(exchange.query, readParameters);
     const source = sourceOf(exchange.topic, query);
     const start = startOf(query, environment.clock.wallMs());
@@ -71,7 +70,7 @@ class HttpReads {
       return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
     }
     const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
-    return this.#answer(exchange, { ...source, isBackward }, async () => {
+    return this.#answer(exchange, { ...source, isBackward }, async (context) => {
       const oneShard = source.shard !== undefined;
       if (archive !== undefined) {
         const page = await api.call('ReadArchive', { topic: source.name, archive, oneShard, ...request }, context);
@@ -87,7 +86,6 @@ class HttpReads {
 
   context(exchange: Exchange): Promise<void> {
     const { api } = this.#parts;
-    const { context } = exchange;
     const query = new Query(exchange.query, contextParameters);
     const source = sourceOf(exchange.topic, query);
     const { name, fields } = source;
@@ -98,7 +96,7 @@ class HttpReads {
       after: query.count('after', uint32Max) ?? 10,
       scope: isSet(query, 'same_producer') ? 1 : 0,
     };
-    return this.#answer(exchange, { ...source, isBackward: false }, async () => {
+    return this.#answer(exchange, { ...source, isBackward: false }, async (context) => {
       if (source.shard === undefined) {
         const { shardCount } = await api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
         if (shardCount > 1)
@@ -116,7 +114,11 @@ class HttpReads {
     });
   }
 
-  #answer(exchange: Exchange, rendering: Rendering, read: () => Promise<Page>): Promise<void> {
+  #answer(
+    exchange: Exchange,
+    rendering: Rendering,
+    read: (context: Exchange['context']) => Promise<Page>,
+  ): Promise<void> {
     const { configuration, environment, workers } = this.#parts;
     const { response } = exchange;
     const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
@@ -125,9 +127,8 @@ class HttpReads {
       sendTimeoutMs,
       new Semaphore(inFlightBytes, waitingReads(waitingItems)),
     );
-    return this.#budget.hold(exchange, maxBytes + chunkBytes, async (onSending) => {
-      const { batches, facts } = await read();
-      onSending();
+    const readUntil = (signal: AbortSignal): Promise<Page> => read({ ...exchange.context, signal });
+    return this.#budget.holdPage(exchange, maxBytes + chunkBytes, readUntil, async ({ batches, facts }) => {
       const isJson = rendering.format === 'json';
       response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
       if (isJson) await write(exchange, '{"records":[');

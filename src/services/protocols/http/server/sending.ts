@@ -1,5 +1,6 @@
 /** Sends long answers to callers that may be slow. */
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
+import { Lanes } from '../../../../lib/async/lanes.js';
 import type { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Exchange } from './exchange.js';
 
@@ -21,12 +22,12 @@ export function write({ response, signal }: Exchange, bytes: Uint8Array | string
 export class SendBudget {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #budget: Semaphore;
+  readonly #budget: Lanes;
 
   constructor(clock: Clock, timeoutMs: number, budget: Semaphore) {
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
-    this.#budget = budget;
+    this.#budget = new Lanes(clock, budget);
   }
 
   /**
@@ -34,7 +35,24 @@ export class SendBudget {
    * @throws LogboomError QUEUE_FULL
    */
   async hold(exchange: Exchange, bytes: number, work: (onSending: () => void) => Promise<void>): Promise<void> {
-    const release = await this.#budget.acquire(bytes, exchange.signal);
+    return this.#send(exchange, await this.#budget.quick.acquire(bytes, exchange.signal), work);
+  }
+
+  /** As `hold`, for a page whose read may wait for the repository. `read` may be aborted and run again. */
+  async holdPage<Page>(
+    exchange: Exchange,
+    bytes: number,
+    read: (signal: AbortSignal) => Promise<Page>,
+    send: (page: Page) => Promise<void>,
+  ): Promise<void> {
+    const { result, release } = await this.#budget.run(bytes, exchange.signal, read);
+    return this.#send(exchange, release, (onSending) => {
+      onSending();
+      return send(result);
+    });
+  }
+
+  async #send(exchange: Exchange, release: () => void, work: (onSending: () => void) => Promise<void>): Promise<void> {
     let timer: Timer | undefined;
     // As over gRPC, a caller may be slow for as long as nobody waits for its memory.
     const limitSending = (): void => {

@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
+import { Lanes } from '../../../../lib/async/lanes.js';
 import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
@@ -39,7 +40,7 @@ const damageLogMs = 60_000;
 export class RecordLoader {
   readonly #parts: KafkaParts;
   readonly #ahead: ReadAhead;
-  readonly #loading: Semaphore;
+  readonly #loading: Lanes;
   readonly #sending: Semaphore;
   /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
   readonly #recordBytes = new Map<string, number>();
@@ -51,7 +52,7 @@ export class RecordLoader {
     this.#parts = parts;
     this.#ahead = ahead;
     // Those who wait are bounded by the limit on connections, each of which has one fetch at a time.
-    this.#loading = new Semaphore(inFlightBytes / 2);
+    this.#loading = new Lanes(parts.environment.clock, new Semaphore(inFlightBytes / 2));
     this.#sending = new Semaphore(inFlightBytes / 2);
   }
 
@@ -65,17 +66,27 @@ export class RecordLoader {
     const firstBatchBytesMax = Math.min(requestBytesMax, answerBytesMax);
     const expectedBytes = ready.reduce((sum, wanted) => sum + this.#expectedBytes(wanted), 0);
     const { signal } = call.context;
+    // A fetch that names one partition holds up no other.
+    const slow = new SlowReads(
+      this.#parts.environment.clock,
+      all.length === 1 ? new WeakMap() : this.#slowShards,
+      call,
+    );
+    const share = Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax));
     try {
-      const release = await this.#loading.acquire(Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax)), signal);
+      const { result: bytes, release } = await this.#loading.run(share, signal, (stop) =>
+        this.#records(ready, { bytesMax, firstBatchBytesMax, slow, signal: stop }, call),
+      );
       try {
-        const bytes = await this.#records(ready, { bytesMax, firstBatchBytesMax, isAlone: all.length === 1 }, call);
-        if (bytes === undefined) return;
-        // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
-        call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
-        call.afterSent(() => freeBytes(bytes));
+        if (bytes !== undefined) {
+          // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
+          call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
+          call.afterSent(() => freeBytes(bytes));
+        }
       } finally {
         release();
       }
+      await slow.finish();
     } catch (error) {
       for (const wanted of ready) fail(wanted, error);
     }
@@ -83,22 +94,22 @@ export class RecordLoader {
 
   /** A consumer reads its socket only when it polls. Answers shrink as memory fills, so that a few busy ones do not hold all of it. */
   #answerBytesMax(): number {
-    const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.used - this.#sending.used;
+    const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.quick.used - this.#sending.used;
     return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
   }
 
   /** Answers the bytes that the records of all partitions are views of. */
-  async #records(ready: readonly Wanted[], limits: Limits, call: KafkaCall): Promise<Uint8Array | undefined> {
+  async #records(ready: readonly Wanted[], attempt: Attempt, call: KafkaCall): Promise<Uint8Array | undefined> {
     const reserved: (() => void)[] = [];
     let loaded: Loaded[];
     let batches: KafkaBatches;
     try {
-      loaded = await this.#readAll(ready, limits, reserved, call);
+      loaded = await this.#readAll(ready, attempt, reserved, call);
       if (loaded.length === 0) return undefined;
       const partitions = loaded.map(({ partition }) => partition);
       batches = await this.#parts.workers.run<FetchJob, KafkaBatches>(
         { name: 'kafka-fetch' },
-        { partitions, bytesMax: limits.bytesMax, firstBatchBytesMax: limits.firstBatchBytesMax },
+        { partitions, bytesMax: attempt.bytesMax, firstBatchBytesMax: attempt.firstBatchBytesMax },
         partitions.map(({ payloads }) => payloads.buffer),
       );
     } finally {
@@ -111,14 +122,13 @@ export class RecordLoader {
   /** @param reserved gets the shares of the pages that are read ahead */
   async #readAll(
     ready: readonly Wanted[],
-    { bytesMax, isAlone }: Limits,
+    { bytesMax, slow, signal }: Attempt,
     reserved: (() => void)[],
     call: KafkaCall,
   ): Promise<Loaded[]> {
-    const { signal, authorization } = call.context;
+    const { authorization } = call.context;
     const { clock } = this.#parts.environment;
     const context = { authorization, signal, deadlineUnixMs: clock.wallMs() + shardTimeoutMs };
-    const slow = new SlowReads(clock, isAlone ? new WeakMap() : this.#slowShards, call);
     const loaded: (Loaded | undefined)[] = [];
     let bytesLeft = bytesMax;
     const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded | undefined> => {
@@ -146,11 +156,11 @@ export class RecordLoader {
       try {
         loaded[index] = await read(wanted, shard);
       } catch (error) {
+        signal.throwIfAborted();
         if (isLogboomError(error, 'DATA_CORRUPT')) this.#failDamaged(wanted, shard.stream, error);
         else fail(wanted, error);
       }
     });
-    await slow.finish();
     return loaded.filter((each) => each !== undefined);
   }
 
@@ -199,9 +209,10 @@ export class RecordLoader {
   }
 }
 
-interface Limits extends Omit<FetchJob, 'partitions'> {
-  /** The fetch names one partition, which holds up no other. */
-  readonly isAlone: boolean;
+interface Attempt extends Omit<FetchJob, 'partitions'> {
+  readonly slow: SlowReads;
+  /** It aborts also when the fetch has to make room for others. It is then loaded again. */
+  readonly signal: AbortSignal;
 }
 
 interface Loaded {
