@@ -16,7 +16,8 @@ export const coldReadSettings = {
       default: 128 * mib,
       min: mib,
       max: 2 ** 36,
-      description: 'Memory for downloads of such segments, until they are in the cache. Further downloads wait.',
+      description:
+        'Memory for downloads of such segments, until they are in the cache. Searches have as much again for the ranges that they work on. Further ones wait.',
     }),
     requests: integer({
       default: 64,

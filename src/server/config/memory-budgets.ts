@@ -5,8 +5,8 @@ const mib = 2 ** 20;
 export const memoryBytesMin = 1024 * mib;
 
 /**
- * The most that each setting may be by default. With two threads of each kind, and the four budgets that `read.inFlightBytes`
- * sets, they add up to 23/32 of the memory, and to 25/32 while history is read in the repository. The rest is for the main thread, the segments that
+ * The most that each setting may be by default. With two threads of each kind, and all the budgets that `read.inFlightBytes` and
+ * `coldReads.memoryBytes` set, they add up to three quarters of the memory at most. The rest is for the main thread, the segments that
  * are being built, native libraries and the process that writes log.file.
  */
 export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> {
@@ -14,8 +14,8 @@ export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> 
   return new Map([
     ['append.inFlightBytes', part(32)],
     ['ingest.inFlightBytes', part(32)],
-    ['read.inFlightBytes', part(32)],
-    ['coldReads.memoryBytes', part(32)],
+    ['read.inFlightBytes', part(48)],
+    ['coldReads.memoryBytes', part(64)],
     ['stateStore.dirtyBudgetBytes', part(32)],
     ['workers.heapBytes', part(16)],
     ['query.heapBytes', part(16)],

@@ -11,10 +11,14 @@ const load = (...flags: string[]): Configuration => loadConfiguration({ flags })
 test('with any limit the configuration is valid, and its budgets leave a quarter of the memory free', () => {
   fc.assert(
     fc.property(fc.integer({ min: gib, max: 32 * gib }), (memoryBytes) => {
-      const { append, ingest, read, stateStore, workers, query, sql } = load(`--memory-bytes=${memoryBytes}`);
+      const { append, ingest, read, coldReads, stateStore, workers, query, sql } = load(
+        `--memory-bytes=${memoryBytes}`,
+      );
       const queues = append.inFlightBytes + ingest.inFlightBytes + 4 * read.inFlightBytes + stateStore.dirtyBudgetBytes;
       const heaps = workers.threads * workers.heapBytes + query.threads * query.heapBytes;
-      expect(queues + heaps + sql.concurrent * sql.memoryBytes).toBeLessThanOrEqual(0.75 * memoryBytes);
+      // Pages and their batches have half each, merged pages and those for HTTP a quarter each, and Kafka an eighth.
+      const cold = (2 / 2 + 2 / 4 + 1 / 8) * read.inFlightBytes + 2 * coldReads.memoryBytes;
+      expect(queues + cold + heaps + sql.concurrent * sql.memoryBytes).toBeLessThanOrEqual(0.75 * memoryBytes);
     }),
     { examples: [[gib]] },
   );

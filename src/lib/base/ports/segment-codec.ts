@@ -241,6 +241,8 @@ export interface ColdSegments {
    * @param ranges within the file, in any order
    */
   ranges(segment: PlacedSegment, ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
+  /** Takes memory for the ranges that a caller keeps. Resolves with the function that gives it back. */
+  reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
   /** For a caller that has found a checksum wrong. If it resolves, `ranges` gives sound bytes. */
   mend(segment: PlacedSegment, signal: AbortSignal): Promise<void>;
 }

@@ -38,6 +38,7 @@ function archivedAt(replica: StreamsReplica, streamId: number, seq: number): Arc
     fileBytes,
     isLocal: files.has(sealed),
     ranges: (ranges, options) => cold.ranges(sealed, ranges, options),
+    reserve: (bytes, signal) => cold.reserve(bytes, signal),
     mend: (signal) => cold.mend(sealed, signal),
   };
 }

@@ -11,6 +11,7 @@ export interface ArchivedFile extends SeqRange {
   /** Whether the replica has the file too. */
   readonly isLocal: boolean;
   ranges(ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
+  reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
   mend(signal: AbortSignal): Promise<void>;
 }
 

@@ -1,5 +1,4 @@
 /** Runs tasks on one segment, wherever it is. For one in the repository, it fetches what a task lacks and runs it again. */
-import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { Segment, SegmentIndex } from '../common/segments.js';
 import type { ArchivedFile, LocalShard } from '../common/shard-search.js';
@@ -14,10 +13,8 @@ export interface ReadingParts {
   readonly onRemote?: (() => void) | undefined;
 }
 
-const mib = 2 ** 20;
-/** Of all readings. Each reserves its whole file before it fetches any of it, so none waits for memory while it holds some. */
-const memory = new Semaphore(128 * mib);
-const reservedBytesMin = mib;
+/** A reading reserves its whole file before it fetches any of it, so none waits for memory while it holds some. */
+const reservedBytesMin = 2 ** 20;
 
 export const archivedFileOf = (shard: ReadingParts['shard'], segment: Segment): ArchivedFile | undefined =>
   segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
@@ -74,7 +71,7 @@ export class SegmentReading {
     const file = this.#file as ArchivedFile;
     signal.throwIfAborted();
     onRemote?.();
-    this.#release ??= await memory.acquire(Math.max(reservedBytesMin, file.fileBytes), signal);
+    this.#release ??= await file.reserve(Math.max(reservedBytesMin, file.fileBytes), signal);
     const answers = await file.ranges(ranges, { isIndex, signal, usage });
     // A view would be copied to a thread with all of its buffer. An answer that is too short fails its checksum.
     const added = ranges.map(({ offset, length }, at) => {

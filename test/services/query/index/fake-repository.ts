@@ -1,5 +1,6 @@
 /** The repository of a `SealedBench`: a second folder of files, which counts what is asked of it. */
 import type { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
+import { Semaphore } from '../../../../src/lib/async/semaphore.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type {
   ByteRange,
@@ -14,6 +15,7 @@ export class FakeRepository implements ColdSegments {
   readonly asked: number[] = [];
   callsAtOnceMax = 0;
   isAway = false;
+  memory = new Semaphore(2 ** 27);
   /** By id. What `ranges` gives of these is wrong until they are mended. */
   readonly spoilt = new Set<number>();
   /** By id. */
@@ -50,6 +52,10 @@ export class FakeRepository implements ColdSegments {
       const isWrong = this.spoilt.has(segment.id) && offset === 0;
       return isWrong ? new Uint8Array(length) : bytes.subarray(offset, offset + length);
     });
+  }
+
+  reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
+    return this.memory.acquire(bytes, signal);
   }
 
   async mend(segment: PlacedSegment): Promise<void> {

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { SealedSegment, StreamView } from '../../../../src/core/streams/index.js';
+import { Semaphore } from '../../../../src/lib/async/semaphore.js';
 import { ListSourcesResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { HitsSearch, ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
@@ -38,6 +39,12 @@ describe('a search of the repository', () => {
     expect([countOf(counted), bench.repository.callsAtOnceMax]).toEqual([120, 10]);
     expect(counted.work.remoteRequests).toBeGreaterThanOrEqual(10);
     expect(counted.work.remoteBytes).toBeLessThan(found.work.remoteBytes);
+  });
+
+  it('keeps the ranges of no more segments than the memory for them allows', async () => {
+    const bench = await benchWith(6);
+    const memory = (bench.repository.memory = new Semaphore(2 * 2 ** 20));
+    expect([countOf(await bench.search(sources)), bench.repository.callsAtOnceMax, memory.used]).toEqual([60, 2, 0]);
   });
 
   it('asks for no segment of another time, and for none that a page does not need', async () => {

@@ -45,6 +45,8 @@ export class ColdCache {
   readonly budget: ColdBudget;
   /** What one reader may fetch ahead. */
   readonly aheadBytes: number;
+  /** The memory of the ranges that searches work on. It is apart from that of downloads, which they wait for while they hold this. */
+  readonly keptRanges: Semaphore;
   readonly #clock: Environment['clock'];
   readonly #options: ColdOptions;
   readonly #files: CacheFiles;
@@ -72,6 +74,7 @@ export class ColdCache {
     const { metrics } = environment;
     this.budget = new ColdBudget(environment, options.requests);
     this.aheadBytes = memoryBytes / 4;
+    this.keptRanges = new Semaphore(memoryBytes);
     this.#clock = environment.clock;
     this.#options = options;
     this.#files = new CacheFiles(environment, { directory, bytesMax: cacheBytes, freeBytesMin });

@@ -69,6 +69,10 @@ export class ColdReads implements ColdSegments {
     return answers;
   }
 
+  reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
+    return this.#cache.keptRanges.acquire(bytes, signal);
+  }
+
   async mend(segment: PlacedSegment, signal: AbortSignal): Promise<void> {
     // A whole file that is still in memory was checked against its hash.
     const isSound = ({ length, bytes }: Piece): boolean => length === segment.fileBytes && bytes !== undefined;
