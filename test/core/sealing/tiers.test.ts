@@ -119,17 +119,17 @@ test('files that return do not fill the disk, and one that cannot be fetched is 
   const options = { shortBelowBytes: 0 };
   const node = await archived(2, options);
   await limit(node, { localBytes: 1 });
-  const { freeBytes } = node.disk;
+  const freeBytes = node.disk.freeBytes.bind(node.disk);
   node.disk.freeBytes = async () => -1;
   await limit(node, { localBytes: 0 });
-  const returnProblem = expect.stringContaining('nearly full');
+  const returnProblem: unknown = expect.stringContaining('nearly full');
   expect(node.status).toMatchObject({ returningBytes: bytesOf(node.sealed), returnProblem, missing: [] });
 
   node.disk.freeBytes = freeBytes;
   node.objects.delete(node.sealed[1]!.id);
   await node.tick(70);
   expect(await onDisk(node)).toEqual([true, false]);
-  const missing = [{ segment: node.sealed[1], problem: expect.stringContaining('no copy') }];
+  const missing = [{ segment: node.sealed[1], problem: expect.stringContaining('no copy') as unknown }];
   expect(node.status).toMatchObject({ returningBytes: 0, returnProblem: '', missing });
 });
 
@@ -141,7 +141,7 @@ test('files wait for a repository that is away, and do not count as damage', asy
   node.remote.isKept = () => Promise.reject(new LogboomError('REPOSITORY_UNAVAILABLE', 'it is away'));
   await limit(node, { localBytes: 0 });
   await node.tick(100);
-  const returnProblem = expect.stringContaining('cannot be fetched');
+  const returnProblem: unknown = expect.stringContaining('cannot be fetched');
   expect(node.status).toMatchObject({ returningBytes: bytesOf(node.sealed), returnProblem, missing: [] });
 
   for (const [id, bytes] of objects) node.objects.set(id, bytes);

@@ -13,16 +13,7 @@ import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import type { SegmentRef } from '../../../src/lib/base/ports/segment-codec.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { fileBytes, fileOf, flip, History } from './history.js';
-import {
-  append,
-  graceMs,
-  partitionId,
-  reasonOf,
-  restoreParts,
-  StoredPartition,
-  TestHost,
-  TestRepository,
-} from './support.js';
+import { graceMs, partitionId, reasonOf, restoreParts, StoredPartition, TestHost } from './support.js';
 
 const filesOn = ({ disk }: TestHost): Promise<SegmentFiles> =>
   SegmentFiles.open({ disk, sha256: nodeEnvironmentParts.sha256, logger: noLogger }, '/data/target.segments');

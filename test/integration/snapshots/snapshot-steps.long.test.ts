@@ -104,7 +104,10 @@ function someOf(steps: readonly DeadlyStep[], count: number): readonly string[] 
 /** Answers who died of it. */
 async function death(running: WrittenCluster, name: string): Promise<ServerHost> {
   const died = Promise.any(running.cluster.hosts.map(async (host) => ({ host, exit: await host.process.exited })));
-  const late = pause(patienceMs).then(() => Promise.reject(new Error(`nobody has come to where ${name}`)));
+  // A chunk is collected a grace period after its manifest, which has waited for one too.
+  const late = pause(patienceMs + 3 * graceMs).then(() =>
+    Promise.reject(new Error(`nobody has come to where ${name}`)),
+  );
   const { host, exit } = await running.during(Promise.race([died, late]));
   expect(exit, host.process.log).toEqual({ code: null, signal: 'SIGKILL' });
   return host;

@@ -33,7 +33,8 @@ async function history() {
   const node = await startTestNode({ flags: flagsFor(repository), directory: data });
   await node.call('createStream', { name: 's', config: { retentionAgeMs: 0, retentionBytes: 0, localBytes: 1 } });
   for (const line of lines) await node.append('s', [line]);
-  const verified = async () => JSON.parse((await command(node, 'partition', 'verify', '1', '-o', 'json')).text);
+  const verified = async (): Promise<unknown> =>
+    JSON.parse((await command(node, 'partition', 'verify', '1', '-o', 'json')).text);
   await expect.poll(verified, patience).toMatchObject({ segments: 4 });
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   await expect.poll(() => filesOf(node), patience).toEqual([]);

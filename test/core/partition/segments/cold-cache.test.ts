@@ -145,7 +145,7 @@ test('a full disk costs speed only, and the cache gives way to one that fills', 
   bench.disk.open = (path) => Promise.reject(new DiskError('ENOSPC', path, 'no space'));
   await bench.read(first!, 0, 2 * block);
   await expect.poll(() => bench.countedBytes, patience).toBe(0);
-  bench.disk.open = nodeDisk.open;
+  bench.disk.open = (...args) => nodeDisk.open(...args);
   await stored(bench, second!);
   bench.disk.freeBytes = async () => 99 * block;
   await bench.read(third!, 0, 2 * block);

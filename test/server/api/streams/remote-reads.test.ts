@@ -49,7 +49,7 @@ async function start(flags: readonly string[] = []) {
     texts: async (name: string, options: object) =>
       Array.from(await node.client.readPage(name, options), ({ text }) => text),
     /** Has the topic's two segments given up, and answers the paths of their objects. */
-    async giveUp(name: string): Promise<string[]> {
+    giveUp: async (name: string): Promise<string[]> => {
       await node.control.sealAll();
       await node.client.streams.update(name, { localBytes: 1 });
       const env = { LOGBOOM_ADDRESS: node.started.node.addresses.grpc };
@@ -107,7 +107,7 @@ test(
     await expect(call('Read', { stream: 't', fromSeq: 0 })).rejects.toMatchObject({
       reason: 'REPOSITORY_UNAVAILABLE',
       retryable: true,
-      message: expect.stringContaining(repository),
+      message: expect.stringContaining(repository) as unknown,
     });
     await node.client.append('t', textsAt([recordCount]));
     expect(await texts('t', { fromSeq: recordCount })).toEqual(textsAt([recordCount]));
@@ -228,7 +228,7 @@ test.each([
     expect(Array.from(page, ({ text }) => text)).toEqual(textsAt(range(0, 21)));
     await expect(node.client.readPage('t', { pageToken: page.nextPageToken })).rejects.toMatchObject({
       reason: 'DATA_CORRUPT',
-      message: expect.stringContaining('seqs 21 to 35'),
+      message: expect.stringContaining('seqs 21 to 35') as unknown,
     });
     await expect(call('GetContext', { stream: 't', seq: 30 })).rejects.toMatchObject({
       facts: { from_seq: 21, to_seq: 35 },

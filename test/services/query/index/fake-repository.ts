@@ -77,10 +77,10 @@ export class FakeRepository implements ColdSegments {
     };
     return {
       isRemote,
-      table: (segment) => read(segment as PlacedSegment, (reads) => reads.table(segment)),
-      producerSpans: (segment) => read(segment as PlacedSegment, (reads) => reads.producerSpans(segment)),
-      payloads: (segment, wanted) => read(segment as PlacedSegment, (reads) => reads.payloads(segment, wanted)),
-    } as SegmentReader;
+      table: (segment) => read(segment, (reads) => reads.table(segment)),
+      producerSpans: (segment) => read(segment, (reads) => reads.producerSpans(segment)),
+      payloads: (segment, wanted) => read(segment, (reads) => reads.payloads(segment, wanted)),
+    };
   }
 
   async #ask({ id, fromSeq }: PlacedSegment): Promise<void> {
