@@ -69,6 +69,8 @@ test('local limits bound the disks whatever the retention, and the repository ho
   expect((await run('--rate 5MB/s --retention 1d --local-age 1h')).text).toContain(
     'history beyond 1h only in the repository',
   );
+  for (const limit of ['--local-age 2d', '--local-bytes 1TiB'])
+    expect((await run(`--rate 5MB/s --retention 1d ${limit}`)).text).toContain('all history on the disks');
 });
 
 test.each([

@@ -98,15 +98,17 @@ function localLimitsOf(options: PlanOptions, { newTopics, trim, sealing }: Confi
   return { localAgeMs, localBytes };
 }
 
-function localText({ localAgeMs, localBytes }: Workload): string {
+function localText({ localAgeMs, localBytes }: Workload, isTiered: boolean): string {
   const limits = [
     localAgeMs ? formatDurationMs(localAgeMs) : [],
     localBytes ? `${formatBytes(localBytes)} a shard` : [],
   ].flat();
-  return limits.length === 0 ? '' : `history beyond ${limits.join(' or ')} only in the repository;\n`;
+  if (limits.length === 0) return '';
+  if (!isTiered) return 'all history on the disks, because retention deletes it before the local limits move it;\n';
+  return `history beyond ${limits.join(' or ')} only in the repository;\n`;
 }
 
-function planText(workload: Workload, { data, logs, sharedLogs, snapshots }: Volumes): string {
+function planText(workload: Workload, { data, logs, sharedLogs, snapshots, isTiered }: Volumes): string {
   const { bytesPerSecond, retentionMs, compression, nodes, replicationFactor, shards, outageMs } = workload;
   const size = ({ volumeBytes }: Volume<never>): string => `${volumeBytes / 2 ** 30}Gi`;
   const sizes = [
@@ -134,7 +136,7 @@ function planText(workload: Workload, { data, logs, sharedLogs, snapshots }: Vol
   return `${formatTable(['VOLUME', 'SIZE', ''], sizes)}
 ${formatTable(['VOLUME', 'NEEDS', 'FOR'], rows)}
 Assumed: ${formatBytes(bytesPerSecond)}/s for ${formatDurationMs(retentionMs)}, compressed ${compression} to 1, spread evenly over ${plural(shards, 'shard')};
-${localText(workload)}${plural(nodes, 'node')}, replication factor ${replicationFactor}; a tenth of each volume for its file system.
+${localText(workload, isTiered)}${plural(nodes, 'node')}, replication factor ${replicationFactor}; a tenth of each volume for its file system.
 `;
 }
 

@@ -37,6 +37,8 @@ export interface Volumes {
   /** In place of those, one for all nodes. */
   readonly sharedLogs: Volume<'files'>;
   readonly snapshots: Volume<'records' | 'obsolete'>;
+  /** Whether any history leaves the disks before retention deletes it. */
+  readonly isTiered: boolean;
 }
 
 const mib = 2 ** 20;
@@ -104,6 +106,7 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const archivedShare = isSealed ? searchIndexShare : 1;
 
   return {
+    isTiered,
     data: volumeOf({
       records,
       searchIndex: (records + Math.min(records, spareIndexed)) * searchIndexShare - (records - unsealed),
