@@ -70,7 +70,7 @@ export class RemoteReads implements RemoteSegments {
       return await read(archive, object).catch(unlessUnusable);
     } catch (error) {
       if (signal.aborted || !isLogboomError(error) || error.reason === 'SHUTTING_DOWN') throw error;
-      throw this.unavailable(segment, error.message, error);
+      throw this.unavailable(segment, problemOf(error), error);
     }
   }
 
@@ -100,6 +100,12 @@ export class RemoteReads implements RemoteSegments {
       { facts: { partition: partitionId, ...factsOf(segment) }, retryAfterMs: 1000, cause },
     );
   }
+}
+
+/** A store's own message names the object already, and the reader's error names the repository. */
+function problemOf({ message, cause, facts }: LogboomError): string {
+  const prefix = `${facts['repository']}: `;
+  return cause instanceof Error && cause.message.startsWith(prefix) ? cause.message.slice(prefix.length) : message;
 }
 
 const recordsOf = ({ fromSeq, toSeq }: PlacedSegment): string => `The records of seqs ${fromSeq} to ${toSeq - 1}`;

@@ -23,7 +23,10 @@ export async function onObject<Value>(
     if (!isObjectStoreError(error)) throw error;
     const { code, message } = error;
     const facts: ErrorFacts = { object, repository: store.description, code };
-    const text = `${object} of the snapshot repository ${store.description}: ${message}`;
+    const namesBoth = message.startsWith(`${store.description}: `) && message.includes(object);
+    const text = namesBoth
+      ? `the snapshot repository ${message}`
+      : `${object} of the snapshot repository ${store.description}: ${message}`;
     throw new LogboomError(reasonOf(code), text, { facts, cause: error });
   }
 }

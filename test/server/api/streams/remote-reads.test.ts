@@ -109,6 +109,10 @@ test(
       retryable: true,
       message: expect.stringContaining(repository) as unknown,
     });
+    // The repository and the object are named once each.
+    await expect(call('Read', { stream: 't', fromSeq: 0 })).rejects.toThrow(
+      /cannot read now: (?!.*snapshot repository)/,
+    );
     await node.client.append('t', textsAt([recordCount]));
     expect(await texts('t', { fromSeq: recordCount })).toEqual(textsAt([recordCount]));
 
