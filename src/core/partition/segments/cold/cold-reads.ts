@@ -29,6 +29,8 @@ export class ColdReads implements ColdSegments {
   readonly #stopping = new AbortController();
   /** The ids of segments that were mended lately. They are fetched whole, because only that is checked. */
   readonly #mended = new Set<number>();
+  /** The ids of the whole files that each usage includes. A reader comes to a file many times, and it counts once. */
+  readonly #counted = new WeakMap<ColdUsage, Set<number>>();
 
   constructor(cache: ColdCache, partitionId: number, remote: () => RemoteSegments) {
     this.#cache = cache;
@@ -90,6 +92,11 @@ export class ColdReads implements ColdSegments {
     usage?: ColdUsage,
   ): Promise<Result> {
     const known = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
+    if (known !== undefined && usage !== undefined && !this.#countedFor(usage).has(segment.id)) {
+      this.#countedFor(usage).add(segment.id);
+      usage.cachedBytes += segment.fileBytes;
+      this.#cache.countHit(segment.fileBytes);
+    }
     const lease = known === undefined ? this.#fetchWhole(segment, usage) : this.#cache.lease(known);
     try {
       const path = this.#cache.pathOf(lease.piece);
@@ -154,8 +161,15 @@ export class ColdReads implements ColdSegments {
     if (usage !== undefined) {
       usage.requests += 1;
       usage.bytes += segment.fileBytes;
+      this.#countedFor(usage).add(segment.id);
     }
     return this.#fetch(segment, wholeOf(segment), 'scan');
+  }
+
+  #countedFor(usage: ColdUsage): Set<number> {
+    const ids = this.#counted.get(usage) ?? new Set();
+    this.#counted.set(usage, ids);
+    return ids;
   }
 
   #fetch(segment: PlacedSegment, range: ByteRange, kind: PieceKind): Lease {
