@@ -1,4 +1,5 @@
 /** What `search` and `query` do around any query: progress, gaps, `--explain`, and errors in the command line's words. */
+import { gapText } from '../../lib/base/shards.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
@@ -177,12 +178,11 @@ export class QueryRun {
 
   /** Every page tells of a shard that is away. */
   #tellGap(gap: Gap): void {
-    const { topic, shard, reason, message, fromSeq, toSeq } = gap;
+    const { topic, shard, reason, fromSeq, toSeq } = gap;
     const key = [topic, shard, reason, fromSeq, toSeq].join(' ');
     if (this.#gaps.has(key)) return;
     this.#gaps.set(key, gap);
-    const what = toSeq > fromSeq ? `records ${fromSeq} to ${toSeq - 1}` : 'records';
-    const text = harmless(`incomplete: ${what} of ${topic}#${shard} are missing: ${message} (${reason})`);
+    const text = harmless(`incomplete: ${gapText(gap)} (${reason})`);
     const { io, messagePalette } = this.context;
     this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
   }

@@ -1,6 +1,7 @@
 /** Runs one statement and prints its result. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
+import { gapText } from '../../lib/base/shards.js';
 import type { Gap, LogboomClient, SqlOptions, SqlStats } from '../../client/index.js';
 import { toJsonLine } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -73,8 +74,8 @@ async function printLines({ io, output, format }: CommandContext, chunks: AsyncI
 function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats | undefined): void {
   if (context.format === 'json' && (gaps.length > 0 || stats))
     context.io.stderr.write(`${escapeQuotedControls(toJsonLine({ gaps, explain: stats }).trimEnd())}\n`);
-  for (const { topic, shard, reason, message } of gaps) {
-    const text = `incomplete: records of ${topic}#${shard} are missing: ${message} (${reason})`;
+  for (const gap of gaps) {
+    const text = `incomplete: ${gapText(gap)} (${gap.reason})`;
     context.note(context.messagePalette.yellow(escapeControls(text)));
   }
   if (stats === undefined) return;

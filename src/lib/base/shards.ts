@@ -58,3 +58,16 @@ function murmur2(bytes: Uint8Array): number {
   hash = Math.imul(hash ^ (hash >>> 13), multiplier);
   return hash ^ (hash >>> 15);
 }
+
+/** Says what a result lacks. The seqs are those of the whole gap, of which its message may explain only a part. */
+export function gapText(gap: {
+  topic: string;
+  shard: number;
+  fromSeq: number;
+  toSeq: number;
+  message: string;
+}): string {
+  const { topic, shard, fromSeq, toSeq, message } = gap;
+  const what = toSeq > fromSeq ? `records ${fromSeq} to ${toSeq - 1}` : 'records';
+  return `${what} of ${topic}#${shard} are missing: ${message}`;
+}

@@ -31,6 +31,13 @@ async function startTiered(...more: string[]): Promise<{ node: TestNode; reposit
 const segmentFilesIn = (directory: string): string[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.seg'));
 
+/** Those of segments, oldest first. */
+const objectsIn = (repository: string): string[] =>
+  readdirSync(repository, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.includes('segments/'))
+    .map((name) => path.join(repository, name))
+    .sort((a, b) => parseInt(path.basename(a)) - parseInt(path.basename(b)));
+
 /** Resolves when all records of the topics are in the repository alone. */
 async function leaveDisk(node: TestNode, topics: readonly string[]): Promise<void> {
   const client = clientOf(node);
@@ -81,10 +88,7 @@ test('an object that is removed or damaged is an error or a gap that names its s
   const lines = Array.from({ length: 200 }, (_, seq) => `request ${seq} was served. `.repeat(8));
   for (let seq = 0; seq < lines.length; seq += 50) await node.append('web', lines.slice(seq, seq + 50));
   await leaveDisk(node, ['web']);
-  const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.includes('segments/'))
-    .map((name) => path.join(repository, name))
-    .sort((a, b) => parseInt(path.basename(a)) - parseInt(path.basename(b)));
+  const objects = objectsIn(repository);
   rmSync(objects[1]!);
   const damaged = readFileSync(objects[3]!);
   damaged[0]! ^= 1;
@@ -123,6 +127,23 @@ test('an object that is removed or damaged is an error or a gap that names its s
 
   const { stats } = await client.search.page('{}', { limit: 40 });
   expect([stats.remoteRequests, stats.cachedBytes > 0]).toEqual([0, true]);
+});
+
+test('the command line names all seqs of lost objects that follow each other, and says where to go on', async () => {
+  const { node, repository } = await startTiered('--sealing-segment-batches=1');
+  await clientOf(node).topics.create('web');
+  const lines = Array.from({ length: 50 }, (_, at) => `request ${at} was served. `.repeat(8));
+  for (let count = 0; count < 4; count++) await node.append('web', lines);
+  await leaveDisk(node, ['web']);
+  for (const object of objectsIn(repository).slice(1, 3)) rmSync(object);
+  const errorsOf = async (...words: string[]): Promise<string> =>
+    (await runHere([...words, '--address', node.node.addresses.grpc])).errors;
+  for (const command of [
+    ['sql', 'SELECT max(line) FROM web'],
+    ['search', 'web', 'served'],
+  ])
+    expect(await errorsOf(...command, '--partial')).toContain('incomplete: records 50 to 149 of web#0 are missing');
+  expect(await errorsOf('read', 'web')).toMatch(/seqs 50 to 99 .*\nSee `logboom status`.* from seq 100 on/);
 });
 
 test('the context of a record and a filtered tail are read from it', async () => {
@@ -184,4 +205,7 @@ test('while it is away, only the queries that need it fail, and --explain shows 
     const { errors } = await runHere(['search', topic, 'e', '--explain', '--address', node.node.addresses.grpc]);
     expect(errors).toMatch(/^remote {3}[1-9]\d* requests?, [\d.]+ KiB fetched, .* from the cache$/m);
   }
+  // An object that is read as a whole counts once, whether it is fetched or in the cache.
+  const { stats } = await client.search.page('{topic="plain"}');
+  expect([stats.remoteRequests, stats.cachedBytes > 50 * 4096, stats.cachedBytes < 75 * 4096]).toEqual([0, true, true]);
 });

@@ -1,5 +1,6 @@
 /** The result of one query, taken some rows at a time. */
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
+import { gapText } from '../../../lib/base/shards.js';
 import { typeOfDuckdb } from '../../sql/postgres/types.js';
 import { report } from './wire/backend.js';
 import { PostgresError, SqlState } from './wire/sql-state.js';
@@ -77,8 +78,9 @@ export class Rows {
     if (event === undefined) this.#state = 'over';
     if (event?.type === 'rows') this.#unsent = event.bytes;
     if (event?.type !== 'done') return;
-    for (const { message, reason } of event.gaps) {
-      const problem = `the result is incomplete: ${message}`;
+    for (const gap of event.gaps) {
+      const { reason } = gap;
+      const problem = `the result is incomplete: ${gapText(gap)}`;
       // Most drivers show no warnings.
       if (!this.#allowsPartial)
         throw new PostgresError(SqlState.wrongState, `${problem} SET allow_partial = on accepts that.`, reason);

@@ -121,7 +121,9 @@ test('a result that lacks records is an error, unless the session allows it', as
   const client = await logIn(url, tokens.reader.token);
   const count = 'SELECT count(*) FROM archive.cold';
   expect((await client.query(count)).slice(-2)).toEqual(['ERROR 55000', 'ready I']);
-  expect(client.text).toMatch(/seq 0 to 2 .* is missing.*SET allow_partial = on/);
+  expect(client.text).toMatch(
+    /records 0 to 2 of web#0 are missing: .*seq 0 to 2 .* is missing.*SET allow_partial = on/,
+  );
   expect((await client.query(`SET allow_partial = true; ${count}`)).slice(-4)).toEqual([
     'row 0',
     'WARNING 01000',
