@@ -14,5 +14,4 @@ export { RepositoryConnection, repositoryProblemOf, type RepositoryAccess } from
 export { defaultArchivingOptions, type ArchivingOptions } from './common/snapshot-options.js';
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
 export { segmentTarget } from './install/segment-target.js';
-export type { RemoteSegments } from './segments/remote-segments.js';
 export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';
