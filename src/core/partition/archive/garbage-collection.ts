@@ -25,6 +25,7 @@ export class GarbageCollection {
   /** When the next scan is due while a snapshot is in progress. */
   #nextScanMs: number;
   #underWay: Promise<void> | undefined;
+  #keepsDeletedSegments = false;
 
   constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
@@ -32,6 +33,11 @@ export class GarbageCollection {
     this.#scanEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
     this.#nextMs = environment.clock.monotonicMs() + this.#scanEveryMs;
     this.#nextScanMs = this.#nextMs;
+  }
+
+  /** Whether the last scan found older snapshots with segments that the partition no longer has. */
+  get keepsDeletedSegments(): boolean {
+    return this.#keepsDeletedSegments;
   }
 
   /** About once a second. */
@@ -73,6 +79,7 @@ export class GarbageCollection {
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, onlyLooks, signal });
+    this.#keepsDeletedSegments = this.#memory.named.hasSegmentsBeyond(rule.archived);
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 

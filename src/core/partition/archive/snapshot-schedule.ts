@@ -1,15 +1,17 @@
 /**
  * Decides when a leader takes its next snapshot: by the bytes applied since the last one, by the age of the oldest
- * unarchived command, or on request.
+ * unarchived command, on request, or to displace old snapshots that keep deleted history in the repository.
  */
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { GarbageCollection } from './garbage-collection.js';
 import type { SpacePressure } from './space-pressure.js';
 import type { UnarchivedAge } from './unarchived-age.js';
 
 export interface SnapshotScheduleParts extends ArchivingContext {
   readonly age: Pick<UnarchivedAge, 'ageMs' | 'isLowerBound'>;
   readonly pressure: Pick<SpacePressure, 'isOn'>;
+  readonly collection: Pick<GarbageCollection, 'keepsDeletedSegments'>;
 }
 
 /**
@@ -19,6 +21,8 @@ export interface SnapshotScheduleParts extends ArchivingContext {
 const dueShareOf = (jitter: number): number => 0.75 + (jitter - 0.8) * 0.375;
 /** The share of the usual wait that remains when it is not known how long the partition has waited already. */
 const unknownAgeShare = 0.1;
+/** Only a snapshot of another hour displaces one that is kept as the first of its hour. */
+const displaceEveryMs = 3_600_000;
 
 export class SnapshotSchedule {
   readonly #parts: SnapshotScheduleParts;
@@ -90,7 +94,13 @@ export class SnapshotSchedule {
     if (committed.isLost) return true;
     // A restored group's log begins after its initial state, and the repository has no snapshot of this group yet.
     if (trims && committed.state.archivedLsn === 0 && replica.trimPoint > 0) return true;
-    return this.#isWanted || this.unarchivedBytes >= options.logBytes * jitter || this.#isAged;
+    return this.#isWanted || this.unarchivedBytes >= options.logBytes * jitter || this.#isAged || this.#displaces;
+  }
+
+  /** Snapshots are kept by their number, so those of an idle partition would keep a deleted topic's objects for ever. */
+  get #displaces(): boolean {
+    const { collection, environment } = this.#parts;
+    return collection.keepsDeletedSegments && environment.clock.monotonicMs() - this.#lastArchivedMs >= displaceEveryMs;
   }
 
   get #isAged(): boolean {

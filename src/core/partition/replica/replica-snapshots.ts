@@ -113,9 +113,14 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#age = new UnarchivedAge({ ...context, log, timeOf: (command) => machine.timeOf?.(command) });
     if (repository !== undefined) this.#age.beginAt(reader.appliedLsn);
     this.#pressure = new SpacePressure(context, () => this.#onPressed());
-    this.#schedule = new SnapshotSchedule({ ...context, age: this.#age, pressure: this.#pressure });
-    this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
+    this.#schedule = new SnapshotSchedule({
+      ...context,
+      age: this.#age,
+      pressure: this.#pressure,
+      collection: this.#collection,
+    });
+    this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#archivedSegments = new ArchivedSegments({ ...context, segments });
     this.remoteSegments = new RemoteReads({ ...context, segments, archived: this.#archivedSegments });
     this.#archiver = new Archiver({

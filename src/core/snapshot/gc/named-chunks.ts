@@ -21,12 +21,15 @@ export class NamedChunks {
   readonly manifests = new Map<string, number>();
   /** As `referencesOf` gives them. */
   readonly chunks = new Map<string, number | undefined>();
+  /** By the name of the manifest. */
+  readonly #segmentCounts = new Map<string, number>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
   add(name: string, manifest: Manifest, nowMs: number): void {
     for (const [object, bytes] of referencesOf(manifest)) this.chunks.set(object, bytes ?? this.chunks.get(object));
     this.manifests.set(name, manifest.createdUnixMs);
+    this.#segmentCounts.set(name, manifest.segments.length);
     this.#sinceMs ??= nowMs;
   }
 
@@ -36,6 +39,13 @@ export class NamedChunks {
     return true;
   }
 
+  /** Whether the others reference a segment that this manifest does not. False if it is not among them. */
+  hasSegmentsBeyond(manifest: string): boolean {
+    let left = this.#segmentCounts.get(manifest) ?? Infinity;
+    for (const name of this.chunks.keys()) if (name.startsWith(segmentsFolder)) left -= 1;
+    return left < 0;
+  }
+
   isOlderThan(ageMs: number, nowMs: number): boolean {
     return this.#sinceMs !== undefined && nowMs - this.#sinceMs >= ageMs;
   }
@@ -43,6 +53,7 @@ export class NamedChunks {
   clear(): void {
     this.manifests.clear();
     this.chunks.clear();
+    this.#segmentCounts.clear();
     this.#sinceMs = undefined;
   }
 }

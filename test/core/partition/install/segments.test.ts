@@ -182,6 +182,26 @@ describe('a group with sealed segments', () => {
     });
   });
 
+  test('frees the object of a retired segment although it is idle, and then takes no more snapshots', () => {
+    const hourMs = 3_600_000;
+    const objects = sharedObjects();
+    const options = { automatic: true, manifestsKept: 2, hoursKept: 2, graceMs: hourMs / 2, collectEveryMs: 300_000 };
+    const group = new TestGroup(4, 1, archived(objects, options));
+    return group.run(async () => {
+      await group.startAll();
+      const node = await group.leader();
+      await group.until(() => node.repository?.problem === '');
+      const [retired, kept] = (await seal(group, 2)) as [SegmentRef, SegmentRef];
+      await node.replica.snapshot();
+      await group.propose(node, `retire ${retired.id}`);
+      await group.world.sleep(4.5 * hourMs);
+      expect(namesOf(objects)).toEqual([expect.stringContaining(kept.sha256)]);
+      const { archivedLsn } = node.replica.status;
+      await group.world.sleep(1.5 * hourMs);
+      expect(node.replica.status.archivedLsn).toBe(archivedLsn);
+    }, 7 * hourMs);
+  });
+
   test('keeps a file that is retired while a snapshot still has to upload it', () => {
     const objects = sharedObjects();
     return singleNode(4, archived(objects), async (node, group) => {
