@@ -126,6 +126,8 @@ const cluster = await ClusterProcesses.start({
 });
 try {
   const client = cluster.client();
+  // A leadership that returns to its preferred node would count as an election.
+  await client.cluster.setSetting('leader-return-delay-ms', '3600000');
   say(`appending ${count} records`);
   await fill(cluster, client);
   await Promise.all(cluster.nodes.map((node) => node.end('SIGTERM')));
