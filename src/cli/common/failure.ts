@@ -166,7 +166,7 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return 'Back up the data directory before you do anything else; see docs/operate/recovery.md.';
   // An object of the repository is lost, which a comparison of the replicas does not show.
   if (reason === 'DATA_CORRUPT' && ['partition', 'segment', 'to_seq'].every((name) => name in facts))
-    return `See \`logboom status\` for all that is lost. The records from seq ${Number(facts['to_seq']) + 1} on are in other segments.`;
+    return `See \`logboom status\` for all that is lost. The records from seq ${facts['to_seq']} on are in other segments.`;
   // A start or a restore has failed, so there is no node to resume or to ask.
   if (reason === 'DISK_FULL' && facts['directory'] !== undefined)
     return 'Enlarge the volume or free space on it, then run the command again. Do not delete files in the data directory.';

@@ -195,7 +195,7 @@ test('while it is away, only the queries that need it fail, and --explain shows 
   expect(await failureOf(ask(false))).toMatchObject({
     reason: 'REPOSITORY_UNAVAILABLE',
     message: expect.stringContaining(repository) as unknown,
-    facts: { topic: 'web', from_seq: 0, to_seq: 49 },
+    facts: { topic: 'web', from_seq: 0, to_seq: 50 },
   });
   expect((await ask(true)).at(-1)?.gaps).toMatchObject([{ reason: 'REPOSITORY_UNAVAILABLE', fromSeq: 0, toSeq: 50 }]);
 

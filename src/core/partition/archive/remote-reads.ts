@@ -113,5 +113,5 @@ const recordsOf = ({ fromSeq, toSeq }: PlacedSegment): string => `The records of
 const factsOf = ({ id, fromSeq, toSeq }: PlacedSegment): Record<string, number> => ({
   segment: id,
   from_seq: fromSeq,
-  to_seq: toSeq - 1,
+  to_seq: toSeq,
 });

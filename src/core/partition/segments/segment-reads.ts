@@ -146,7 +146,7 @@ export class SegmentReads implements SegmentReader {
 
   #unreadable(segment: PlacedSegment, { message }: SegmentUnreadable): LogboomError {
     const problem = `The sealed segment ${this.#files.pathOf(segment)} cannot be read: ${message}. It has seqs ${segment.fromSeq} to ${segment.toSeq - 1}.`;
-    const facts = { segment: segment.id, from_seq: segment.fromSeq, to_seq: segment.toSeq - 1 };
+    const facts = { segment: segment.id, from_seq: segment.fromSeq, to_seq: segment.toSeq };
     if (this.#hasOtherCopies()) {
       const remedy = 'This node fetches another copy; try again.';
       return new LogboomError('SEGMENT_UNAVAILABLE', `${problem} ${remedy}`, { facts, retryAfterMs: 1000 });

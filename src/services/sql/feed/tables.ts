@@ -229,8 +229,8 @@ export class Tables {
   /** Answers the records of the range that the error says are lost. @throws the error, unless they may be a gap */
   #loseCorrupt(shard: PinnedShard, range: SeqRange, error: unknown): SeqRange {
     if (!this.#allowsPartial || !isLogboomError(error, 'DATA_CORRUPT')) throw error;
-    const { from_seq: firstSeq = 0, to_seq: lastSeq = -1 } = error.facts;
-    const lost = overlap(range, { fromSeq: Number(firstSeq), toSeq: Number(lastSeq) + 1 });
+    const { from_seq: fromSeq = 0, to_seq: toSeq = 0 } = error.facts;
+    const lost = overlap(range, { fromSeq: Number(fromSeq), toSeq: Number(toSeq) });
     if (recordsIn(lost) === 0) throw error;
     this.#lose(shard, this.#joined(shard, lost, error.reason), error);
     return lost;

@@ -235,7 +235,7 @@ test.each([
       message: expect.stringContaining('seqs 21 to 35') as unknown,
     });
     await expect(call('GetContext', { stream: 't', seq: 30 })).rejects.toMatchObject({
-      facts: { from_seq: 21, to_seq: 35 },
+      facts: { from_seq: 21, to_seq: 36 },
     });
     await node.client.append('t', textsAt([recordCount]));
     expect(await texts('t', { fromSeq: recordCount })).toEqual(textsAt([recordCount]));
