@@ -4,7 +4,11 @@ import { methodTable } from '../../../../src/server/api/method-table.js';
 test('a deletion of records is not passed on below feature level 3, where the leader might ignore it', async () => {
   const forward = vi.fn(() => Promise.resolve(Buffer.alloc(0)));
   const sendAt = (level: number, request: object): Promise<Buffer> => {
-    const services = { featureLevel: () => level, forwarding: { bytes: () => forward } };
+    const services = {
+      featureLevel: () => level,
+      forwarding: { bytes: () => forward },
+      localLimits: { require: () => {} },
+    };
     const send = methodTable.UpdateStream.route(services as never, 'UpdateStream', forward, request as never);
     return send(Buffer.alloc(0), {} as never);
   };
