@@ -107,6 +107,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'query.resultBytes': ['2MiB', 2 * mib],
   'query.series': ['50', 50],
   'query.sources': ['60', 60],
+  'query.patternRecords': ['500', 500],
   'query.tails': ['9', 9],
   'query.contextBytes': ['3MiB', 3 * mib],
   'query.blockBytes': ['2MiB', 2 * mib],
