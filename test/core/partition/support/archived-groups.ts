@@ -100,7 +100,11 @@ export async function trimmedTo(group: TestGroup, lsn: number): Promise<void> {
 export async function expectEqualReplicas(group: TestGroup): Promise<void> {
   const leader = await group.leader();
   const last = leader.replica.status.appliedLsn;
-  await group.until(() => group.nodes.every(({ replica }) => replica.status.appliedLsn >= last));
+  // A new leader adds an entry, and only the hashes of one LSN can be compared.
+  await group.until(() => {
+    const lsns = new Set(group.nodes.map(({ replica }) => replica.status.appliedLsn));
+    return lsns.size === 1 && Math.min(...lsns) >= last;
+  });
   const [first, ...others] = group.nodes.map(({ replica }) => replica.status.stateHash);
   for (const other of others) expect(other).toEqual(first);
   const texts = await Promise.all(group.nodes.map(({ replica }) => textsOf(replica.reader)));
