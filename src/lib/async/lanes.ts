@@ -2,7 +2,6 @@
  * Memory for reads that may turn out to wait for long, as for a repository that is away. Their holder cannot tell before, because
  * another node may answer. So a read begins in the quick lane, and changes to a slow one with memory of its own when it has taken long.
  */
-import { setMaxListeners } from 'node:events';
 import type { Clock } from '../base/ports/clock.js';
 import { linkAbort } from './abort.js';
 import type { Semaphore } from './semaphore.js';
@@ -61,7 +60,6 @@ export class Lanes {
   ): Promise<Held<Result> | undefined> {
     let release = await this.quick.acquire(amount, signal);
     const stop = new AbortController();
-    setMaxListeners(0, stop.signal);
     const unlink = linkAbort(stop, signal);
     const look = (): void => {
       const slow = this.#slow.tryAcquire(amount);

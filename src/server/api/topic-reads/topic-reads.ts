@@ -1,4 +1,5 @@
 /** ReadTopic and TailTopic. The node that is asked merges; the shards are read where they are. */
+import { setMaxListeners } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { withAnySignal } from '../../../lib/async/abort.js';
@@ -54,9 +55,11 @@ export class TopicReads {
     }
     refuseFieldsOfOneShard(request, shardCount);
     const mergedBytes = (1 + queuedPagesMax) * pageBytes(request.maxBytes);
-    const { result: page, release } = await this.#merging.run(mergedBytes, context.signal, (signal) =>
-      this.#mergedPage(request, until(signal, shards.read), shardCount),
-    );
+    const { result: page, release } = await this.#merging.run(mergedBytes, context.signal, (signal) => {
+      // The read of each shard listens, and Node takes more than ten listeners for a leak.
+      setMaxListeners(0, signal);
+      return this.#mergedPage(request, until(signal, shards.read), shardCount);
+    });
     try {
       context.onFinished(await this.#parts.budget.acquire(page.length, context.signal, { alwaysWaits: true }));
       return page;

@@ -38,46 +38,49 @@ async function afterSecondOf(epoch: number): Promise<void> {
 }
 
 // It chooses what its snapshots hold, and the tiered run takes more.
-test.skipIf(isTieredRun)('each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot', async () => {
-  const url = pathToFileURL(path.join(await temporaryDirectory(), 'snapshots')).href;
-  const first = await startKafkaNode([`--snapshots-repository=${url}`]);
-  await first.node.api.call('CreateTopic', { name: 'web' }, {});
-  await first.append('web', ['kept', 'kept']);
-  for (const partition of [0, 1, 2]) await first.node.api.call('CreateSnapshot', { partition }, {});
-  await first.append('web', ['undone', 'undone']);
-  const original = await epochOf(await first.connect());
-  await first.stop();
+test.skipIf(isTieredRun)(
+  'each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot',
+  async () => {
+    const url = pathToFileURL(path.join(await temporaryDirectory(), 'snapshots')).href;
+    const first = await startKafkaNode([`--snapshots-repository=${url}`]);
+    await first.node.api.call('CreateTopic', { name: 'web' }, {});
+    await first.append('web', ['kept', 'kept']);
+    for (const partition of [0, 1, 2]) await first.node.api.call('CreateSnapshot', { partition }, {});
+    await first.append('web', ['undone', 'undone']);
+    const original = await epochOf(await first.connect());
+    await first.stop();
 
-  let before = original;
-  for (let time = 0; time < 2; time += 1) {
-    await afterSecondOf(before);
-    const { append, connect, stop } = await startKafkaNode([], await restoredDirectory(url));
-    await append('web', ['new', 'new', 'new']);
-    const client = await connect();
-    const epoch = await epochOf(client);
-    expect(epoch).toBeGreaterThan(before);
-    const cut = { leaderEpoch: original, endOffset: 2 };
-    const fenced = { errorCode: ErrorCode.fencedLeaderEpoch };
-    expect(await fetchAt(client, 4, { currentLeaderEpoch: before })).toMatchObject(fenced);
-    expect(await endOf(client, before, before)).toMatchObject(fenced);
-    expect(await endOf(client, before, epoch)).toMatchObject({ errorCode: 0, ...cut });
-    expect(await endOf(client, epoch, epoch)).toMatchObject({ leaderEpoch: epoch, endOffset: 5 });
-    const diverged = await fetchAt(client, 4, { currentLeaderEpoch: epoch, lastFetchedEpoch: before });
-    expect(diverged).toMatchObject({ errorCode: 0, divergingEpoch: cut, records: Buffer.alloc(0) });
-    expect(await fetchAt(client, 2, { lastFetchedEpoch: before })).toMatchObject({ highWatermark: 5 });
+    let before = original;
+    for (let time = 0; time < 2; time += 1) {
+      await afterSecondOf(before);
+      const { append, connect, stop } = await startKafkaNode([], await restoredDirectory(url));
+      await append('web', ['new', 'new', 'new']);
+      const client = await connect();
+      const epoch = await epochOf(client);
+      expect(epoch).toBeGreaterThan(before);
+      const cut = { leaderEpoch: original, endOffset: 2 };
+      const fenced = { errorCode: ErrorCode.fencedLeaderEpoch };
+      expect(await fetchAt(client, 4, { currentLeaderEpoch: before })).toMatchObject(fenced);
+      expect(await endOf(client, before, before)).toMatchObject(fenced);
+      expect(await endOf(client, before, epoch)).toMatchObject({ errorCode: 0, ...cut });
+      expect(await endOf(client, epoch, epoch)).toMatchObject({ leaderEpoch: epoch, endOffset: 5 });
+      const diverged = await fetchAt(client, 4, { currentLeaderEpoch: epoch, lastFetchedEpoch: before });
+      expect(diverged).toMatchObject({ errorCode: 0, divergingEpoch: cut, records: Buffer.alloc(0) });
+      expect(await fetchAt(client, 2, { lastFetchedEpoch: before })).toMatchObject({ highWatermark: 5 });
 
-    for (const [committedLeaderEpoch, stored] of [
-      [before, 2],
-      [epoch, 4],
-    ]) {
-      const topics = [{ name: 'web', partitions: [{ committedOffset: 4, committedLeaderEpoch }] }];
-      await client.call(offsetCommit, { groupId: 'g', topics });
-      expect(await committedIn(client, 'g')).toMatchObject({ committedOffset: stored, committedLeaderEpoch: epoch });
+      for (const [committedLeaderEpoch, stored] of [
+        [before, 2],
+        [epoch, 4],
+      ]) {
+        const topics = [{ name: 'web', partitions: [{ committedOffset: 4, committedLeaderEpoch }] }];
+        await client.call(offsetCommit, { groupId: 'g', topics });
+        expect(await committedIn(client, 'g')).toMatchObject({ committedOffset: stored, committedLeaderEpoch: epoch });
+      }
+      before = epoch;
+      await stop();
     }
-    before = epoch;
-    await stop();
-  }
-});
+  },
+);
 
 test('all answers have the same epoch, which a restart keeps and a topic of the same name does not', async () => {
   const first = await startKafkaNode();
