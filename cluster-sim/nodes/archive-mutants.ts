@@ -73,6 +73,7 @@ function withOverrides(
 ): RepositoryAccess {
   return {
     location: repository.location,
+    firstCheck: repository.firstCheck,
     get verifiedId() {
       return overrides.verifiedId ?? repository.verifiedId;
     },

@@ -1,4 +1,5 @@
 /** Reads the segments of which a replica has no file from the repository, and tells a reader why it cannot. */
+import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
 import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
@@ -56,7 +57,9 @@ export class RemoteReads implements RemoteSegments {
     signal: AbortSignal,
     read: (archive: PartitionArchive, object: ManifestSegment) => Promise<Uint8Array>,
   ): Promise<Uint8Array | undefined> {
-    const { archived } = this.#parts;
+    const { archived, repository } = this.#parts;
+    // A node serves before it has reached the repository, and many readers do not retry.
+    if (repository !== undefined && repository.problem !== '') await orAborted(repository.firstCheck, signal);
     try {
       const { archive, names } = archived;
       const known = names.known(segment.id);

@@ -22,6 +22,8 @@ export interface RepositoryAccess {
   noteArchived(partitionId: PartitionId, isThere: boolean): void;
   /** Why the repository cannot be used now; empty if it can. */
   readonly problem: string;
+  /** Resolves when the first check after the start has succeeded or failed. */
+  readonly firstCheck: Promise<unknown>;
   /** @throws LogboomError REPOSITORY_UNAVAILABLE */
   archive(partitionId: PartitionId): PartitionArchive;
   /** Waits for one of the node's snapshot slots, and returns its release function. Rejects when `signal` aborts. */
@@ -52,6 +54,7 @@ export function repositoryProblemOf(error: unknown): string {
 
 /** An unreachable repository does not stop a node from starting or serving. Only snapshots and trimming wait for it. */
 export class RepositoryConnection implements RepositoryAccess {
+  firstCheck: Promise<unknown> = Promise.resolve();
   readonly #environment: Environment;
   readonly #options: RepositoryConnectionOptions;
   readonly #stopping = new AbortController();
@@ -132,7 +135,9 @@ export class RepositoryConnection implements RepositoryAccess {
     const { signal } = this.#stopping;
     let failures = 0;
     while (!signal.aborted) {
-      const isWell = await this.#check();
+      const check = this.#check();
+      if (this.isConnecting) this.firstCheck = check;
+      const isWell = await check;
       failures = isWell ? 0 : failures + 1;
       await sleep(clock, isWell ? checkEveryMs : backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures), signal);
     }

@@ -25,6 +25,7 @@ async function start(flags: readonly string[] = []) {
   let wake = (): void => {};
   const bucket = { away: [] as string[], hang: undefined as Promise<void> | undefined, waiting: 0 };
   const open: Disk['open'] = async (path, mode) => {
+    if (path === `${repository}/repository.json`) await bucket.hang;
     if (mode === 'read' && path.startsWith(repository) && path.includes('/segments/')) {
       bucket.waiting += 1;
       await bucket.hang;
@@ -239,6 +240,21 @@ test.each([
     });
     await node.client.append('t', textsAt([recordCount]));
     expect(await texts('t', { fromSeq: recordCount })).toEqual(textsAt([recordCount]));
+  },
+  timeoutMs,
+);
+
+test(
+  'a read just after a start waits until the node has reached the repository',
+  async () => {
+    const { node, call, giveUp, hang, wake } = await start();
+    await node.fill('t');
+    await giveUp('t');
+    hang();
+    await node.restart();
+    const read = call('Read', { stream: 't', fromSeq: 0 });
+    setTimeout(wake, 500);
+    expect((await read).recordCount).toBeGreaterThan(0);
   },
   timeoutMs,
 );
