@@ -142,7 +142,9 @@ export function tableOf(reader: HistoryReader, segment: SealedSegment): ReturnTy
 }
 
 /** Whether the error says that a segment's file cannot be read, for now or for good. */
-export const isUnreadable = (error: unknown): boolean =>
+export const isUnreadable = (
+  error: unknown,
+): error is LogboomError & { readonly facts: { readonly segment: unknown } } =>
   error instanceof LogboomError && error.facts['segment'] !== undefined;
 
 /** The stream's segment of which the error says so, if there is one. */

@@ -13,7 +13,7 @@ import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadershi
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, Work } from '../common/shard-search.js';
-import { isOfSegment } from '../shard/failures.js';
+import { isUnreadable } from '../../../core/streams/index.js';
 import type { LocalSearches, SearchInTurn } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
@@ -62,7 +62,7 @@ export class RoutedSearches {
           if (clock.monotonicMs() >= untilMs) {
             const { gapReasons = [] } = call;
             // No other copy has come, and a partial result is better with the rest of the shard.
-            if (isOfSegment(error) && gapReasons.length > 0)
+            if (isUnreadable(error) && gapReasons.length > 0)
               return this.#attempt({ ...call, gapReasons: [...gapReasons, error.reason] }, partition);
             const last = lastWordOn(partition, error);
             failed.set(partition, last);

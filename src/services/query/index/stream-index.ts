@@ -219,7 +219,7 @@ export class StreamIndex {
 
   /** Nothing can be built from a sealed file until it is repaired. @throws any other error */
   #putOffUnreadable(gap: SeqRange, error: unknown): undefined {
-    if (!isLogboomError(error) || !isUnreadable(error)) throw error;
+    if (!isUnreadable(error)) throw error;
     const sealed = this.#replica.machine.segments.byId(Number(error.facts['segment']));
     this.#putOffBuild({ fromSeq: sealed?.fromSeq ?? gap.fromSeq, toSeq: gap.toSeq }, false);
     return undefined;

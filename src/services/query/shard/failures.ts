@@ -1,5 +1,5 @@
 /** The parts of a search whose sealed segments cannot be read. One matters only if the answer could have had records of it. */
-import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ShardGap } from '../common/shard-search.js';
 import type { Part } from './parts.js';
 
@@ -7,10 +7,6 @@ interface Failure {
   readonly part: Part;
   readonly error: LogboomError;
 }
-
-/** Whether the error is of one sealed segment, so that the rest of its shard can still be searched. */
-export const isOfSegment = (error: unknown): error is LogboomError =>
-  isLogboomError(error) && error.facts['segment'] !== undefined;
 
 export class Failures {
   /** Once the repository has failed a search, the search does not wait for it again. */

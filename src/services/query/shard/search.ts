@@ -1,7 +1,7 @@
 /** One pass over a range of a local shard. The main thread chooses, and loads batches; workers read segments and records. */
 import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
-import { firstIndexWhere } from '../../../core/streams/index.js';
+import { firstIndexWhere, isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -19,7 +19,7 @@ import { firstKey, HitPage, isBehind, keyOrder } from '../scan/hit-page.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
 import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
 import type { Fetched, Lack } from '../segment/fetched-bytes.js';
-import { Failures, isOfSegment } from './failures.js';
+import { Failures } from './failures.js';
 import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
 import { batchesPart, partsOf, type BatchesPart, type Part, type SegmentPart } from './parts.js';
@@ -313,7 +313,7 @@ export class Search {
       }
       this.#frontier.add([part]);
     } catch (error) {
-      if (!isOfSegment(error)) throw error;
+      if (!isUnreadable(error)) throw error;
       this.#fail(part, error);
     } finally {
       reading.close();
@@ -382,7 +382,7 @@ export class Search {
 
   /** @throws the error of the load, unless it is of some records only */
   #goOnWithout(part: BatchesPart, error: unknown): void {
-    if (isOfSegment(error)) {
+    if (isUnreadable(error)) {
       const lost = this.#shard.rangeOfSealed(Number(error.facts['segment']));
       if (lost === undefined || !overlaps(lost, part)) throw error;
       return this.#failWithin(part, overlap(lost, part), error);
