@@ -103,7 +103,8 @@ process.stdin
   });
 try {
   // In a container this process ends with its parent, so it must see the report while the parent still writes it.
-  if (hasReport) watch(`/dev/fd/${reportFd}`, explainEnd).on('error', () => {});
+  // The parent's last lines may wait in the pipe in the same turn of the event loop, and they come first.
+  if (hasReport) watch(`/dev/fd/${reportFd}`, () => setImmediate(explainEnd)).on('error', () => {});
 } catch {
   // The report is then read when the parent has ended.
 }
