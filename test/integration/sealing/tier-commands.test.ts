@@ -44,12 +44,14 @@ test('the commands say what a change of the limits means, and show where the his
   await eventually(async () =>
     expect(await client.streams.get('web')).toMatchObject({ diskBytes: 0, remoteBytes: diskBytes }),
   );
-  expect(files()).toEqual([]);
+  await eventually(() => expect(files()).toEqual([]));
   const { text } = await run('topic describe web');
   expect(text).toMatch(/^on disk +0 B\nrepository only [\d.]+ KiB$/m);
   expect(text).toMatch(/^local age +60d 0h\nlocal bytes +1 B per shard$/m);
-  const [replica] = (await client.cluster.partitions())[0]?.replicas ?? [];
-  expect(replica?.sealing).toMatchObject({ localBytes: 0, remoteBytes: diskBytes, tieredStreams: 1 });
+  await eventually(async () => {
+    const [replica] = (await client.cluster.partitions())[0]?.replicas ?? [];
+    expect(replica?.sealing).toMatchObject({ localBytes: 0, remoteBytes: diskBytes, tieredStreams: 1 });
+  });
   expect(await run('status')).toMatchObject({ code: 0 });
 
   const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' }).filter((name) =>
