@@ -108,6 +108,9 @@ export const againSealed = {
   ],
 };
 
+/** Their only tests that read records choose what their snapshots hold, and the soak's part `tiered` takes more snapshots. */
+const notAgainTiered = ['server/restore/after-restore', 'services/groups/node'];
+
 /**
  * Such files need a process of their own: they replace modules, or look at state of the process that earlier files change.
  * Fake timers are such state, because they also catch the timers of whatever an earlier file has left running.
@@ -121,7 +124,9 @@ const matchers = Object.entries(projects).map(([project, pattern]) => ({ project
 const isOnlyInSoak = picomatch(onlyInSoak);
 const isQuickExample = picomatch(quickExamples);
 const isSlow = picomatch(slow);
-const isAgainSealed = picomatch(Object.values(againSealed).flat());
+const isAgainSealed = picomatch(Object.values(againSealed).flat(), {
+  ignore: process.env['LOGBOOM_TEST_TIERED'] === '1' ? notAgainTiered : [],
+});
 const isSealedCore = picomatch(againSealed.core);
 
 function classify(name: string) {

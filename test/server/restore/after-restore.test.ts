@@ -8,7 +8,6 @@ import { appendLines, definitionIn, linesIn } from '../../services/export/suppor
 import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../services/groups/support.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
-import { isTieredRun } from '../../support/sealing/sealed-run.js';
 
 interface Notice {
   readonly code: string;
@@ -75,69 +74,65 @@ const subjectsOf = (notices: readonly Notice[], code: string): string[] =>
 const firstSeqOf = async (call: Call, name: string): Promise<number | undefined> =>
   (await call('GetStream', { name })).stream?.firstSeq;
 
-// It chooses what its snapshots hold, and the tiered run takes more.
-test.skipIf(isTieredRun)(
-  'the partition of the groups is the older one: shards, held records and exported files are kept',
-  async () => {
-    const { call: before, root, restore, start } = await scene();
-    await before('CreateTopic', { name: 't' });
-    await before('CreateTopic', { name: 'grown' });
-    await before('CreateTopic', { name: 'kept', shards: 2 });
-    await before('CreateExport', { definition: definitionIn(root) });
-    await appendLines(before, 't', 'kept', 2);
-    await before('CreateSnapshot', { partition: 1 });
+test('the partition of the groups is the older one: shards, held records and exported files are kept', async () => {
+  const { call: before, root, restore, start } = await scene();
+  await before('CreateTopic', { name: 't' });
+  await before('CreateTopic', { name: 'grown' });
+  await before('CreateTopic', { name: 'kept', shards: 2 });
+  await before('CreateExport', { definition: definitionIn(root) });
+  await appendLines(before, 't', 'kept', 2);
+  await before('CreateSnapshot', { partition: 1 });
 
-    await appendLines(before, 't', 'sent twice', 3);
-    await before('FlushExport', { name: 'e' });
-    await before('CreateTopic', { name: 'wide', shards: 2 });
-    await before('UpdateTopic', { name: 'grown', shards: 2 });
-    await before('CreateTopic', { name: 'web', shards: 2 });
-    await before('DeleteTopic', { name: 'kept' });
-    await before('CreateTopic', { name: 'kept', shards: 2 });
-    for (const stream of ['wide#1', 'grown#1', 'kept#1']) await append(before, stream, 3);
-    await before('CreateTopic', { name: 'held' });
-    await append(before, 'held', 5);
-    await before('ResetGroup', { group: 'g', topic: 'held', seq: 0 });
-    await before('UpdateGroup', { group: 'g', hold: { topic: 'held', bytes: 1_000_000 } });
-    await before('UpdateTopic', { name: 'held', retentionBytes: 150 });
-    await before('CreateSnapshot', { partition: 2 });
+  await appendLines(before, 't', 'sent twice', 3);
+  await before('FlushExport', { name: 'e' });
+  await before('CreateTopic', { name: 'wide', shards: 2 });
+  await before('UpdateTopic', { name: 'grown', shards: 2 });
+  await before('CreateTopic', { name: 'web', shards: 2 });
+  await before('DeleteTopic', { name: 'kept' });
+  await before('CreateTopic', { name: 'kept', shards: 2 });
+  for (const stream of ['wide#1', 'grown#1', 'kept#1']) await append(before, stream, 3);
+  await before('CreateTopic', { name: 'held' });
+  await append(before, 'held', 5);
+  await before('ResetGroup', { group: 'g', topic: 'held', seq: 0 });
+  await before('UpdateGroup', { group: 'g', hold: { topic: 'held', bytes: 1_000_000 } });
+  await before('UpdateTopic', { name: 'held', retentionBytes: 150 });
+  await before('CreateSnapshot', { partition: 2 });
 
-    const { notices } = await restore();
-    expect.soft(subjectsOf(notices, 'SHARD_ORPHANED')).toEqual(['grown#1', 'kept#1', 'wide#1']);
-    expect.soft(subjectsOf(notices, 'SHARD_MISSING')).toEqual(['web#1']);
-    expect.soft(subjectsOf(notices, 'RETENTION_DELAYED')).toEqual(['held']);
-    expect.soft(subjectsOf(notices, 'EXPORT_ROLLED_BACK')).toEqual(['e']);
+  const { notices } = await restore();
+  expect.soft(subjectsOf(notices, 'SHARD_ORPHANED')).toEqual(['grown#1', 'kept#1', 'wide#1']);
+  expect.soft(subjectsOf(notices, 'SHARD_MISSING')).toEqual(['web#1']);
+  expect.soft(subjectsOf(notices, 'RETENTION_DELAYED')).toEqual(['held']);
+  expect.soft(subjectsOf(notices, 'EXPORT_ROLLED_BACK')).toEqual(['e']);
 
-    const { call, run, stop, takenIn } = await start();
-    await call('EnsureTopic', { name: 'wide' });
-    for (const name of ['wide', 'grown', 'kept']) {
-      const { topic } = await call('UpdateTopic', { name, shards: 2 });
-      expect.soft(topic?.shards[1], name).toMatchObject({ firstSeq: 0, nextSeq: 3 });
-    }
-    // The shard is the topic's now, and goes with it.
-    await call('DeleteTopic', { name: 'wide' });
-    expect((await call('CreateTopic', { name: 'wide', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(0);
-    expect(takenIn).toMatchObject(['wide#1', 'grown#1', 'kept#1'].map((stream) => ({ stream, records: 3 })));
+  const { call, run, stop, takenIn } = await start();
+  await call('EnsureTopic', { name: 'wide' });
+  for (const name of ['wide', 'grown', 'kept']) {
+    const { topic } = await call('UpdateTopic', { name, shards: 2 });
+    expect.soft(topic?.shards[1], name).toMatchObject({ firstSeq: 0, nextSeq: 3 });
+  }
+  // The shard is the topic's now, and goes with it.
+  await call('DeleteTopic', { name: 'wide' });
+  expect((await call('CreateTopic', { name: 'wide', shards: 2 })).topic?.shards[1]?.nextSeq).toBe(0);
+  expect(takenIn).toMatchObject(['wide#1', 'grown#1', 'kept#1'].map((stream) => ({ stream, records: 3 })));
 
-    // Retention has had its turn at `held` when it reaches a newer topic of the same partition.
-    await call('CreateTopic', { name: 'out', config: { retentionBytes: 150 } });
-    await append(call, 'out', 2);
-    await expect.poll(() => firstSeqOf(call, 'out')).toBe(1);
-    expect.soft(await firstSeqOf(call, 'held')).toBe(0);
+  // Retention has had its turn at `held` when it reaches a newer topic of the same partition.
+  await call('CreateTopic', { name: 'out', config: { retentionBytes: 150 } });
+  await append(call, 'out', 2);
+  await expect.poll(() => firstSeqOf(call, 'out')).toBe(1);
+  expect.soft(await firstSeqOf(call, 'held')).toBe(0);
 
-    await appendLines(call, 't', 'sent twice', 3);
-    const flushed = await run('export', 'flush', 'e');
-    expect(linesIn(`${root}/e`)).toHaveLength(8);
-    expect.soft(flushed).toContain('3 records that a restore undid');
-    expect.soft(await run('export', 'describe', 'e')).toMatch(/a restore undid records 2 to 4, .* 000-[0-9a-f]{14}-\*/);
-    expect(await run('sql', 'SELECT count(*) AS n FROM archive.e', '--output=json')).toContain('{"n":5}');
-    await expect.poll(() => run('status')).toContain('3 records that a restore undid');
+  await appendLines(call, 't', 'sent twice', 3);
+  const flushed = await run('export', 'flush', 'e');
+  expect(linesIn(`${root}/e`)).toHaveLength(8);
+  expect.soft(flushed).toContain('3 records that a restore undid');
+  expect.soft(await run('export', 'describe', 'e')).toMatch(/a restore undid records 2 to 4, .* 000-[0-9a-f]{14}-\*/);
+  expect(await run('sql', 'SELECT count(*) AS n FROM archive.e', '--output=json')).toContain('{"n":5}');
+  await expect.poll(() => run('status')).toContain('3 records that a restore undid');
 
-    await stop();
-    const impatient = await start('--retention-after-restore-ms=0');
-    await expect.poll(() => firstSeqOf(impatient.call, 'held')).toBe(4);
-  },
-);
+  await stop();
+  const impatient = await start('--retention-after-restore-ms=0');
+  await expect.poll(() => firstSeqOf(impatient.call, 'held')).toBe(4);
+});
 
 /** Leaves the topic marked, with all of its shards. */
 async function beginDeletion(call: Call, name: string): Promise<void> {
@@ -177,35 +172,31 @@ test('a deletion that a snapshot has cut short spares the shard of a later topic
     expect.soft((await call('CreateTopic', { name, shards: 2 })).topic?.shards[1]?.nextSeq, name).toBe(0);
 });
 
-// It chooses what its snapshots hold, and the tiered run takes more.
-test.skipIf(isTieredRun)(
-  'the partition of the groups is the newer one: checkpoints that are ahead are reported',
-  async () => {
-    const { call: before, root, restore, start } = await scene();
-    for (const name of ['t', 'web', 'out']) await before('CreateTopic', { name });
-    for (const stream of ['t', 'web']) await append(before, stream, 2);
-    await commitAlone(before, 'early', { topic: 't', nextSeq: 1 });
-    await append(before, 'out', 1);
-    await before('CreateSnapshot', { partition: 2 });
+test('the partition of the groups is the newer one: checkpoints that are ahead are reported', async () => {
+  const { call: before, root, restore, start } = await scene();
+  for (const name of ['t', 'web', 'out']) await before('CreateTopic', { name });
+  for (const stream of ['t', 'web']) await append(before, stream, 2);
+  await commitAlone(before, 'early', { topic: 't', nextSeq: 1 });
+  await append(before, 'out', 1);
+  await before('CreateSnapshot', { partition: 2 });
 
-    await before('CreateTopic', { name: 'held' });
-    await before('CreateExport', { definition: definitionIn(root, { topic: 'held' }) });
-    for (const stream of ['web', 'held', 'out']) await append(before, stream, 3);
-    await commitAlone(before, 'processor', { topic: 't', nextSeq: 2 });
-    await commitAlone(before, 'reader', { topic: 'web', nextSeq: 5 });
-    await commitAlone(before, 'latecomer', { topic: 'held', nextSeq: 3 });
-    await before('CreateSnapshot', { partition: 1 });
+  await before('CreateTopic', { name: 'held' });
+  await before('CreateExport', { definition: definitionIn(root, { topic: 'held' }) });
+  for (const stream of ['web', 'held', 'out']) await append(before, stream, 3);
+  await commitAlone(before, 'processor', { topic: 't', nextSeq: 2 });
+  await commitAlone(before, 'reader', { topic: 'web', nextSeq: 5 });
+  await commitAlone(before, 'latecomer', { topic: 'held', nextSeq: 3 });
+  await before('CreateSnapshot', { partition: 1 });
 
-    const { notices, text } = await restore();
-    expect(subjectsOf(notices, 'GROUP_AHEAD_OF_OUTPUT')).toEqual(['latecomer', 'processor', 'reader']);
-    expect(subjectsOf(notices, 'GROUP_AHEAD_OF_TOPIC')).toEqual(['latecomer', 'reader']);
-    expect(subjectsOf(notices, 'TOPIC_LOST')).toEqual(['held']);
-    expect(text).toContain('group reader had processed 3 records of web that are lost');
-    expect(text).toContain('The topic counts as deleted, so SQL reads both copies');
-    expect(text).toContain('logboom group reset processor --to-time');
+  const { notices, text } = await restore();
+  expect(subjectsOf(notices, 'GROUP_AHEAD_OF_OUTPUT')).toEqual(['latecomer', 'processor', 'reader']);
+  expect(subjectsOf(notices, 'GROUP_AHEAD_OF_TOPIC')).toEqual(['latecomer', 'reader']);
+  expect(subjectsOf(notices, 'TOPIC_LOST')).toEqual(['held']);
+  expect(text).toContain('group reader had processed 3 records of web that are lost');
+  expect(text).toContain('The topic counts as deleted, so SQL reads both copies');
+  expect(text).toContain('logboom group reset processor --to-time');
 
-    const { call } = await start();
-    await append(call, 'web', 4);
-    expect(await checkpointsOf(call, 'reader')).toEqual([2]);
-  },
-);
+  const { call } = await start();
+  await append(call, 'web', 4);
+  expect(await checkpointsOf(call, 'reader')).toEqual([2]);
+});

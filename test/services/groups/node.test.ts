@@ -8,7 +8,6 @@ import { startSecuredNode } from '../../support/secured-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { append, callsOf, checkpointsOf, commitAlone, TestMember, type Call } from './support.js';
-import { isTieredRun } from '../../support/sealing/sealed-run.js';
 
 const reasonOf = (outcome: Promise<unknown>): Promise<string> =>
   outcome.then(
@@ -131,8 +130,7 @@ test('metrics, names, pages and refusals; and groups go on while the disk is ful
   expect(member.shards).toMatchObject([{ nextSeq: 2 }]);
 });
 
-// It chooses what its snapshots hold, and the tiered run takes more.
-test.skipIf(isTieredRun)('after a restore a checkpoint is at most the fork, and no earlier lease counts', async () => {
+test('after a restore a checkpoint is at most the fork, and no earlier lease counts', async () => {
   const directory = await temporaryDirectory();
   const url = pathToFileURL(path.join(directory, 'snapshots')).href;
   const first = await startTestNode({ flags: [`--snapshots-repository=${url}`] });
