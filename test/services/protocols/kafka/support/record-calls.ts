@@ -1,5 +1,7 @@
 /** Produce, Fetch and ListOffsets for one topic. */
 import { fetchApi, listOffsetsApi, produceApi } from '../../../../../src/services/protocols/kafka/records/messages.js';
+import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { isSealedRun } from '../../../../support/sealing/sealed-run.js';
 import { decodeBatches, encodeBatch, recordOf } from './batches.js';
 import type { RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 import type { BatchOptions, ReadRecord } from './batches.js';
@@ -46,8 +48,13 @@ export async function fetchAll(
   { partitionMaxBytes = 2 ** 20, version, ...more }: FetchOptions = {},
 ): Promise<Fetched[]> {
   const partitions = offsets.map((fetchOffset, partition) => ({ partition, fetchOffset, partitionMaxBytes }));
-  const { responses } = await client.call(fetchApi, { minBytes: 1, ...more, topics: [{ topic, partitions }] }, version);
-  return (responses[0]?.partitions ?? []).map((answer) => {
+  const request = { minBytes: 1, ...more, topics: [{ topic, partitions }] };
+  const send = async () => (await client.call(fetchApi, request, version)).responses[0]?.partitions ?? [];
+  const isLate = ({ errorCode }: { errorCode: number }): boolean => errorCode === ErrorCode.notLeaderOrFollower;
+  let answers = await send();
+  // That run holds a read until its records are sealed. On a busy machine the node then tells the client to ask again.
+  for (let tries = 0; isSealedRun && tries < 5 && answers.some(isLate); tries += 1) answers = await send();
+  return answers.map((answer) => {
     const read = decodeBatches(answer.records);
     return { ...answer, read, values: read.map(({ value }) => String(value)) };
   });
