@@ -132,7 +132,8 @@ async function dying(repository: string, names: readonly string[], importNames: 
   const steps = new DeadlySteps([...leading, ...collecting, ...fetching], collectingAfter(graceMs));
   const running = await WrittenCluster.start({ ...settingsWith(repository), sealing }, random.seed, {
     programOf: () => steps.program,
-    pauseTimes: 5,
+    // What is written while a node restarts must fit into a snapshot of half the short grace period, also on a busy machine.
+    pauseTimes: 20,
   });
   const { cluster } = running;
   for (const name of names) {
