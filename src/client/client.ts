@@ -32,6 +32,7 @@ import { Sql } from './sql/sql.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
+import { Alerts } from './admin/alerts.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
 import { Consumer } from './consume/consumer.js';
@@ -133,6 +134,7 @@ export class LogboomClient {
   readonly topics: Topics;
   readonly groups: Groups;
   readonly exports: Exports;
+  readonly alerts: Alerts;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -181,6 +183,7 @@ export class LogboomClient {
     this.topics = new Topics(this.#connection);
     this.groups = new Groups(this.#connection);
     this.exports = new Exports(this.#connection);
+    this.alerts = new Alerts(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);

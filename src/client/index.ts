@@ -83,6 +83,21 @@ export type {
   Exports,
   ExportShard,
 } from './admin/exports.js';
+export type {
+  Alert,
+  AlertList,
+  Alerts,
+  ApplyRulesOptions,
+  ListAlertsOptions,
+  ListRulesOptions,
+  RuleGroup,
+  RuleGroupChange,
+  RuleGroupList,
+  RuleGroupStatus,
+  RuleStatus,
+  RuleTest,
+  TestRuleOptions,
+} from './admin/alerts.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';

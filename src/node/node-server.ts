@@ -21,6 +21,7 @@ import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handl
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
+import type { AlertMethods } from '../server/api/common/alert-methods.js';
 import type { Api } from '../server/api/api.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
@@ -72,6 +73,7 @@ export class NodeServer {
   #api: Api | undefined;
   #groups: Groups | undefined;
   #exports: Exports | undefined;
+  #alerts: { readonly methods: AlertMethods } | undefined;
   #search: SearchService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
@@ -189,6 +191,7 @@ export class NodeServer {
       groups: () => this.groups.methods,
       exports: () => opened(this.#exports).methods,
       archives: () => this.#archives ?? noArchives,
+      alerts: () => opened(this.#alerts).methods,
       exportFindings: async (context) => (await this.#exports?.findings(context)) ?? [],
       checkPipelines: this.#parts.checkPipelines,
     });

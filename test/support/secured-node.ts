@@ -22,6 +22,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'TopicService',
     'GroupService',
     'ExportService',
+    'AlertService',
     'QueryService',
     'SqlService',
     'AgentService',

@@ -13,8 +13,11 @@ export const ledgerTopic = 'logboom.losses';
 export const serverLogTopic = 'logboom.server';
 export const agentLogTopic = 'logboom.agents';
 
+/** Where the changes of alerts' states are recorded. An ordinary topic in the same way. */
+export const alertTopic = 'logboom.alerts';
+
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
-export const systemStreams = { pipelines: '@pipelines', groups: '@groups' } as const;
+export const systemStreams = { pipelines: '@pipelines', groups: '@groups', alerts: '@alerts' } as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 
 export const isSystemStream = (name: string): boolean => name.startsWith('@');

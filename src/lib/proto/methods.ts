@@ -1,6 +1,7 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
+import { AlertServiceDefinition } from './generated/logboom/v1/alerts.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
 import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
@@ -17,6 +18,7 @@ const services = [
   ExportServiceDefinition,
   QueryServiceDefinition,
   SqlServiceDefinition,
+  AlertServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,
 ] as const;

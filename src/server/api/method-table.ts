@@ -346,6 +346,33 @@ export const methodTable: MethodTable = {
     handle: ({ sql }, ...call) => sql().loadRange(...call),
   },
 
+  ApplyRuleGroups: {
+    requires: onCluster('alerts', 'admin'),
+    route: routes.alertsLeader({ isIdempotent: true }),
+    handle: ({ alerts }, ...call) => alerts().apply(...call),
+  },
+  DeleteRuleGroups: {
+    requires: onCluster('alerts', 'admin'),
+    route: routes.alertsLeader({ isIdempotent: false }),
+    handle: ({ alerts }, ...call) => alerts().delete(...call),
+  },
+  ListRuleGroups: {
+    // This and the next two leave out what comes from topics that the token may not read.
+    requires: anyToken,
+    route: routes.alertsLeader({ isIdempotent: true }),
+    handle: ({ alerts }, ...call) => alerts().listGroups(...call),
+  },
+  ListAlerts: {
+    requires: anyToken,
+    route: routes.alertsLeader({ isIdempotent: true }),
+    handle: ({ alerts }, ...call) => alerts().listAlerts(...call),
+  },
+  TestRule: {
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ alerts }, ...call) => alerts().test(...call),
+  },
+
   ApplyPipelines: {
     requires: onCluster('pipelines'),
     route: routes.pipelinesLeader({ isIdempotent: true }),

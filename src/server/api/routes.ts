@@ -120,7 +120,10 @@ export const pipelinesLeader = systemLeader(systemStreams.pipelines);
 /** The leader of the system stream that holds the consumer groups. */
 export const groupCoordinator = systemLeader(systemStreams.groups);
 
-/** One of these two for a heartbeat or a flush, whose wait must not hold up a node that drains. */
+/** The leader of the system stream that holds the rules, which evaluates them. */
+export const alertsLeader = systemLeader(systemStreams.alerts);
+
+/** One of these for a heartbeat or a flush, whose wait must not hold up a node that drains. */
 export const heartbeatTo =
   (leader: (how: Forwarded) => Route<unknown>): Route<unknown> =>
   (services, name, local, request) =>

@@ -20,6 +20,7 @@ import { TransferMethod, type TransferredReplica } from './admin/transfer-method
 import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
+import type { AlertMethods } from './common/alert-methods.js';
 import type { ArchiveMethods } from './common/archive-methods.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
@@ -69,6 +70,7 @@ export interface ServicesParts {
   readonly groups: () => GroupMethods;
   readonly exports: () => ExportMethods;
   readonly archives: () => ArchiveMethods;
+  readonly alerts: () => AlertMethods;
   readonly checkPipelines: CheckPipelines;
   readonly exportFindings: DiagnoseParts['exportFindings'];
 }
@@ -83,7 +85,10 @@ export interface ClusterAccess {
   readonly levelOfNode: (nodeId: NodeId) => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'drain'> {
+interface SharedServices extends Pick<
+  ServicesParts,
+  'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'alerts' | 'drain'
+> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -163,6 +168,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     groups: parts.groups,
     exports: parts.exports,
     archives: parts.archives,
+    alerts: parts.alerts,
     drain,
     router,
     admission,

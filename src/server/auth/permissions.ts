@@ -6,9 +6,10 @@ export type StreamPermission = (typeof streamPermissions)[number];
 
 /**
  * `read`: to look at nodes and partitions; `admin`: to look, and to change them. `pipelines`: to see and change what agents
- * collect, which reaches into other machines, so `admin` does not include it.
+ * collect, which reaches into other machines, so `admin` does not include it. `alerts`: to see and change alerting rules, as `admin`
+ * may too.
  */
-export const clusterPermissions = ['read', 'admin', 'pipelines'] as const;
+export const clusterPermissions = ['read', 'admin', 'pipelines', 'alerts'] as const;
 export type ClusterPermission = (typeof clusterPermissions)[number];
 
 /** What a call must be allowed. */

@@ -104,6 +104,22 @@ export const serviceReasons = {
     retryable: false,
     explanation: 'An export cannot be flushed now: it is paused, or an attempt has failed. The message has the cause.',
   },
+  RULE_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'An alerting rule or its group is not valid. The message names it, and nothing was stored.',
+  },
+  RULE_GROUP_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no group of rules, or no namespace, of this name.',
+  },
+  RULE_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation:
+      'The cluster would have too many alerting rules, or the request is too large. The error names the limit.',
+  },
   MEMBER_FENCED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -5,6 +5,7 @@ import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
 import { agentRoutes } from './agent-routes.js';
 import { consoleRoutes } from './console-routes.js';
+import { alertRoutes } from './alert-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
@@ -25,6 +26,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
     ...adminRoutes(parts.api),
     ...groupRoutes(parts.api),
     ...exportRoutes(parts.api),
+    ...alertRoutes(parts.api),
     ...agentRoutes(parts),
     openApiRoute(),
   ];

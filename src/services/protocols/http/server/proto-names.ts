@@ -7,6 +7,9 @@ export class Verbatim {
   }
 }
 
+/** The only maps of these messages; their keys are data. */
+const maps: ReadonlySet<string> = new Set(['details', 'labels', 'annotations']);
+
 /** A message of the API with the field names of proto/. */
 export function withProtoNames(value: unknown): unknown {
   if (value instanceof Verbatim) return value.value;
@@ -15,8 +18,7 @@ export function withProtoNames(value: unknown): unknown {
   return Object.fromEntries(
     Object.entries(value).map(([key, inner]) => [
       key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-      // The only maps of these messages; their keys are data.
-      key === 'details' ? inner : withProtoNames(inner),
+      maps.has(key) && !Array.isArray(inner) && !(inner instanceof Verbatim) ? inner : withProtoNames(inner),
     ]),
   );
 }

@@ -1,0 +1,101 @@
+/** Rules and their alerts: `client.alerts`. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { systemStreams } from '../../lib/base/shards.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/alerts.js';
+import { methods, type Method } from '../../lib/proto/methods.js';
+import { isUnknownMethod } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { wholeAnswer } from '../search/calls.js';
+import { bounds } from './streams.js';
+
+/** proto/logboom/v1/alerts.proto explains the fields. */
+export type RuleGroup = Init<messages.RuleGroup>;
+export type RuleGroupChange = messages.RuleGroupChange;
+export type RuleGroupList = messages.ListRuleGroupsResponse;
+export type RuleGroupStatus = messages.RuleGroupStatus;
+export type RuleStatus = messages.RuleStatus;
+export type Alert = messages.Alert;
+export type AlertList = messages.ListAlertsResponse;
+export type RuleTest = messages.TestRuleResponse;
+
+export interface ApplyRulesOptions extends CallOptions {
+  /** Deletes the namespace's other groups. */
+  readonly replace?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+export type ListRulesOptions = Init<messages.ListRuleGroupsRequest> & CallOptions;
+export type ListAlertsOptions = Init<messages.ListAlertsRequest> & CallOptions;
+
+export interface TestRuleOptions extends CallOptions {
+  readonly startUnixMs: number;
+  /** By default the present. */
+  readonly endUnixMs?: number | undefined;
+}
+
+export class Alerts {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Stores all of the groups or none. @throws LogboomError RULE_INVALID, RULE_LIMIT_REACHED */
+  async apply(
+    namespace: string,
+    groups: readonly RuleGroup[],
+    options: ApplyRulesOptions = {},
+  ): Promise<readonly RuleGroupChange[]> {
+    const { replace, dryRun } = options;
+    return (await this.#call(methods.ApplyRuleGroups, { namespace, groups, replace, dryRun }, options)).changes;
+  }
+
+  /** The groups with the state of their rules, and the receivers. */
+  async rules(options: ListRulesOptions = {}): Promise<RuleGroupList> {
+    const { namespace, group, rule, withoutAlerts } = options;
+    return this.#call(methods.ListRuleGroups, { namespace, group, rule, withoutAlerts }, options);
+  }
+
+  /** Pending and firing alerts, the newest first. */
+  async list(options: ListAlertsOptions = {}): Promise<AlertList> {
+    const { namespace, group, rule, fingerprint, withLines } = options;
+    return this.#call(methods.ListAlerts, { namespace, group, rule, fingerprint, withLines }, options);
+  }
+
+  /** Deletes one group, or all of the namespace, and answers their names. @throws LogboomError RULE_GROUP_NOT_FOUND */
+  async delete(
+    namespace: string,
+    options: CallOptions & { readonly group?: string | undefined } = {},
+  ): Promise<readonly string[]> {
+    return (await this.#call(methods.DeleteRuleGroups, { namespace, group: options.group }, options, false)).groups;
+  }
+
+  /** When the group's one rule would have fired. Like a query, it has no default deadline. */
+  async test(group: RuleGroup, options: TestRuleOptions): Promise<RuleTest> {
+    const request = { group, startUnixMs: options.startUnixMs, endUnixMs: options.endUnixMs };
+    return wholeAnswer(this.#connection, methods.TestRule, request, options, async (answers) => {
+      let test: RuleTest = { firings: [], total: 0, stepMs: 0, kind: '', warnings: [] };
+      for await (const answer of answers) test = answer;
+      return test;
+    });
+  }
+
+  async #call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    options: CallOptions,
+    idempotent = true,
+  ): Promise<Response> {
+    try {
+      return await this.#connection.unary(method, request, {
+        ...bounds(options),
+        stream: systemStreams.alerts,
+        idempotent,
+      });
+    } catch (cause) {
+      if (!isUnknownMethod(cause)) throw cause;
+      throw new LogboomError('UNIMPLEMENTED', 'the server has no alerts: upgrade every node', { cause });
+    }
+  }
+}

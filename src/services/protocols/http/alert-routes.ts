@@ -1,0 +1,89 @@
+/** `/v1/rules` and `/v1/alerts`: the methods of AlertService, with the field names of proto/. */
+import { z } from 'zod';
+import type { Init } from '../../../lib/proto/codec.js';
+import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { Api } from '../../../server/api/api.js';
+import { isSet } from './records/read-query.js';
+import type { Exchange, Route } from './server/exchange.js';
+import { parsedBody, route } from './server/json-route.js';
+
+/** Parsing so much takes a few milliseconds of the thread that runs consensus. */
+const bodyBytesMax = 1024 * 1024;
+
+const count = z.int().min(0).optional();
+const texts = z.record(z.string(), z.string()).optional();
+
+const rule = z.strictObject({
+  alert: z.string(),
+  expr: z.string(),
+  for_ms: count,
+  keep_firing_for_ms: count,
+  labels: texts,
+  annotations: texts,
+});
+
+const group = z.strictObject({
+  name: z.string().optional(),
+  interval_ms: count,
+  limit: z.uint32().optional(),
+  query_offset_ms: count,
+  labels: texts,
+  rules: z.array(rule),
+});
+
+const apply = z.strictObject({
+  namespace: z.string(),
+  groups: z.array(group),
+  replace: z.boolean().optional(),
+  dry_run: z.boolean().optional(),
+});
+
+const test = z.strictObject({ group, start_unix_ms: z.int().min(0), end_unix_ms: count });
+
+function groupOf(given: z.infer<typeof group>): Init<RuleGroup> {
+  const { interval_ms: intervalMs, query_offset_ms: queryOffsetMs, rules, ...same } = given;
+  return {
+    ...same,
+    intervalMs,
+    queryOffsetMs,
+    rules: rules.map(({ for_ms: forMs, keep_firing_for_ms: keepFiringForMs, ...rest }) => ({
+      ...rest,
+      forMs,
+      keepFiringForMs,
+    })),
+  };
+}
+
+async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
+  return parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), schema);
+}
+
+/** Names may have slashes, so they are parameters and not parts of the path. */
+export function alertRoutes(api: Api): Route[] {
+  return [
+    route('GET', '/v1/rules', ['namespace', 'group', 'rule', 'without_alerts'], async ({ context }, query) => {
+      const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };
+      const withoutAlerts = isSet(query, 'without_alerts');
+      return [200, await api.call('ListRuleGroups', { ...names, withoutAlerts }, context)];
+    }),
+    route('POST', '/v1/rules', [], async (exchange) => {
+      const { namespace, groups, replace, dry_run: dryRun } = await bodyOf(exchange, apply);
+      const request = { namespace, groups: groups.map(groupOf), replace, dryRun };
+      return [200, await api.call('ApplyRuleGroups', request, exchange.context)];
+    }),
+    route('DELETE', '/v1/rules', ['namespace', 'group'], async ({ context }, query) => [
+      200,
+      await api.call('DeleteRuleGroups', { namespace: query.text('namespace'), group: query.text('group') }, context),
+    ]),
+    route('POST', '/v1/rules/test', [], async (exchange) => {
+      const body = await bodyOf(exchange, test);
+      const request = { group: groupOf(body.group), startUnixMs: body.start_unix_ms, endUnixMs: body.end_unix_ms };
+      return [200, await api.call('TestRule', request, exchange.context)];
+    }),
+    route('GET', '/v1/alerts', ['namespace', 'group', 'rule', 'fingerprint', 'with_lines'], async (exchange, query) => {
+      const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };
+      const request = { ...names, fingerprint: query.text('fingerprint'), withLines: isSet(query, 'with_lines') };
+      return [200, await api.call('ListAlerts', request, exchange.context)];
+    }),
+  ];
+}
