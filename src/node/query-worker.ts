@@ -1,4 +1,5 @@
 /** The module of the query pool's processes: all that they can do. */
+import { ruleTasks } from '../services/alerts/rules/tasks.js';
 import { fileTasks } from '../services/export/files/tasks.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
@@ -20,6 +21,7 @@ serveTasks([
   renderSearchTask,
   ...lokiTasks,
   ...fileTasks,
+  ...ruleTasks,
   {
     name: 'check-pipelines',
     // Loaded late: most processes only search.

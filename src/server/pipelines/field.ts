@@ -91,12 +91,12 @@ export class Field {
     return this.value.map((item, index) => new Field(item, [...this.path, index]));
   }
 
-  text({ mayBeEmpty = false } = {}): string {
+  text({ mayBeEmpty = false, lengthMax = textLengthMax } = {}): string {
     const { value } = this;
     if (typeof value === 'number' || typeof value === 'boolean') return String(value);
     if (typeof value !== 'string') this.refuseValue("is not text; put text with [, { or : in 'single quotes'");
     if (value === '' && !mayBeEmpty) this.refuse('is empty');
-    if (value.length > textLengthMax) this.refuse(`is longer than ${textLengthMax} characters`);
+    if (value.length > lengthMax) this.refuse(`is longer than ${lengthMax} characters`);
     if (value.includes('\ufffd')) this.refuseValue('has bytes that are not UTF-8; save the file as UTF-8');
     return value;
   }

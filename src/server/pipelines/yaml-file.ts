@@ -6,22 +6,58 @@ import { decodeTextFile } from '../../lib/base/text-file.js';
 import { Field, FieldError } from './field.js';
 import type { FieldPath } from './field.js';
 
-/** @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
+/** A file of pipelines. @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
 export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {
+  const { documents, at } = parse(file, bytes, 'pipeline');
+  const second = documents.slice(1).find(hasContent);
+  if (second) throw at(second.range[0], 'a second document begins here; make one list of all pipelines');
+  return readDocument(file, documents[0], at, read);
+}
+
+/**
+ * A result for each document that is not empty.
+ *
+ * @param item what the file's lists hold, for messages
+ * @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read`
+ */
+export function readYamlDocuments<Result>(
+  file: string,
+  bytes: Uint8Array,
+  item: string,
+  read: (root: Field) => Result,
+): Result[] {
+  const { documents, at } = parse(file, bytes, item);
+  return documents.filter(hasContent).map((document) => readDocument(file, document, at, read));
+}
+
+type ErrorAt = (offset: number, problem: string) => LogboomError;
+
+function parse(file: string, bytes: Uint8Array, item: string): { documents: Document.Parsed[]; at: ErrorAt } {
   // Text copied from a web page has no-break spaces, which look like the spaces that YAML needs around a key.
   const text = decodeTextFile(bytes).replaceAll(/^[ \u00a0-]*(?:[\w.]+:[ \u00a0]*)?/gm, (start) =>
     start.replaceAll('\u00a0', ' '),
   );
   const lineCounter = new LineCounter();
-  const at = (offset: number, problem: string): LogboomError => {
+  const at: ErrorAt = (offset, problem) => {
     const { line } = lineCounter.linePos(offset);
     return invalid(`${file}:${line}: ${problem}`, { line });
   };
-  const [document, ...others] = parseAllDocuments(text, { lineCounter, merge: true, prettyErrors: false });
-  const [error] = document?.errors ?? [];
-  if (error) throw at(error.pos[0], `this is neither YAML nor JSON: ${syntaxProblem(error)}`);
-  const second = others.find(({ contents }) => !isScalar(contents) || contents.value !== null);
-  if (second) throw at(second.range[0], 'a second document begins here; make one list of all pipelines');
+  const documents = [...parseAllDocuments(text, { lineCounter, merge: true, prettyErrors: false, logLevel: 'error' })];
+  const [error] = documents.flatMap(({ errors }) => errors);
+  if (error) throw at(error.pos[0], `this is neither YAML nor JSON: ${syntaxProblem(error, item)}`);
+  return { documents, at };
+}
+
+function hasContent({ contents }: Document.Parsed): boolean {
+  return contents !== null && (!isScalar(contents) || contents.value !== null);
+}
+
+function readDocument<Result>(
+  file: string,
+  document: Document.Parsed | undefined,
+  at: ErrorAt,
+  read: (root: Field) => Result,
+): Result {
   let value: unknown = null;
   if (document) {
     visit(document, {
@@ -52,12 +88,12 @@ function invalid(message: string, facts = {}): LogboomError {
 
 const aliasProblem = "a value that begins with * needs quotes, as in '*.log'";
 
-function syntaxProblem({ code, message }: YAMLError): string {
+function syntaxProblem({ code, message }: YAMLError, item: string): string {
   if (code === 'BAD_ALIAS') return aliasProblem;
   if (code === 'BAD_DQ_ESCAPE') return "put a pattern with backslashes in 'single quotes'";
   if (code === 'TAB_AS_INDENT') return 'indent with spaces, not tabs';
-  if (code === 'DUPLICATE_KEY') return 'this key is given twice; each pipeline begins with "- "';
-  return `${message.replaceAll(/\p{Cc}/gu, ' ').slice(0, 200)}; check the indentation, and quote values that have : or #`;
+  if (code === 'DUPLICATE_KEY') return `this key is given twice; each ${item} begins with "- "`;
+  return `${message.replaceAll(/\p{Cc}/gu, ' ').slice(0, 200)}; check the indentation, and quote values that have : or #, or begin with {`;
 }
 
 /** Where the field begins, or else the nearest field above it that the file has. */

@@ -4,9 +4,9 @@ import type { View } from '../stage.js';
 import type { Budget, Value } from './values.js';
 import { floatOf, integerOf, TemplateError, textOf, Time } from './values.js';
 
-/** Of one record. */
+/** Of one record, or of one alert, which has no view. */
 export interface Context {
-  readonly view: View;
+  readonly view: View | undefined;
   readonly budget: Budget;
   regexp(source: string): Regexp;
 }

@@ -41,7 +41,6 @@ export const numberFunctions: Functions = {
   duration,
   duration_seconds: duration,
 
-  __timestamp__: fixed([], ({ view }) => new Time(view.record().timeNanos())),
   now: fixed([], () => new Time(BigInt(Date.now()) * 1_000_000n)),
   date: fixed(['text', 'time'], formatTime),
   toDate: fixed(['text', 'text'], (layout, text) => toDate(layout, 'UTC', text)),

@@ -46,7 +46,7 @@ function formatted(value: Value, directive: Directive): string | undefined {
   if (typeof value === 'bigint' || typeof value === 'number') {
     const size = value < 0 ? -value : value;
     const digits = typeof size === 'bigint' ? integerDigits(size, directive) : floatDigits(size, directive);
-    const hasPlus = flags.includes('+') && verb !== 'v';
+    const hasPlus = (flags.includes('+') && verb !== 'v') || (value === Infinity && !flags.includes(' '));
     const sign = value < 0 ? '-' : hasPlus ? '+' : flags.includes(' ') ? ' ' : '';
     if (digits === undefined) return undefined;
     // The precision of an integer says how many zeros it gets.
@@ -84,11 +84,19 @@ function floatDigits(size: number, { precision, verb }: Directive): string | und
   if (!Number.isFinite(size)) return Number.isNaN(size) ? 'NaN' : 'Inf';
   const digits = Math.min(precision ?? 6, digitsMax);
   if (verb === 'f' || verb === 'F') return fixed(size, digits);
-  if (verb === 'e' || verb === 'E') return inCaseOf(verb, exponential(size, digits));
+  if (verb === 'e' || verb === 'E') return inCaseOf(verb, exponential(significant(size, digits + 1), digits));
   if (precision === undefined) return textOf(size);
-  const rounded = Number(size.toPrecision(Math.max(digits, 1)));
+  const rounded = Number(significant(size, Math.max(digits, 1)).toPrecision(Math.max(digits, 1)));
   const isPlain = rounded === 0 || (rounded >= 1e-4 && rounded < 10 ** Math.max(digits, 1));
   return isPlain ? String(rounded) : exponential(rounded);
+}
+
+/** `size`, but without a half that Go rounds down to an even digit and JavaScript would round up. */
+function significant(size: number, digits: number): number {
+  const [mantissa = '', exponent] = size.toExponential(digitsMax).split('e');
+  const kept = mantissa.slice(0, digits === 1 ? 1 : digits + 1);
+  const isHalfAboveEven = /^50*$/.test(mantissa.slice(digits + 1)) && Number(kept.at(-1)) % 2 === 0;
+  return isHalfAboveEven && digits <= 15 ? Number(`${kept}e${exponent}`) : size;
 }
 
 function fixed(size: number, digits: number): string {

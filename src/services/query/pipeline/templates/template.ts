@@ -5,18 +5,19 @@ import type { Regexp } from '../regexp.js';
 import { compileRegexp } from '../regexp.js';
 import type { Failure, Place, View } from '../stage.js';
 import { compilationOf } from '../stage.js';
-import type { Context, TemplateFunction } from './function.js';
+import type { Context, Functions, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
+import { recordFunctions, viewOf } from './record-functions.js';
 import { textFunctions } from './text-functions.js';
 import type { Token } from './tokens.js';
 import { tokensOf } from './tokens.js';
 import { itemOf, valueFunctions } from './value-functions.js';
-import type { Value } from './values.js';
+import type { Budget, Value } from './values.js';
 import { isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
 
-const functions: ReadonlyMap<string, TemplateFunction> = new Map(
-  Object.entries({ ...textFunctions, ...numberFunctions, ...valueFunctions }),
-);
+/** Those that need no record. */
+export const commonFunctions: Functions = { ...textFunctions, ...numberFunctions, ...valueFunctions };
+const functions = new Map(Object.entries({ ...commonFunctions, ...recordFunctions }));
 const constants = new Map<string, Value>(Object.entries({ true: true, false: false, nil: null }));
 const unsupportedActions = new Set(['define', 'template', 'block', 'break', 'continue']);
 /** Guards the stack: actions, parentheses, pipes and fields within one another. */
@@ -25,23 +26,72 @@ const computedRegexpsMax = 4;
 /** Those that templates have made of records' text; for the whole thread, so that many templates take no more memory than one. */
 const computedRegexps = new Map<string, Regexp>();
 
+export type Construct = 'action' | 'function' | 'method';
+
+/** What differs between the templates of a query and those of an alert. Offsets are in the template. */
+export interface Dialect {
+  readonly functions: ReadonlyMap<string, TemplateFunction>;
+  /** Those that are defined from the start. `.` and `$` are the view's labels unless they are among them. */
+  readonly variables: readonly string[];
+  /** Where a regular expression stands. */
+  placeOf(offset: number): Place;
+  invalid(offset: number, problem: string): Error;
+  unsupported(offset: number, what: Construct, name: string): Error;
+}
+
+/**
+ * @param values of the dialect's variables; the array is the template's to change
+ * @throws TemplateError
+ */
+export type Fill = (budget: Budget, values: Value[], view?: View) => string;
+
+/** @throws the dialect's errors; LogboomError QUERY_INVALID for a regular expression */
+export function compileInDialect(source: string, dialect: Dialect): Fill {
+  const compiler = new Compiler(source, dialect);
+  const write = compiler.template();
+  const regexp = (expression: string): Regexp => compiler.regexp(expression);
+  return (budget, slots, view) => {
+    const run: Run = { view, budget, regexp, slots, output: '' };
+    write(run);
+    return run.output;
+  };
+}
+
 /** Fills the template in for the view's record. */
 export type Template = (view: View) => string | Failure;
 
 /** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
 export function compileTemplate(source: string, place: Place): Template {
-  const compiler = new Compiler(source, place);
-  const write = compiler.template();
-  const regexp = (expression: string): Regexp => compiler.regexp(expression);
+  const fill = compileInDialect(source, queryDialect(source, place));
   return (view) => {
-    const run: Run = { view, budget: view.budget(), regexp, slots: [], output: '' };
     try {
-      write(run);
-      return run.output;
+      return fill(view.budget(), [], view);
     } catch (error) {
       if (error instanceof TemplateError) return { error: 'TemplateFormatErr', details: error.message };
       throw error;
     }
+  };
+}
+
+function queryDialect(source: string, place: Place): Dialect {
+  const { text, position } = place;
+  /** The stage's position, where the template is written with unusual escapes. */
+  const positionOf = (offset: number): number => {
+    const raw = text.indexOf(`\`${source}\``, position);
+    if (raw >= 0) return raw + 1 + offset;
+    const quoted = text.indexOf(JSON.stringify(source), position);
+    return quoted < 0 ? position : quoted + JSON.stringify(source.slice(0, offset)).length - 1;
+  };
+  return {
+    functions,
+    variables: [],
+    placeOf: (offset) => ({ ...place, position: positionOf(offset) }),
+    invalid: (offset, problem) => invalidQuery(text, positionOf(offset), problem),
+    unsupported(offset, what, name) {
+      const label = what === 'function' ? ` For a label, write .${name} with the dot.` : '';
+      const problem = `The template ${what} ${name} is not supported. docs/read/logql.md lists what is.${label}`;
+      return invalidQuery(text, positionOf(offset), problem, 'QUERY_NOT_SUPPORTED');
+    },
   };
 }
 
@@ -56,10 +106,10 @@ type Statement = (run: Run) => void;
 
 const constant = (value: Value): Expression => Object.assign(() => value, { constant: value });
 
-const allLabels: Expression = ({ view, budget }) => {
-  const { labels, attributes, parsed } = view.fields();
+const allLabels: Expression = (run) => {
+  const { labels, attributes, parsed } = viewOf(run).fields();
   const all = new Map<string, Value>([...labels, ...attributes, ...parsed]);
-  budget.spend(64 * all.size + sizeOf(all));
+  run.budget.spend(64 * all.size + sizeOf(all));
   return all;
 };
 
@@ -84,8 +134,7 @@ function computedRegexp(source: string): Regexp {
 
 /** Recursive descent. Each method reads one construct and answers the function that evaluates it. */
 class Compiler {
-  readonly #source: string;
-  readonly #place: Place;
+  readonly #dialect: Dialect;
   readonly #tokens: readonly Token[];
   readonly #constantRegexps = new Map<string, Regexp>();
   #at = 0;
@@ -94,9 +143,9 @@ class Compiler {
   /** The slots of the variables in scope. `.` has one where it is not the labels. */
   #scope = new Map<string, number>();
 
-  constructor(source: string, place: Place) {
-    this.#source = source;
-    this.#place = place;
+  constructor(source: string, dialect: Dialect) {
+    this.#dialect = dialect;
+    for (const name of dialect.variables) this.#declare(name);
     this.#tokens = tokensOf(source, (offset, problem) => this.#invalid({ offset }, problem));
   }
 
@@ -234,14 +283,14 @@ class Compiler {
 
   /** Of a name that was just read. Undefined for `and` and `or`. */
   #function(name: Token): TemplateFunction | undefined {
-    const found = functions.get(name.text);
+    const found = this.#dialect.functions.get(name.text);
     if (found === undefined && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
     if (this.#isAtField()) throw this.#unsupported(this.#peek(), 'method');
     return found;
   }
 
   #call(name: Token, operands: readonly Expression[]): Expression {
-    const callee = functions.get(name.text);
+    const callee = this.#dialect.functions.get(name.text);
     const least = callee?.parameters.length ?? 1;
     const takesMore = callee?.takesMore ?? true;
     if (operands.length < least || (operands.length > least && !takesMore)) {
@@ -251,10 +300,7 @@ class Compiler {
     if (callee === undefined) return shortCircuit(operands, name.text === 'or');
     const source = callee.parameters[0] === 'regexp' ? operands[0]?.constant : undefined;
     if (typeof source === 'string' && !this.#constantRegexps.has(source))
-      this.#constantRegexps.set(
-        source,
-        compileRegexp(source, { ...this.#place, position: this.#positionOf(name.offset) }),
-      );
+      this.#constantRegexps.set(source, compileRegexp(source, this.#dialect.placeOf(name.offset)));
     return (run) => {
       const values = operands.map((operand) => charged(run, operand(run)));
       const result = callee.call(run, values);
@@ -286,7 +332,7 @@ class Compiler {
     const fields = kind === 'field' && text !== '.' ? [text.slice(1)] : [];
     while (this.#isAtField()) fields.push(this.#next().text.slice(1));
     const label = base === allLabels ? fields.shift() : undefined;
-    const first: Expression = label === undefined ? base : (run) => run.view.label(label);
+    const first: Expression = label === undefined ? base : (run) => viewOf(run).label(label);
     return fields.length === 0 ? first : (run) => fields.reduce(itemOf, first(run));
   }
 
@@ -337,22 +383,11 @@ class Compiler {
   }
 
   #invalid({ offset }: { readonly offset: number }, problem: string): Error {
-    return invalidQuery(this.#place.text, this.#positionOf(offset), `The template ${problem}`);
+    return this.#dialect.invalid(offset, `The template ${problem}`);
   }
 
-  #unsupported({ text, offset }: Token, what: string): Error {
-    const label = what === 'function' ? ` For a label, write .${text} with the dot.` : '';
-    const problem = `The template ${what} ${text} is not supported. docs/read/logql.md lists what is.${label}`;
-    return invalidQuery(this.#place.text, this.#positionOf(offset), problem, 'QUERY_NOT_SUPPORTED');
-  }
-
-  /** The stage's position, where the template is written with unusual escapes. */
-  #positionOf(offset: number): number {
-    const { text, position } = this.#place;
-    const raw = text.indexOf(`\`${this.#source}\``, position);
-    if (raw >= 0) return raw + 1 + offset;
-    const quoted = text.indexOf(JSON.stringify(this.#source), position);
-    return quoted < 0 ? position : quoted + JSON.stringify(this.#source.slice(0, offset)).length - 1;
+  #unsupported({ text, offset }: Token, what: Construct): Error {
+    return this.#dialect.unsupported(offset, what, text);
   }
 }
 

@@ -12,10 +12,6 @@ const trimSpace = fixed(['text'], (text) => text.trim());
 
 /** Those with a capital take the text first, as Go's do. The others take it last, where a pipe puts it. */
 export const textFunctions: Functions = {
-  __line__: fixed([], ({ view }) => {
-    const { bytes, start, end } = view.line();
-    return bytes.toString('utf8', start, end);
-  }),
   lower,
   upper,
   title: fixed(['text'], (text) => text.replaceAll(/(?<![\p{L}\p{N}_])\p{Ll}/gu, (letter) => letter.toUpperCase())),

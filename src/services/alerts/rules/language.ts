@@ -1,0 +1,21 @@
+/** The engine's port for templates, on the query pool. */
+import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
+import type { RuleLanguage } from '../common/ports.js';
+import type * as tasks from './tasks.js';
+import type { Surroundings } from './templates.js';
+
+const checkRulesTask: TaskName<typeof tasks.checkRulesTask> = { name: 'check-rules' };
+const expandTask: TaskName<typeof tasks.expandTask> = { name: 'expand-templates' };
+
+export function ruleLanguage(workers: Workers, surroundings: () => Surroundings): RuleLanguage {
+  return {
+    check: (groups, signal) => workers.run(checkRulesTask, groups, [], signal),
+    async expand(templates, data, signal) {
+      const sources = [...Object.values(templates.labels), ...Object.values(templates.annotations)];
+      // Plain texts need not wait behind queries.
+      if (data.length === 0 || !sources.some((source) => source.includes('{{')))
+        return data.map(() => ({ labels: templates.labels, annotations: templates.annotations }));
+      return workers.run(expandTask, { templates, data, ...surroundings() }, [], signal);
+    },
+  };
+}

@@ -1,0 +1,47 @@
+/** What the query pool does for rules. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
+import { compileAlertTemplate, fieldProblem, type Surroundings } from './templates.js';
+
+export interface Expansion extends Surroundings {
+  readonly templates: RuleTexts;
+  readonly data: readonly TemplateData[];
+}
+
+/** @throws LogboomError RULE_INVALID */
+export const checkRulesTask: Task<readonly RuleGroup[], void> = {
+  name: 'check-rules',
+  run(groups) {
+    for (const { name, labels, rules } of groups) {
+      check({ group: name }, 'labels', labels);
+      for (const rule of rules)
+        for (const kind of ['labels', 'annotations'] as const)
+          check({ group: name, rule: rule.alert }, kind, rule[kind]);
+    }
+  },
+};
+
+export const expandTask: Task<Expansion, RuleTexts[]> = {
+  name: 'expand-templates',
+  run({ templates, data, ...surroundings }) {
+    const expander = (sources: LabelSet): ((item: TemplateData) => LabelSet) => {
+      const compiled = Object.entries(sources).map(([name, source]) => [name, compileAlertTemplate(source)] as const);
+      return (item) => Object.fromEntries(compiled.map(([name, fill]) => [name, fill({ ...item, ...surroundings })]));
+    };
+    const [labels, annotations] = [expander(templates.labels), expander(templates.annotations)];
+    return data.map((item) => ({ labels: labels(item), annotations: annotations(item) }));
+  },
+};
+
+export const ruleTasks = [checkRulesTask, expandTask];
+
+function check(facts: Readonly<Record<string, string>>, kind: string, fields: LabelSet): void {
+  for (const [name, source] of Object.entries(fields)) {
+    const problem = fieldProblem(name, source);
+    if (problem === undefined) continue;
+    const place = Object.entries(facts).map(([what, its]) => `${what} ${JSON.stringify(its)}`);
+    throw new LogboomError('RULE_INVALID', `${place.join(', ')}: ${kind}.${name.slice(0, 100)}: ${problem}`, { facts });
+  }
+}

@@ -1,0 +1,118 @@
+/** Prometheus' functions of templates. */
+import type { Context, Functions, TemplateFunction } from '../../query/pipeline/templates/function.js';
+import { fixed, variadic } from '../../query/pipeline/templates/function.js';
+import { printf } from '../../query/pipeline/templates/printf.js';
+import { commonFunctions } from '../../query/pipeline/templates/template.js';
+import type { Value } from '../../query/pipeline/templates/values.js';
+import { TemplateError, textOf, Time, typeOf } from '../../query/pipeline/templates/values.js';
+import { parseNumber } from '../../query/pipeline/units.js';
+import { parseDurationMs } from '../../../lib/base/units.js';
+
+/** Four significant digits. */
+type Short = (value: number) => string;
+
+const largePrefixes = ['', ...'kMGTPEZY'];
+const binaryPrefixes = ['', 'ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei', 'Zi', 'Yi'];
+const smallPrefixes = ['', ...'munpfazy'];
+const htmlEscapes: Readonly<Record<string, string>> = {
+  '"': '&#34;',
+  "'": '&#39;',
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '\0': '\ufffd',
+};
+
+const common = (name: string): TemplateFunction => commonFunctions[name] as TemplateFunction;
+
+/** Unlike the arithmetic of LogQL's templates, these fail on what is not a number. */
+function numberOf(value: Value): number {
+  const number = typeof value === 'string' ? parseNumber(value) : typeof value === 'bigint' ? Number(value) : value;
+  if (typeof number === 'number') return number;
+  throw new TemplateError(`a number is needed, and this ${typeOf(value)} is none`);
+}
+
+function humanizing(write: (value: number, short: Short) => string): TemplateFunction {
+  return fixed(['value'], (given, { budget }: Context) => {
+    const value = numberOf(given);
+    const short: Short = (number) => printf(budget, '%.4g', [number]);
+    return Number.isFinite(value) ? write(value, short) : short(value);
+  });
+}
+
+function scaledDown(value: number, base: number, prefixes: readonly string[], short: Short): string {
+  let step = 0;
+  for (; Math.abs(value) >= base && step < prefixes.length - 1; step++) value /= base;
+  return `${short(value)}${prefixes[step]}`;
+}
+
+function scaledUp(value: number, short: Short): string {
+  let step = 0;
+  for (; value !== 0 && Math.abs(value) < 1 && step < smallPrefixes.length - 1; step++) value *= 1000;
+  return `${short(value)}${smallPrefixes[step]}`;
+}
+
+function duration(seconds: number, short: Short): string {
+  const whole = Math.floor(Math.abs(seconds));
+  if (whole < 60) return `${scaledUp(seconds, short)}s`;
+  const amounts = [whole / 86_400, (whole / 3600) % 24, (whole / 60) % 60, whole % 60].map(Math.floor);
+  const parts = amounts.map((amount, index) => `${amount}${'dhms'.charAt(index)}`);
+  return `${seconds < 0 ? '-' : ''}${parts.slice(amounts.findIndex((amount) => amount > 0)).join(' ')}`;
+}
+
+/** Prometheus keeps milliseconds. */
+function timeOf(seconds: number): Time {
+  if (!(Math.abs(seconds * 1e9) < 2 ** 63)) throw new TemplateError('the number is too large for a time');
+  return new Time((BigInt(Math.trunc(seconds * 1e9)) / 1_000_000n) * 1_000_000n);
+}
+
+function hostAndPort(address: string): { host: string; port: string } | undefined {
+  const [, bracketed, plain, port] = /^(?:\[([^[\]]*)\]|([^:[\]]*)):([^:[\]]*)$/.exec(address) ?? [];
+  return port === undefined ? undefined : { host: bracketed ?? plain ?? '', port };
+}
+
+function stripDomain(address: string): string {
+  const { host, port } = hostAndPort(address) ?? { host: address, port: '' };
+  if (host.includes(':') || /^\d{1,3}(\.\d{1,3}){3}$/.test(host)) return address;
+  return `${host.split('.', 1)[0]}${port === '' ? '' : `:${port}`}`;
+}
+
+function slice([whole = '', from = 0n, to]: Value[]): Value {
+  if (typeof whole !== 'string') throw new TemplateError(`slice needs a string, not ${typeOf(whole)}`);
+  const bytes = Buffer.from(whole);
+  const [start, end] = [numberOf(from), to === undefined ? bytes.length : numberOf(to)];
+  if (!(start >= 0 && start <= end && end <= bytes.length)) throw new TemplateError('slice: index out of range');
+  return bytes.toString('utf8', start, end);
+}
+
+export const alertFunctions: Functions = {
+  ...commonFunctions,
+  humanize: humanizing((value, short) =>
+    Math.abs(value) < 1 ? scaledUp(value, short) : scaledDown(value, 1000, largePrefixes, short),
+  ),
+  humanize1024: humanizing((value, short) => scaledDown(value, 1024, binaryPrefixes, short)),
+  humanizeDuration: humanizing(duration),
+  humanizePercentage: fixed(['value'], (value, { budget }) => printf(budget, '%.4g%%', [numberOf(value) * 100])),
+  humanizeTimestamp: humanizing((value) => textOf(timeOf(value))),
+  toTime: fixed(['value'], (value) => timeOf(numberOf(value))),
+  parseDuration: fixed(['text'], (text) => {
+    const ms = text.length > 100 ? undefined : parseDurationMs(text);
+    if (typeof ms !== 'number') throw new TemplateError('parseDuration: the text is not a duration');
+    return ms / 1000;
+  }),
+  now: fixed([], () => Date.now() / 1000),
+  toUpper: common('upper'),
+  toLower: common('lower'),
+  urlQueryEscape: common('urlquery'),
+  match: fixed(['regexp', 'text'], (regexp, text) => regexp.test(text)),
+  reReplaceAll: {
+    ...common('regexReplaceAll'),
+    call: (context, [regexp = '', by = '', text = '']) => common('regexReplaceAll').call(context, [regexp, text, by]),
+  },
+  stripPort: fixed(['text'], (address) => hostAndPort(address)?.host ?? address),
+  stripDomain: fixed(['text'], stripDomain),
+  safeHtml: fixed(['text'], (text) => text),
+  html: variadic('text', 1, (texts) => texts.join('').replaceAll(/["'&<>\0]/g, (sign) => htmlEscapes[sign] ?? sign)),
+  slice: variadic('value', 1, slice),
+  args: variadic('value', 0, (values) => new Map(values.map((value, index) => [`arg${index}`, value]))),
+};

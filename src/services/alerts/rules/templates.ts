@@ -1,0 +1,91 @@
+/** The templates of labels and annotations. Users write them, so a node compiles and expands them only in the query pool. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { compilationOf } from '../../query/pipeline/stage.js';
+import { compileInDialect, type Fill } from '../../query/pipeline/templates/template.js';
+import { Budget, TemplateError, type Value } from '../../query/pipeline/templates/values.js';
+import type { LabelSet, TemplateData } from '../common/ports.js';
+import { alertFunctions } from './template-functions.js';
+
+/** What is the same for all alerts. */
+export interface Surroundings {
+  readonly externalLabels: LabelSet;
+  readonly externalUrl: string;
+}
+
+const functions = new Map(Object.entries(alertFunctions));
+const variables = ['.', '$', '$labels', '$value', '$externalLabels', '$externalURL'];
+/** Bounds the answer for a thousand series. It is more than an alert keeps. */
+const expandedLengthMax = 16 * 1024;
+
+/** Why a label or an annotation cannot be used; undefined when it can. */
+export function fieldProblem(name: string, source: string): string | undefined {
+  if (!/^[^\p{Cc}\s]+$/u.test(name) || name === '__name__' || name === '__proto__')
+    return 'this name is not allowed; use letters, digits and _';
+  const compiled = compile(source);
+  return typeof compiled === 'string' ? compiled : undefined;
+}
+
+/** The function never throws: as in Prometheus, an error becomes the text, and the alert still fires. */
+export function compileAlertTemplate(source: string): (data: TemplateData & Surroundings) => string {
+  if (!source.includes('{{')) return () => source;
+  const fill = compile(source);
+  if (typeof fill === 'string') return () => failureText(fill);
+  return (data) => {
+    try {
+      return shortened(fill(new Budget(0), valuesOf(data)));
+    } catch (error) {
+      if (error instanceof TemplateError) return failureText(error.message);
+      throw error;
+    }
+  };
+}
+
+const failureText = (problem: string): string => `<error expanding template: ${problem}>`;
+
+function shortened(text: string): string {
+  return text.length <= expandedLengthMax
+    ? text
+    : `${text.slice(0, expandedLengthMax).replace(/[\ud800-\udbff]$/, '')}...`;
+}
+
+function compile(source: string): Fill | string {
+  const compilation = compilationOf(source);
+  const invalid = (_: number, problem: string): Error => new LogboomError('QUERY_INVALID', problem);
+  try {
+    return compileInDialect(source, {
+      functions,
+      variables,
+      placeOf: (position) => ({ ...compilation, position }),
+      invalid,
+      unsupported(offset, what, name) {
+        const isLabel = what === 'function' && name !== 'query';
+        const advice = isLabel ? `For a label, write $labels.${name}.` : 'docs/read/alerts.md lists what is.';
+        return invalid(offset, `The template ${what} ${name} is not supported. ${advice}`);
+      },
+    });
+  } catch (error) {
+    // The error of a regular expression takes the template for a query.
+    if (isLogboomError(error)) return error.message.replace(/^Line \d+, column \d+ of the query: /, '');
+    throw error;
+  }
+}
+
+/** A struct of Go. An empty text for `.app` would hide the slip. */
+class Dot extends Map<string, Value> {
+  override get(name: string): Value | undefined {
+    if (this.has(name)) return super.get(name);
+    throw new TemplateError(`there is no field .${name}; for a label, write $labels.${name}`);
+  }
+}
+
+/** In the order of `variables`. */
+function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & Surroundings): Value[] {
+  const fields = {
+    Labels: new Map(Object.entries(labels)),
+    Value: value,
+    ExternalLabels: new Map(Object.entries(externalLabels)),
+    ExternalURL: externalUrl,
+  };
+  const dot = new Dot(Object.entries(fields));
+  return [dot, dot, ...Object.values(fields)];
+}

@@ -1,0 +1,69 @@
+/** Rules as their files have them, and the way back to YAML. */
+import { stringify } from 'yaml';
+import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+
+/** A number is 0 where the file has none. */
+export interface WrittenGroup extends RuleGroup {
+  readonly namespace: string;
+}
+
+const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 });
+
+/** A document for each namespace, as `readRuleFile` and lokitool read them. */
+export function ruleFileText(groups: readonly WrittenGroup[]): string {
+  return [...byNamespace(groups)].map(([namespace, own]) => yamlOf({ namespace, groups: own })).join('---\n');
+}
+
+/** The map from namespaces to groups that Loki's ruler answers. */
+export function namespacesText(groups: readonly WrittenGroup[]): string {
+  return yamlOf(byNamespace(groups));
+}
+
+export function groupText(group: RuleGroup): string {
+  return yamlOf(plainGroup(group));
+}
+
+/** As Prometheus writes it: `1h30m`. */
+export function durationText(ms: number): string {
+  const parts = units.map(([unit, size], index) => [
+    Math.floor((ms % (units[index - 1]?.[1] ?? Infinity)) / size),
+    unit,
+  ]);
+  return parts.flatMap(([amount, unit]) => (amount === 0 ? [] : [`${amount}${unit}`])).join('') || '0s';
+}
+
+function byNamespace(groups: readonly WrittenGroup[]): Map<string, object[]> {
+  const namespaces = new Map<string, object[]>();
+  for (const group of groups) {
+    const own = namespaces.get(group.namespace) ?? [];
+    own.push(plainGroup(group));
+    namespaces.set(group.namespace, own);
+  }
+  return namespaces;
+}
+
+const duration = (ms: number): string | undefined => (ms === 0 ? undefined : durationText(ms));
+const unlessEmpty = (map: object): object | undefined => (Object.keys(map).length === 0 ? undefined : map);
+
+function plainGroup(group: RuleGroup): object {
+  return {
+    name: group.name,
+    interval: duration(group.intervalMs),
+    limit: group.limit || undefined,
+    query_offset: duration(group.queryOffsetMs),
+    labels: unlessEmpty(group.labels),
+    rules: group.rules.map((rule) => ({
+      alert: rule.alert,
+      expr: rule.expr,
+      for: duration(rule.forMs),
+      keep_firing_for: duration(rule.keepFiringForMs),
+      labels: unlessEmpty(rule.labels),
+      annotations: unlessEmpty(rule.annotations),
+    })),
+  };
+}
+
+/** Go's readers follow YAML 1.1 in part, where `yes` and `1:30` need quotes too. */
+function yamlOf(value: object): string {
+  return stringify(value, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false });
+}

@@ -1,0 +1,19 @@
+/** The functions of templates that read the record. */
+import { assert } from '../../../../lib/base/assert.js';
+import type { View } from '../stage.js';
+import type { Context, Functions } from './function.js';
+import { fixed } from './function.js';
+import { Time } from './values.js';
+
+export const recordFunctions: Functions = {
+  __line__: fixed([], (context) => {
+    const { bytes, start, end } = viewOf(context).line();
+    return bytes.toString('utf8', start, end);
+  }),
+  __timestamp__: fixed([], (context) => new Time(viewOf(context).record().timeNanos())),
+};
+
+export function viewOf({ view }: Context): View {
+  assert(view !== undefined, () => 'only the templates of a query read a record');
+  return view;
+}

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import type { RuleGroup } from '../../../../src/lib/proto/generated/logboom/v1/alerts.js';
+import { checkRulesTask, expandTask } from '../../../../src/services/alerts/rules/tasks.js';
+import { compileAlertTemplate } from '../../../../src/services/alerts/rules/templates.js';
+import { templateCases, templateData } from './template-cases.js';
+
+test.each(templateCases)('%s', (template, text) => {
+  expect(compileAlertTemplate(template)(templateData)).toBe(text);
+});
+
+test.each([
+  ['{{ humanize $labels.app }}', 'a number is needed'],
+  ['{{ .app }}', 'for a label, write $labels.app'],
+  ['{{ slice $labels.app 9 }}', 'index out of range'],
+  ['{{ match (print "(") "" }}', 'a regular expression is invalid'],
+  ['{{ printf "%999999999d" 1 }}', 'longer than'],
+  [`${'{{ range $labels }}'.repeat(40)}${'{{ end }}'.repeat(40)}`, 'too many steps'],
+  ['{{ if }}', 'unexpected }}'],
+])('an error becomes the text: %s', (template, problem) => {
+  const text = compileAlertTemplate(template)(templateData);
+  expect(text).toMatch(/^<error expanding template: .*>$/);
+  expect(text).toContain(problem);
+});
+
+test('each series gets its own texts, and the values of its labels stay text', () => {
+  const templates = { labels: { who: '{{ $labels.app }}' }, annotations: { count: '{{ $value }}' } };
+  const data = [
+    { labels: { app: '{{ $value }}' }, value: 1 },
+    { labels: {}, value: 2 },
+  ];
+  expect(expandTask.run({ templates, data, externalLabels: {}, externalUrl: '' })).toEqual([
+    { labels: { who: '{{ $value }}' }, annotations: { count: '1' } },
+    { labels: { who: '' }, annotations: { count: '2' } },
+  ]);
+});
+
+test.each([
+  ['{{ query "up" }}', 'The template function query is not supported'],
+  ['{{ __line__ }}', 'The template function __line__ is not supported'],
+  ['{{ $label.app }}', 'The template uses $label without defining it'],
+  ['{{ match "(" "" }}', 'The regular expression `(`'],
+])('the check refuses %s', (summary, problem) => {
+  const rule = { alert: 'Errors', expr: '', forMs: 0, keepFiringForMs: 0, labels: {}, annotations: { summary } };
+  const group: RuleGroup = { name: 'web', intervalMs: 0, limit: 0, queryOffsetMs: 0, labels: {}, rules: [rule] };
+  expect(() => checkRulesTask.run([group])).toThrow(`group "web", rule "Errors": annotations.summary: ${problem}`);
+});
