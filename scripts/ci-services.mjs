@@ -11,7 +11,16 @@
 import * as chromium from './services/chromium.mjs';
 import { actionlint, grpcurl } from './services/conda-programs.mjs';
 import * as containerEngine from './services/container-engine.mjs';
-import { journal, kcat, nginx, postgresServer, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import {
+  alertmanager,
+  journal,
+  kcat,
+  nginx,
+  postgresServer,
+  psql,
+  rsyslog,
+  syslogNg,
+} from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
@@ -38,6 +47,7 @@ const services = new Map([
   ['otelcol', otelCollector],
   ['grpcurl', grpcurl],
   ['promtool', promtool],
+  ['alertmanager', alertmanager],
   ['logrotate', logrotate],
   ['ripgrep', ripgrep],
   ['rsyslog', rsyslog],

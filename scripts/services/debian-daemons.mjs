@@ -1,10 +1,12 @@
-// rsyslog, syslog-ng, nginx, kcat, PostgreSQL and the journal's tools from Debian's packages. They are unpacked into the cache, not
-// installed: each daemon would become a service of the system, and the first two exclude each other.
+// rsyslog, syslog-ng, nginx, kcat, PostgreSQL, Alertmanager and the journal's tools from Debian's packages. They are unpacked into the
+// cache, not installed: each daemon would become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { cache } from './cache.mjs';
 import { cachedProgram } from './cached-program.mjs';
+
+const filesOf = (name) => path.join(cache, `${name}-debian-${process.arch}-files`);
 
 /** The program is a script that runs `command` with the unpacked libraries; `$root` is their directory. */
 function unpackedDaemon(name, what, packages, command) {
@@ -17,7 +19,7 @@ function unpackedDaemon(name, what, packages, command) {
     const missing = [...(plan.stdout ?? '').matchAll(/^Inst (\S+)/gm)].map((match) => match[1]);
     run('apt-get', 'download', ...new Set([...packages, ...missing]));
     for (const file of readdirSync(directory)) run('dpkg-deb', '--extract', file, 'root');
-    const root = path.join(cache, `${name}-debian-${process.arch}-files`);
+    const root = filesOf(name);
     run('mkdir', '-p', root);
     run('cp', '-a', 'root/.', root);
     const script = path.join(directory, 'start');
@@ -51,6 +53,28 @@ export const syslogNg = unpackedDaemon(
 export const nginx = unpackedDaemon('nginx', 'the agent', ['nginx'], '"$root/usr/sbin/nginx"');
 
 export const kcat = unpackedDaemon('kcat', 'the Kafka listener', ['kcat'], '"$root/usr/bin/kcat"');
+
+const unpackedAlertmanager = unpackedDaemon(
+  'alertmanager',
+  'the delivery of alerts',
+  ['prometheus-alertmanager'],
+  '"$root/usr/bin/prometheus-alertmanager"',
+);
+const templates = '/usr/share/prometheus/alertmanager';
+const hasTemplates = () => existsSync(path.join(templates, 'default.tmpl'));
+
+/** Debian's build reads its templates from one fixed directory, so they are copied there. */
+export const alertmanager = {
+  ...unpackedAlertmanager,
+  where: () => (hasTemplates() ? unpackedAlertmanager.where() : undefined),
+  install() {
+    const problem = unpackedAlertmanager.install();
+    if (problem !== undefined || hasTemplates()) return problem;
+    if (process.getuid?.() !== 0) return `only root could copy its templates to ${templates}`;
+    cpSync(path.join(filesOf('alertmanager'), templates), templates, { recursive: true });
+    return undefined;
+  },
+};
 
 /** The package depends on the one with the program, which is not unpacked if the system has it. */
 export const psql = unpackedDaemon(

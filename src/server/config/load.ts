@@ -107,8 +107,12 @@ function valueOf(entry: SettingEntry, given: Given | undefined, problems: string
   if (result.success) return result.data;
   const issue = result.error.issues[0];
   const what = issue?.code === 'custom' ? issue.message : `is not a value of the form: ${entry.setting.form}`;
-  problems.push(`${entry.key}: ${show(given.value)} ${what} (set by ${given.origin})`);
+  problems.push(`${entry.key}: ${showAs(entry, given.value)} ${what} (set by ${given.origin})`);
   return entry.setting.default;
+}
+
+function showAs(entry: SettingEntry | undefined, value: unknown): string {
+  return entry?.setting.isSecret ? 'its value' : show(value);
 }
 
 function show(value: unknown): string {
@@ -161,7 +165,9 @@ function collect(
     if (byKey.has(key)) {
       if (given.has(key)) problems.push(`${key} is set twice in ${path}`);
       if (typeof value === 'string' && value.includes('\ufffd'))
-        problems.push(`${key}: ${show(value)} has bytes that are not UTF-8; open ${path} and save it as UTF-8`);
+        problems.push(
+          `${key}: ${showAs(byKey.get(key), value)} has bytes that are not UTF-8; open ${path} and save it as UTF-8`,
+        );
       // Null, which YAML also writes as `~`, leaves the default. But a template's missing value must not move the data,
       // switch off tokens or TLS, or make a member of a cluster a node of its own.
       if (value !== null || key === 'cluster.nodes' || key === 'cluster.join') given.set(key, { value, origin: path });

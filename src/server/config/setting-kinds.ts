@@ -16,6 +16,8 @@ export interface Setting<Value> {
   readonly isSwitch: boolean;
   /** `~` at its beginning is the home directory. */
   readonly isPath?: boolean;
+  /** No message quotes its value. */
+  readonly isSecret?: boolean;
 }
 
 interface Common<Value> {
@@ -193,13 +195,34 @@ export function addresses(options: Common<readonly string[]> & { defaultText: st
   return make('HOST:PORT, ...', schema, options, options.defaultText);
 }
 
-/** Places for objects: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
+/** URLs: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
 export function locations(options: Common<readonly string[]>): Setting<readonly string[]> {
   const schema = z
     .union([scalar, z.array(scalar).max(64)])
     .transform((raw) => (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim()))
     .transform((items): readonly string[] => items.filter((item) => item !== ''));
   return make('URL, ...', schema, options, 'none');
+}
+
+/** A map in a file, comma-separated `NAME=VALUE` elsewhere. */
+export function labelPairs(
+  options: Common<Readonly<Record<string, string>>>,
+): Setting<Readonly<Record<string, string>>> {
+  const schema = z.union([z.string(), z.record(z.string(), scalar)]).transform((raw, context) => {
+    const items = typeof raw === 'string' ? raw.split(',') : Object.entries(raw).map((pair) => pair.join('='));
+    const labels: [string, string][] = [];
+    for (const item of items.filter((each) => each.trim() !== '')) {
+      const [, name, value = ''] = /^\s*([a-zA-Z]\w*)\s*=\s*(\S.*)$/.exec(item) ?? [];
+      if (name === undefined) {
+        const message = `holds ${JSON.stringify(item)}, which is not NAME=VALUE with a name of letters, digits and _`;
+        context.addIssue({ code: 'custom', message });
+        return z.NEVER;
+      }
+      labels.push([name, value.trimEnd()]);
+    }
+    return Object.fromEntries(labels);
+  });
+  return make<Readonly<Record<string, string>>>('NAME=VALUE, ...', schema, options, 'none');
 }
 
 /** A node as `cluster.nodes` names it. */

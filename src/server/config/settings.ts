@@ -4,6 +4,7 @@
  */
 import { defaultFlushSchedulerOptions } from '../../core/state-store/flush/flush-decision.js';
 import { listenerSettings } from './listener-settings.js';
+import { alertSettings } from './alert-settings.js';
 import { exportSettings } from './export-settings.js';
 import { logSettings } from './log-settings.js';
 import { memoryBytesMin } from './memory-budgets.js';
@@ -206,6 +207,7 @@ export const settings = {
   ...querySettings,
   ...sqlSettings,
   ...exportSettings,
+  ...alertSettings,
   limits: {
     recordBytes: bytes({
       default: mib,

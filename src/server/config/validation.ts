@@ -88,10 +88,38 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...snapshotViolations(configuration),
     ...tieringViolations(configuration),
     ...exportViolations(configuration),
+    ...alertViolations(configuration),
     ...logViolations(configuration),
     ...clusterViolations(configuration),
     ...listenerViolations(configuration, takenPorts(configuration)),
   ];
+}
+
+/** A receiver's URL may hold a secret, so it is named by its place in the list. */
+function alertViolations({ alerts }: Configuration): Violation[] {
+  const found: Violation[] = [];
+  const parse = (text: string): URL | undefined =>
+    /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
+  for (const kind of ['alertmanager', 'webhook'] as const) {
+    const key = `alerts.${kind}Urls`;
+    for (const [index, url] of alerts[`${kind}Urls`].map(parse).entries()) {
+      const refuse = (problem: string): number =>
+        found.push({ keys: [key], message: `URL ${index + 1} of ${key} ${problem}` });
+      if (url === undefined) refuse('is not of the form http://HOST:PORT/PATH or https://HOST:PORT/PATH');
+      else if (url.password !== '' && alerts[`${kind}SecretFile`] !== '')
+        refuse(`has a password, and alerts.${kind}SecretFile is set too: keep one of them`);
+    }
+  }
+  const external = parse(alerts.externalUrl);
+  if (
+    alerts.externalUrl !== '' &&
+    (external === undefined || external.password + external.search + external.hash !== '')
+  )
+    found.push({
+      keys: ['alerts.externalUrl'],
+      message: 'alerts.externalUrl must be like https://logs.example.com, without a password, ? or #',
+    });
+  return found;
 }
 
 function logViolations({ log, security, dataDir }: Configuration): Violation[] {

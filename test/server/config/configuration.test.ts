@@ -98,6 +98,14 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'workers.timeoutMs': ['5s', 5000],
   'export.allowedLocations': ['/srv/logs,s3://logs/web', ['/srv/logs', 's3://logs/web']],
   'export.concurrentFiles': ['4', 4],
+  'alerts.alertmanagerUrls': ['http://a:9093,http://b:9093', ['http://a:9093', 'http://b:9093']],
+  'alerts.alertmanagerSecretFile': ['/etc/alertmanager.token', '/etc/alertmanager.token'],
+  'alerts.webhookUrls': ['https://chat.example.com/hook', ['https://chat.example.com/hook']],
+  'alerts.webhookSecretFile': ['/etc/hook.token', '/etc/hook.token'],
+  'alerts.caFile': ['/etc/ca.pem', '/etc/ca.pem'],
+  'alerts.sendTimeoutMs': ['3s', 3000],
+  'alerts.externalUrl': ['https://logs.example.com', 'https://logs.example.com'],
+  'alerts.externalLabels': ['cluster=eu, tier=1', { cluster: 'eu', tier: '1' }],
   'query.threads': ['4', 4],
   'query.heapBytes': ['1GiB', 2 ** 30],
   'query.timeoutMs': ['5s', 5000],
@@ -226,6 +234,15 @@ const needed: Readonly<Record<string, readonly string[] | undefined>> = {
   'newTopics.localAgeMs': ['--snapshots-repository=/var/lib/snapshots'],
   'newTopics.localBytes': ['--snapshots-repository=/var/lib/snapshots'],
 };
+
+test.each([
+  'alerts: { webhookUrls: "chat.example.com/s3cret" }',
+  'alerts: { webhookUrls: [{ url: "https://chat.example.com/s3cret" }] }',
+  'alerts: { alertmanagerUrls: "http://ann:s3cret@a:9093", alertmanagerSecretFile: /etc/password }',
+])('the refusal of a receiver does not quote its URL: %s', (text) => {
+  expect(refusal(file(text))).toMatch(/alerts\.\w+Urls/);
+  expect(refusal(file(text))).not.toContain('s3cret');
+});
 
 describe('each setting', () => {
   test.each(settingEntries.map((entry) => [entry.key, entry] as const))('%s', (key, entry) => {

@@ -1,0 +1,52 @@
+/** The settings of alerts. Part of the table in settings.ts. */
+import { durationMs, file, labelPairs, locations, text } from './setting-kinds.js';
+
+const secretFile = (urls: string): ReturnType<typeof file> =>
+  file({
+    description: `File with the bearer token for ${urls}, or with the password where a URL names a user, as in https://USER@HOST. It is read for each request.`,
+  });
+
+export const alertSettings = {
+  alerts: {
+    alertmanagerUrls: {
+      ...locations({
+        default: [],
+        description:
+          'Alertmanagers that get all alerts, such as http://alertmanager:9093. Name every instance, not a load balancer, and give every node the same list.',
+      }),
+      isSecret: true,
+    },
+    alertmanagerSecretFile: secretFile('alerts.alertmanagerUrls'),
+    webhookUrls: {
+      ...locations({
+        default: [],
+        description:
+          "Webhooks that get all alerts, in the format of Alertmanager's webhooks. Logs and status show only their hosts and ports.",
+      }),
+      isSecret: true,
+    },
+    webhookSecretFile: secretFile('alerts.webhookUrls'),
+    caFile: file({
+      defaultText: 'the CAs that Node.js trusts',
+      description: 'PEM CA certificates for verifying Alertmanagers and webhooks, besides the CAs that Node.js trusts.',
+    }),
+    sendTimeoutMs: durationMs({
+      default: 10_000,
+      min: 100,
+      max: 300_000,
+      description: 'Time that an Alertmanager or a webhook has to answer.',
+    }),
+    externalUrl: text({
+      default: '',
+      lengthMax: 1024,
+      defaultText: "the node's HTTP API",
+      description:
+        'URL at which people reach the HTTP API and its console, such as https://logs.example.com. The links of alerts begin with it, and templates have it as $externalURL.',
+    }),
+    externalLabels: labelPairs({
+      default: {},
+      description:
+        'Labels added to every alert that is sent without them, such as cluster=eu. Templates have them as $externalLabels.',
+    }),
+  },
+} as const;

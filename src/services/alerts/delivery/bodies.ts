@@ -1,0 +1,59 @@
+/** Alerts as JSON: for Alertmanager's API v2, and as Alertmanager posts them to webhooks. */
+import type { LabelSet, Notice } from '../common/ports.js';
+import type { Surroundings } from '../rules/templates.js';
+
+/** Go's zero time, which Alertmanager gives webhooks as the end of an alert that fires. */
+const noEnd = '0001-01-01T00:00:00Z';
+
+export interface PostedAlert {
+  readonly labels: LabelSet;
+  readonly annotations: LabelSet;
+  readonly startsAt: string;
+  readonly endsAt: string;
+  readonly generatorURL: string;
+}
+
+/** Alertmanager refuses an alert with a name or times that it does not like, and that one would hold up all behind it. */
+export function postedAlert(notice: Notice, { externalLabels, externalUrl }: Surroundings): PostedAlert {
+  const startsUnixMs = notice.firedUnixMs || notice.activeUnixMs;
+  const lines = notice.samples.map(({ line }) => line).filter((line) => line !== '');
+  const own = { value: String(notice.value), ...(lines.length === 0 ? {} : { log_lines: lines.join('\n') }) };
+  return {
+    labels: { ...externalLabels, ...withClassicNames(notice.labels) },
+    annotations: { ...own, ...withClassicNames(notice.annotations) },
+    startsAt: new Date(startsUnixMs).toISOString(),
+    endsAt: new Date(Math.max(startsUnixMs, notice.endsUnixMs)).toISOString(),
+    generatorURL: new URL(externalUrl + notice.link).href,
+  };
+}
+
+/** Each alert is a group of its own: receivers close the incident of a `groupKey` when its `status` is resolved. */
+export function webhookMessage(notice: Notice, surroundings: Surroundings): object {
+  const alert = postedAlert(notice, surroundings);
+  const { state: status, fingerprint } = notice;
+  const pairs = Object.entries(alert.labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+  return {
+    version: '4',
+    groupKey: `{}:{${pairs.sort().join(', ')}}`,
+    truncatedAlerts: 0,
+    status,
+    receiver: 'logboom',
+    groupLabels: alert.labels,
+    commonLabels: alert.labels,
+    commonAnnotations: alert.annotations,
+    externalURL: surroundings.externalUrl,
+    alerts: [{ status, ...alert, endsAt: status === 'resolved' ? alert.endsAt : noEnd, fingerprint }],
+  };
+}
+
+/** `service.name` becomes `service_name`, or `service_name_` where that is taken, so that different alerts stay different. */
+function withClassicNames(fields: LabelSet): LabelSet {
+  const named = new Map<string, string>();
+  const entries = Object.entries(fields).filter(([, value]) => value !== '');
+  for (const [name, value] of entries.sort(([a], [b]) => (a < b ? -1 : 1))) {
+    let classic = name.replaceAll(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
+    if (classic !== name) while (Object.hasOwn(fields, classic) || named.has(classic)) classic += '_';
+    named.set(classic, value);
+  }
+  return Object.fromEntries(named);
+}

@@ -1,0 +1,123 @@
+/** Posts JSON to one URL. The URL's path and query may be secrets, so no error quotes them, nor an answer that might repeat them. */
+import { readFile } from 'node:fs/promises';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { unescape } from 'node:querystring';
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { messageOf } from '../../../lib/base/problem.js';
+import { decodeTextFile } from '../../../lib/base/text-file.js';
+import { formatDurationMs } from '../../../lib/base/units.js';
+
+export interface EndpointOptions {
+  readonly kind: 'alertmanager' | 'webhook';
+  readonly url: URL;
+  readonly secretFile: string;
+  readonly caFile: string;
+  readonly timeoutMs: number;
+}
+
+export class Endpoint {
+  readonly #options: EndpointOptions;
+  readonly #urlSetting: string;
+  readonly #secretSetting: string;
+  /** Kept while the file stays the same: making one takes the thread for tens of milliseconds. */
+  #trust: { readonly pem: string; readonly context: SecureContext } | undefined;
+
+  constructor(options: EndpointOptions) {
+    this.#options = options;
+    this.#urlSetting = `alerts.${options.kind}Urls`;
+    this.#secretSetting = `alerts.${options.kind}SecretFile`;
+  }
+
+  /** @throws Error that says what to do; the signal's reason */
+  async post(value: unknown, signal: AbortSignal): Promise<void> {
+    const { url, timeoutMs } = this.#options;
+    const body = Buffer.from(JSON.stringify(value));
+    const headers = {
+      'content-type': 'application/json',
+      'content-length': body.length,
+      'user-agent': 'Logboom',
+      ...(await this.#authorization()),
+    };
+    const trust = url.protocol === 'https:' ? await this.#secureContext() : {};
+    signal.throwIfAborted();
+    const target = `${url.origin}${url.pathname}${url.search}`;
+    const request = (url.protocol === 'https:' ? https : http).request(target, {
+      method: 'POST',
+      headers,
+      // A connection of its own cannot have gone stale.
+      agent: false,
+      signal,
+      ...trust,
+    });
+    const late = new Error(
+      `it did not answer within ${formatDurationMs(timeoutMs)}; check it, or raise alerts.sendTimeoutMs`,
+    );
+    const timer = setTimeout(() => request.destroy(late), timeoutMs);
+    let status: number;
+    try {
+      const response = await new Promise<IncomingMessage>((resolve, reject) =>
+        request.on('response', resolve).on('error', reject).end(body),
+      );
+      status = response.statusCode ?? 0;
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error === late ? late : new Error(this.#connectionProblem(error as NodeJS.ErrnoException));
+    } finally {
+      clearTimeout(timer);
+      request.destroy();
+    }
+    if (status >= 200 && status < 300) return;
+    throw new Error(`it answered ${status} ${http.STATUS_CODES[status] ?? ''}; ${this.#adviceFor(status)}`);
+  }
+
+  async #authorization(): Promise<{ authorization?: string }> {
+    const { url, secretFile } = this.#options;
+    const secret = secretFile === '' ? unescape(url.password) : await readText(secretFile, this.#secretSetting);
+    if (url.username !== '' || url.password !== '')
+      return { authorization: `Basic ${Buffer.from(`${unescape(url.username)}:${secret}`).toString('base64')}` };
+    if (secret === '') return {};
+    if (/^[!-~]+$/.test(secret)) return { authorization: `Bearer ${secret}` };
+    throw new Error(`${this.#secretSetting} must hold only the token: one word of ASCII, without "Bearer"`);
+  }
+
+  async #secureContext(): Promise<{ secureContext?: SecureContext }> {
+    const { caFile } = this.#options;
+    if (caFile === '') return {};
+    const pem = await readText(caFile, 'alerts.caFile');
+    if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw new Error('alerts.caFile has no certificate in PEM format');
+    if (this.#trust?.pem !== pem)
+      this.#trust = { pem, context: createSecureContext({ ca: [...rootCertificates, pem] }) };
+    return { secureContext: this.#trust.context };
+  }
+
+  #connectionProblem({ code = 'no answer' }: NodeJS.ErrnoException): string {
+    const urls = this.#urlSetting;
+    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its certificate is for another host; use that name in ${urls}`;
+    if (code === 'CERT_HAS_EXPIRED') return 'its certificate has expired; renew it';
+    if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY/.test(code))
+      return `its certificate is not trusted (${code}); put its CA into alerts.caFile`;
+    if (/^(EPROTO|ERR_SSL|HPE_)/.test(code))
+      return `it speaks another protocol (${code}); check the port, and http or https, in ${urls}`;
+    if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return `its host name is not found (${code}); check ${urls}`;
+    return `the connection failed (${code}); check that it runs, and its address in ${urls}`;
+  }
+
+  #adviceFor(status: number): string {
+    if (status >= 300 && status < 400)
+      return `redirects are not followed, so put the final URL into ${this.#urlSetting}`;
+    if (status === 401 || status === 403) return `check ${this.#secretSetting}, and the user in ${this.#urlSetting}`;
+    if (status === 404 || status === 405 || status === 410) return `check the path in ${this.#urlSetting}`;
+    if (status === 413) return 'raise its limit on the size of requests';
+    return 'see its log';
+  }
+}
+
+async function readText(file: string, setting: string): Promise<string> {
+  const bytes = await readFile(file).catch((cause: unknown) => {
+    throw new Error(`${setting} cannot be read: ${messageOf(cause)}`);
+  });
+  const text = decodeTextFile(bytes).trim();
+  if (text === '') throw new Error(`${setting} is an empty file`);
+  return text;
+}

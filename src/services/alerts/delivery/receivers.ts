@@ -1,0 +1,69 @@
+/** The receivers that the server's configuration names. */
+import { createHash } from 'node:crypto';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import type { Configuration } from '../../../server/config/index.js';
+import type { Notice, Receiver } from '../common/ports.js';
+import type { Surroundings } from '../rules/templates.js';
+import { postedAlert, webhookMessage } from './bodies.js';
+import { Endpoint } from './endpoint.js';
+
+const alertmanagerResendMs = 60_000;
+/** Alertmanager's default `repeat_interval`. */
+const webhookResendMs = 4 * 3_600_000;
+const webhookRequestsMax = 4;
+
+export function configuredReceivers(settings: Configuration['alerts'], surroundings: () => Surroundings): Receiver[] {
+  const { caFile, sendTimeoutMs: timeoutMs } = settings;
+  return (['alertmanager', 'webhook'] as const).flatMap((kind) => {
+    const given = settings[`${kind}Urls`].map((text) => (kind === 'webhook' ? new URL(text) : alertsUrl(text)).href);
+    const urls = [...new Set(given)].map((href) => new URL(href));
+    return urls.map((url): Receiver => {
+      const endpoint = new Endpoint({ kind, url, secretFile: settings[`${kind}SecretFile`], caFile, timeoutMs });
+      const name = `${kind} ${url.host}${urls.filter(({ host }) => host === url.host).length > 1 ? ` ${markOf(url)}` : ''}`;
+      if (kind === 'webhook') return { name, resendMs: webhookResendMs, send: webhookSender(endpoint, surroundings) };
+      return {
+        name,
+        resendMs: alertmanagerResendMs,
+        send: (notices, signal) =>
+          endpoint.post(
+            notices.map((notice) => postedAlert(notice, surroundings())),
+            signal,
+          ),
+      };
+    });
+  });
+}
+
+/** People give the address of Alertmanager's pages, or that of the route. */
+function alertsUrl(text: string): URL {
+  const url = new URL(text);
+  url.pathname = `${url.pathname.replace(/(\/api\/v[12](\/alerts)?)?\/*$/, '')}/api/v2/alerts`;
+  return url;
+}
+
+/** Tells the URLs of one host apart in any order of the list, and is too short to give one away. */
+function markOf({ protocol, username, pathname, search }: URL): string {
+  return createHash('sha256')
+    .update(JSON.stringify([protocol, username, pathname, search]))
+    .digest('hex')
+    .slice(0, 6);
+}
+
+function webhookSender(endpoint: Endpoint, surroundings: () => Surroundings): Receiver['send'] {
+  /** What a failed attempt has delivered. Without it, a webhook that limits its rate would get the first few for ever. */
+  let taken = new Set<string>();
+  return async (notices, signal) => {
+    taken = new Set(notices.map(keyOf).filter((key) => taken.has(key)));
+    const waiting = notices.filter((notice) => !taken.has(keyOf(notice)));
+    // Not the lane's signal: a request that is under way when another fails may still be taken.
+    await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notice) => {
+      await endpoint.post(webhookMessage(notice, surroundings()), signal);
+      taken.add(keyOf(notice));
+    });
+    taken.clear();
+  };
+}
+
+function keyOf({ fingerprint, state, firedUnixMs }: Notice): string {
+  return `${fingerprint} ${state} ${firedUnixMs}`;
+}
