@@ -1,5 +1,6 @@
 /** What `logboom patterns` does. */
-import { Miner } from '../../lib/patterns/miner.js';
+import { shapeOf } from '../../lib/patterns/mask.js';
+import { OrderedMiner } from '../../lib/patterns/ordered-miner.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -49,7 +50,7 @@ export async function runPatterns(
 /** The lines are mined here, since the server would take a sample of many. A pattern is known only after the last line. */
 async function printEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
   const { context } = run;
-  const miner = new Miner();
+  const miner = new OrderedMiner();
   const pages: { topics: string[]; shards: Uint16Array; seqs: Float64Array; shapes: Uint32Array }[] = [];
   const names = new Map<string, string>();
   const shared = (name: string): string => names.get(name) ?? (names.set(name, name), name);
@@ -60,7 +61,7 @@ async function printEach(run: QueryRun, query: string, topics: readonly string[]
         topics: hits.map(({ topic }) => shared(topic)),
         shards: Uint16Array.from(hits, ({ shard }) => shard),
         seqs: Float64Array.from(hits, ({ seq }) => seq),
-        shapes: Uint32Array.from(hits, ({ line }) => miner.add(line)),
+        shapes: Uint32Array.from(hits, ({ line }) => miner.add(shapeOf(line, 0, line.length))),
       });
     }
   };

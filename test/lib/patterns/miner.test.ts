@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { groupingAccuracy } from '../../../bench/patterns/accuracy.js';
 import { Miner } from '../../../src/lib/patterns/miner.js';
+import { OrderedMiner } from '../../../src/lib/patterns/ordered-miner.js';
 import { inLokiMode } from '../../../src/services/query/common/loki-mode.js';
 import { compilePatternFilter } from '../../../src/services/query/pipeline/pattern.js';
 import { rounds } from '../../support/rounds.js';
@@ -162,6 +163,20 @@ test('random text takes bounded memory, and what recurs among it keeps its patte
   expect(miner.add(Buffer.from('order 2 was shipped'))).toBe(usual);
   const { patterns, patternOfShape } = miner.finish();
   expect(patterns[patternOfShape[usual]!]).toBe('order <_> was shipped');
+});
+
+test('the order does not matter either when there are more shapes than the miner keeps', () => {
+  const noise = Array.from({ length: 31_000 }, (_, line) => `${wordOf(line)} ${wordOf(line + 1e6)}`);
+  const shapes = [...noise, 'parcel was shipped', 'parcel was shipped'];
+  const mined = (ordered: readonly string[]): string[] => {
+    const miner = new OrderedMiner();
+    const numbers = ordered.map((shape) => miner.add(shape));
+    const { patterns, patternOfShape } = miner.finish();
+    return numbers.map((number) => patterns[patternOfShape[number]!]!);
+  };
+  const forward = mined(shapes);
+  expect(forward.at(-1)).toBe('parcel was shipped');
+  expect(mined(shapes.toReversed()).reverse()).toEqual(forward);
 });
 
 test('grouping accuracy counts only groups that are exactly right', () => {
