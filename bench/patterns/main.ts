@@ -3,8 +3,13 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Miner } from '../../src/lib/patterns/miner.js';
 import { groupingAccuracy } from './accuracy.js';
+import { measureRequests } from './requests.js';
 
 const usage = `Usage: npm run bench:patterns -- DIRECTORY [NAME...]
+       npm run bench:patterns -- --requests [RATE]
+
+--requests measures whole requests to a built node that holds an hour of the demo's shop,
+at RATE requests a second (20).
 
 DIRECTORY has logs, NAME_2k.log or NAME.log, and for each groups/NAME.txt with the
 label of each line's true group. Whole lines are mined, with their headers.
@@ -52,7 +57,8 @@ function measure(directory: string, name: string): { accuracy: number; row: obje
 }
 
 const [directory, ...chosen] = process.argv.slice(2);
-if (directory === undefined || !existsSync(join(directory, 'groups'))) {
+if (directory === '--requests') console.table(await measureRequests(Number(chosen[0] ?? 20)));
+else if (directory === undefined || !existsSync(join(directory, 'groups'))) {
   console.error(usage);
   process.exitCode = 2;
 } else {

@@ -1,6 +1,7 @@
 /** Patterns on a real node: the command, the client, HTTP and Loki's route. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import { linesOfSecond } from '../../../src/cli/demo/shop.js';
+import { MetricsPage } from '../../integration/support/metrics.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { checkedFetch } from '../../services/protocols/http/openapi.js';
 import { ServedCommands } from '../served-commands.js';
@@ -120,6 +121,36 @@ describe('patterns', () => {
     }
     const { body } = await api({ topic: 'app', each: 'true' });
     expect((body as { records: Place[] }).records).toEqual(each.toSorted((a, b) => a.shard - b.shard || a.seq - b.seq));
+  });
+
+  test('a query rules out the other patterns that fit its own', async () => {
+    const texts = ['job 1', 'job 22', 'job 3 failed', 'job 4 failed twice', 'job 5 failed 7', 'job 6 failed 80'];
+    await fill('jobs', [texts.map((value, n) => ({ value, timeMs: minute(n) }))]);
+    const { found } = await patterns('jobs');
+    expect(found.find(({ pattern }) => pattern === 'job <_>')!.query).toContain('|> "job <_>" !> ');
+    for (const { query, count } of found) expect(await jsonLines(['query', query]), query).toHaveLength(count + 1);
+  });
+
+  test('a level that is a label counts, and the example is the oldest line', async () => {
+    const labels = { detected_level: 'warn' };
+    await fill('stated', [[3, 1, 2].map((n) => ({ value: `tick ${n}`, timeMs: minute(n), labels }))]);
+    expect((await patterns('stated')).found).toMatchObject([{ level: 'warn', example: 'tick 1' }]);
+  });
+
+  test('a request that is cancelled ends its searches and gives up its turn', async () => {
+    const metric = async (name: string, ...labels: string[]): Promise<number> =>
+      new MetricsPage(await (await fetch(`${served.node.addresses.http}/metrics`)).text()).sum(name, ...labels);
+    const cancel = new AbortController();
+    // Nothing reads this answer, so the request cannot end by itself.
+    const request = { query: '{topic="app"}', each: true };
+    const answer = served.node.api.stream('FindPatterns', request, { signal: cancel.signal });
+    await answer.next();
+    expect(await metric('logboom_query_running')).toBe(1);
+    cancel.abort();
+    await expect.poll(() => metric('logboom_query_requests_total', '"CANCELLED"')).toBe(1);
+    expect([await metric('logboom_query_running'), await metric('logboom_query_shards_running')]).toEqual([0, 0]);
+    await answer.return();
+    expect((await patterns('app')).summary).toMatchObject({ records: 1902 });
   });
 
   test('takes the filters and times of a search', async () => {
@@ -268,6 +299,20 @@ describe('--compare', () => {
     expect(found[0]!.labels).toContainEqual({ name: 'service', value: 'payments', share: 1 });
     expect(found.filter(({ level }) => level === 'info')).toEqual([]);
   });
+
+  test.each([0, 14])(
+    'a demo with just an hour of logs, which ends in minute %i, is compared in halves',
+    async (end) => {
+      const random = new SeededRandom(testSeed());
+      const lines = Array.from({ length: 3600 }, (_, second) =>
+        linesOfSecond(minute(end - 60) + 1000 * second, 2, () => random.below(2 ** 30) / 2 ** 30),
+      ).flat();
+      await fill(`young${end}`, [lines.filter(({ topic }) => topic === 'demo_shop')]);
+      const { found, summary } = await patterns(`young${end}`, '--until', iso(end), '--compare', '1h');
+      expect(Math.round(Number(summary['compared_ms']) / 60_000)).toBe(30);
+      expect(found[0]!.pattern).toContain('upstream timeout');
+    },
+  );
 
   test('an outage shows in a longer range too, though the time before had others', async () => {
     const { found } = await patterns('demo_shop', ...between(-10, 20), '--compare', '50m');

@@ -86,7 +86,20 @@ export interface SourcesSearch {
   readonly limit: number;
 }
 
-export type ShardSearch = HitsSearch | SamplesSearch | SourcesSearch;
+/** All hits, in no order, with only what patterns need of them. */
+export interface ShapesSearch {
+  readonly type: 'shapes';
+  readonly query: string;
+  readonly time: TimeRange;
+  /** Times are counted from this one. */
+  readonly originNanos: bigint;
+  /** From 0 to 1: the part of the hits to leave out, evenly. */
+  readonly leftOut: number;
+  /** A larger result is QUERY_LIMIT_EXCEEDED. */
+  readonly bytesMax: number;
+}
+
+export type ShardSearch = HitsSearch | SamplesSearch | SourcesSearch | ShapesSearch;
 
 export type Work = Omit<QueryStats, 'shards' | 'elapsedMs'>;
 
@@ -123,7 +136,7 @@ export interface ShardResult {
   readonly hasMore: boolean;
   /** No hit that was left out has a lower seq. The end of the range when it is certain that there is none. */
   readonly restFromSeq: number;
-  /** Samples: a partial result of metrics/. Sources: a ListSourcesResponse. Only worker threads look into it. */
+  /** Samples: a partial result of metrics/. Sources: a ListSourcesResponse. Shapes: masked pages. Only worker threads look into it. */
   readonly partial: Uint8Array;
   readonly work: Work;
   /** Parts of the range that retention deleted before they were searched. */

@@ -109,7 +109,7 @@ export class LocalSearches {
     const query = await parseInWorker(turn, search.type === 'sources' ? search.selector : search.query, signal);
     const fits =
       query.type === 'log'
-        ? search.type === 'hits' || (search.type === 'sources' && query.stages.length === 0)
+        ? search.type === 'hits' || search.type === 'shapes' || (search.type === 'sources' && query.stages.length === 0)
         : search.type === 'samples' && search.leaf < leavesOf(query).length;
     if (!fits) throw invalidField('query', `does not fit a search for ${search.type}`);
   }

@@ -27,6 +27,11 @@ export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<Se
         samples: { leaf, stepMs, steps: steps.count, binary: true },
       };
     }
+    case 'shapes': {
+      const { query, time, originNanos, leftOut, bytesMax } = search;
+      const shapes = { originUnixNanos: String(originNanos), leftOut, maxBytes: bytesMax };
+      return { ...range, ...boundsOf(time), query, shapes };
+    }
     case 'sources': {
       const { selector, time, by, namesOnly, limit } = search;
       return { ...range, ...boundsOf(time), query: selector, sources: { by, namesOnly, limit } };
@@ -61,7 +66,7 @@ export function shardSearchOf(
   request: SearchShardRequest,
   limits: { readonly hits: number; readonly resultBytes: number; readonly sources: number },
 ): ShardSearch {
-  const { query, hits, samples, sources } = request;
+  const { query, hits, samples, sources, shapes } = request;
   const time = timeOf(request);
   const within = (value: number, max: number): number => Math.max(1, Math.min(value, max));
   if (hits !== undefined) {
@@ -76,6 +81,17 @@ export function shardSearchOf(
     if (stepMs < 1 || count < 1 || count > stepsMax + 1) throw invalidField('samples', 'has impossible steps');
     const steps = { firstNanos: time.startNanos, stepNanos: BigInt(stepMs) * nanosPerMs, count };
     return { type: 'samples', query, leaf, steps };
+  }
+  if (shapes !== undefined) {
+    const bytesMax = within(shapes.maxBytes, limits.resultBytes);
+    return {
+      type: 'shapes',
+      query,
+      time,
+      originNanos: BigInt(shapes.originUnixNanos),
+      leftOut: shapes.leftOut,
+      bytesMax,
+    };
   }
   if (sources === undefined) throw invalidField('search', 'is required');
   return {

@@ -101,10 +101,15 @@ async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint
   // The oldest record of all may be in the repository, so this looks for the nearest ones.
   const hasEarlier =
     (await outermostNanos(source, { ...allTime, endNanos: wanted.startNanos }, 'backward')) !== undefined;
-  const before = hasEarlier
-    ? wanted
-    : { ...wanted, startNanos: (await outermostNanos(source, wanted, 'forward')) ?? startNanos };
-  return { range: { startNanos, endNanos: most(startNanos, endNanos) }, before };
+  const range = { startNanos, endNanos: most(startNanos, endNanos) };
+  if (hasEarlier) return { range, before: wanted };
+  const firstNanos = await outermostNanos(source, { ...wanted, endNanos: range.endNanos }, 'forward');
+  if (firstNanos === undefined) return { range, before: { startNanos, endNanos: startNanos } };
+  if (hasStart || startNanos - firstNanos >= nanosOf(compareMs) / 4n)
+    return { range, before: { startNanos: least(firstNanos, startNanos), endNanos: startNanos } };
+  // The topics are too young for two such periods, and the caller has chosen no start. Each period gets half of what there is.
+  const middleNanos = most(firstNanos, floorTo((firstNanos + endNanos) / 2n, nanosOf(1000)));
+  return { range: { startNanos: middleNanos, endNanos }, before: { startNanos: firstNanos, endNanos: middleNanos } };
 }
 
 /** Lines that are long and all different take too much memory. Then it begins again with a smaller sample. */

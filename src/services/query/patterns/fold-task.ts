@@ -6,8 +6,9 @@ import { inMessages } from '../common/messages.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { changesOf } from './changes.js';
 import { labelShares } from './label-shares.js';
+import { overlapsOf } from './overlaps.js';
 import type { ReadCell } from './reading.js';
-import { levelOf, rowsOf, shownLines, trendOf, weightOf, type Row, type RowOptions } from './rows.js';
+import { exampleOf, levelOf, rowsOf, shownLines, trendOf, weightOf, type Row, type RowOptions } from './rows.js';
 import { widened } from './steps.js';
 
 export interface Period {
@@ -54,7 +55,7 @@ export const foldTask: Task<Read & RowOptions & { readonly each: boolean }, Fold
       comparedMs: before?.lengthMs ?? 0,
     };
     if (each) return { messages: messagesOf(field.records, encodedRecords(rows)), summary };
-    const describe = describing(rows, stepMs, Math.ceil(now.lengthMs / stepMs));
+    const describe = describing(rows, stepMs, Math.ceil(now.lengthMs / stepMs), needsByte);
     const patterns =
       before === undefined
         ? rows.map(describe).sort((a, b) => b.count - a.count || (a.filter < b.filter ? -1 : 1))
@@ -67,20 +68,22 @@ export const foldTask: Task<Read & RowOptions & { readonly each: boolean }, Fold
 const recordsOf = ({ cells }: Period): number =>
   Math.round(cells.reduce((sum, { records, weight }) => sum + records * weight, 0));
 
-function describing(rows: readonly Row[], stepMs: number, steps: number): (row: Row) => Pattern {
+function describing(rows: readonly Row[], stepMs: number, steps: number, needsByte: boolean): (row: Row) => Pattern {
+  const overlaps = overlapsOf(rows, needsByte);
   const rowsOfPattern = new Map<string, number>();
   for (const { pattern } of rows) rowsOfPattern.set(pattern, (rowsOfPattern.get(pattern) ?? 0) + 1);
   return (row) => {
     const { pattern, lines } = row;
     const level = levelOf(shownLines(row));
     const ofLevel = rowsOfPattern.get(pattern) === 1 ? '' : ` | ${detectedLevelLabel}=${quoted(level)}`;
+    const withoutOthers = (overlaps.get(pattern) ?? []).map((other) => ` !> ${quoted(other)}`).join('');
     return Pattern.create({
       pattern,
-      filter: `|> ${quoted(pattern)}${ofLevel}`,
+      filter: `|> ${quoted(pattern)}${withoutOthers}${ofLevel}`,
       count: Math.round(weightOf(lines)),
       level,
       trend: trendOf(lines, 0, stepMs, steps).map(Math.round),
-      example: shownLines(row).find(({ kind }) => kind.level === level)?.kind.example ?? '',
+      example: exampleOf(shownLines(row), level),
     });
   };
 }

@@ -1,6 +1,6 @@
 /** The labels in which some lines are concentrated. */
 import type { LabelShare } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { LabelSet } from './mask-task.js';
+import type { LabelSet } from '../common/masked-pages.js';
 import { weightOf, type Line } from './rows.js';
 
 const shareMin = 0.75;

@@ -1,30 +1,10 @@
 /** Runs in the query pool: reduces a page of hits to what patterns need of it. */
-import { deserialize, serialize } from 'node:v8';
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
-import { shapeOf } from '../../../lib/patterns/mask.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
-
-/** Lines of one shape and level. */
-export interface Kind {
-  readonly shape: string;
-  readonly level: string;
-  readonly example: string;
-}
-
-export type LabelSet = readonly (readonly [name: string, value: string])[];
-
-export interface MaskedPage {
-  readonly kinds: Kind[];
-  readonly labelSets: LabelSet[];
-  /** These four have an item for each hit. The first two are indexes. */
-  readonly kindOf: number[];
-  readonly labelSetOf: number[];
-  readonly seqs: number[];
-  /** Since `originNanos`. */
-  readonly offsetsMs: number[];
-}
+import { PageBuilder } from '../scan/shape-collector.js';
 
 interface MaskInput {
   /** As `encodeHits` gives them. */
@@ -32,49 +12,36 @@ interface MaskInput {
   readonly originNanos: bigint;
 }
 
-const exampleBytes = 1024;
 const levelKey = Buffer.from(`\n${String.fromCharCode(detectedLevelLabel.length)}${detectedLevelLabel}\x12`);
 const field = { seq: 3, time: 4, line: 5, labels: 6, attributes: 7 };
 
-/** Its output is bytes, so that the main thread only holds it. */
+/** Its output is a masked page. */
 export const maskTask: Task<MaskInput, Uint8Array> = {
   name: 'mask-hits',
   run({ hits, originNanos }) {
-    const bytes = Buffer.from(hits.buffer, hits.byteOffset, hits.length);
-    const page: MaskedPage = { kinds: [], labelSets: [], kindOf: [], labelSetOf: [], seqs: [], offsetsMs: [] };
-    const [kinds, labelSets] = [new Map<string, number>(), new Map<string, number>()];
+    const bytes = asBuffer(hits);
+    const page = new PageBuilder(originNanos);
+    const labelSets = new Map<string, { readonly index: number; readonly level: string | undefined }>();
     for (const reader = new ProtobufReader(bytes); reader.next();) {
       const hit = placesOf(bytes, reader.message());
-      const shape = shapeOf(bytes, hit.lineStart, hit.lineEnd);
-      page.kindOf.push(
-        indexOf(kinds, `${shape}\n${hit.level}`, page.kinds, () => ({
-          shape,
-          level: hit.level,
-          example: bytes.toString('utf8', hit.lineStart, Math.min(hit.lineEnd, hit.lineStart + exampleBytes)),
-        })),
+      const key = bytes.toString('latin1', hit.labelsStart, hit.labelsEnd);
+      let known = labelSets.get(key);
+      if (known === undefined) {
+        const { labels } = Hit.decode(bytes.subarray(hit.labelsStart, hit.labelsEnd));
+        const pairs = new Map(labels.map(({ key: name, value }) => [name, value]));
+        labelSets.set(key, (known = { index: page.addLabels([...pairs]), level: pairs.get(detectedLevelLabel) }));
+      }
+      page.add(
+        bytes.subarray(hit.lineStart, hit.lineEnd),
+        known.level ?? hit.level,
+        known.index,
+        hit.seq,
+        hit.timeNanos,
       );
-      page.labelSetOf.push(
-        indexOf(labelSets, bytes.toString('latin1', hit.labelsStart, hit.labelsEnd), page.labelSets, () =>
-          Hit.decode(bytes.subarray(hit.labelsStart, hit.labelsEnd)).labels.map(
-            ({ key, value }) => [key, value] as const,
-          ),
-        ),
-      );
-      page.seqs.push(hit.seq);
-      page.offsetsMs.push(Number(hit.timeNanos - originNanos) / 1e6);
     }
-    return serialize(page);
+    return page.finish();
   },
 };
-
-export const maskedPageOf = (bytes: Uint8Array): MaskedPage => deserialize(bytes) as MaskedPage;
-
-function indexOf<Item>(indexes: Map<string, number>, key: string, items: Item[], make: () => Item): number {
-  const known = indexes.get(key);
-  if (known !== undefined) return known;
-  indexes.set(key, items.length);
-  return items.push(make()) - 1;
-}
 
 interface Places {
   seq: number;

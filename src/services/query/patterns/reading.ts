@@ -1,12 +1,15 @@
-/** What patterns ask of the shards: the ends of their records, counts over time, and hits. All are searches that queries make too. */
+/** What patterns ask of the shards: the ends of their records, counts over time, and masked hits. */
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { Direction } from '../../../core/streams/index.js';
 import { inLokiMode, isLokiMode, withoutMode } from '../common/loki-mode.js';
+import { hitsIn, withinLimit } from '../common/masked-pages.js';
 import { encodeHits } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { TimeRange } from '../common/records.js';
-import type { HitKey, ShardResult } from '../common/shard-search.js';
+import type { HitKey, ShapesSearch, ShardResult } from '../common/shard-search.js';
+import { shardsAtOnce } from '../fan-out/local-searches.js';
 import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
@@ -24,11 +27,15 @@ export interface Source {
   readonly shards: readonly PinnedShard[];
 }
 
+export type Scan = Pick<ShapesSearch, 'time' | 'leftOut'>;
+
 /** Hits of one shard that are to be read: all in the spans, or the first `quota` of `count`. */
 export interface Cell {
   readonly shard: PinnedShard;
   readonly spans: readonly TimeRange[];
   readonly quota: number;
+  /** The quick way to about as many: the shard masks the hits of this time itself, and leaves a part of them out. */
+  readonly scan: Scan | undefined;
   /** The hits that it stands for. Undefined: those that it has. */
   readonly count?: number;
 }
@@ -36,7 +43,7 @@ export interface Cell {
 export interface ReadCell {
   readonly topic: string;
   readonly shard: number;
-  /** Outputs of `maskTask`. */
+  /** Masked pages. */
   readonly pages: Uint8Array[];
   readonly records: number;
   /** How many hits each one that was read stands for. */
@@ -106,19 +113,58 @@ export interface Holdings {
   records: number;
 }
 
-/** In the order of the cells. It stops early when the holdings are over their limit. */
+/** It stops early when the holdings are over their limit. */
 export async function readCells(
   source: Source,
   cells: readonly Cell[],
   originNanos: bigint,
   holdings: Holdings,
 ): Promise<ReadCell[]> {
-  const cursors = cells.map((cell) => new Cursor(source, cell, originNanos, holdings));
+  const scanned = await scanCells(source, cells, originNanos, holdings);
+  const paged = scanned === undefined ? cells : cells.filter(({ scan }) => scan === undefined);
+  const cursors = paged.map((cell) => new Cursor(source, cell, originNanos, holdings));
   for (let open = cursors; open.length > 0 && holdings.bytes <= holdings.bytesMax;) {
     await source.run.search(open.map((cursor) => cursor.nextPage()));
     open = open.filter(({ hasMore }) => hasMore);
   }
-  return cursors.map((cursor) => cursor.result());
+  return [...(scanned ?? []), ...cursors.map((cursor) => cursor.result())];
+}
+
+/** Those that have a `scan`. Undefined if they take too much memory, or a node of release 0.2.0 has a shard. */
+async function scanCells(
+  { run, query }: Source,
+  cells: readonly Cell[],
+  originNanos: bigint,
+  holdings: Holdings,
+): Promise<ReadCell[] | undefined> {
+  const scans = cells.flatMap((cell) => (cell.scan ? [{ cell, scan: cell.scan, pages: [] as Uint8Array[] }] : []));
+  const bytesMax = Math.floor(holdings.bytesMax / shardsAtOnce);
+  let { bytes, records } = holdings;
+  const jobs = scans.map(({ cell, scan, pages }): ShardJob => ({
+    shard: cell.shard,
+    search: () => ({ type: 'shapes', query, ...scan, originNanos, bytesMax }),
+    take({ partial }) {
+      pages.push(withinLimit(partial, holdings.bytesMax - bytes));
+      bytes += partial.length;
+      records += hitsIn(partial);
+    },
+  }));
+  try {
+    await run.search(jobs);
+  } catch (error) {
+    run.context.signal.throwIfAborted();
+    if (isLogboomError(error, 'INVALID_ARGUMENT')) return undefined;
+    if (isLogboomError(error, 'QUERY_LIMIT_EXCEEDED') && error.facts['limit'] === 'max_bytes') return undefined;
+    throw error;
+  }
+  Object.assign(holdings, { bytes, records });
+  return scans.map(({ cell, pages }) => readCellOf(cell, pages));
+}
+
+function readCellOf({ shard, count }: Cell, pages: Uint8Array[]): ReadCell {
+  const records = pages.reduce((sum, each) => sum + hitsIn(each), 0);
+  const weight = count === undefined || records === 0 ? 1 : count / records;
+  return { topic: shard.topic, shard: shard.index, pages, records, weight };
 }
 
 class Cursor {
@@ -157,9 +203,7 @@ class Cursor {
   }
 
   result(): ReadCell {
-    const { shard, count } = this.#cell;
-    const weight = count === undefined || this.#records === 0 ? 1 : count / this.#records;
-    return { topic: shard.topic, shard: shard.index, pages: this.#pages, records: this.#records, weight };
+    return readCellOf(this.#cell, this.#pages);
   }
 
   async #take({ hits, hasMore, restFromSeq, trimmed }: ShardResult): Promise<void> {

@@ -1,6 +1,6 @@
 /** Mines the hits that were read, and sorts them into the rows of an answer. */
-import { Miner } from '../../../lib/patterns/miner.js';
-import { maskedPageOf, type Kind, type LabelSet, type MaskedPage } from './mask-task.js';
+import { OrderedMiner } from '../../../lib/patterns/ordered-miner.js';
+import { decodePages, type Kind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
 import type { ReadCell } from './reading.js';
 
 /** A pattern, or its lines of one level. */
@@ -8,6 +8,8 @@ export interface Row {
   readonly pattern: string;
   readonly lines: Line[];
   readonly linesBefore: Line[];
+  /** Those of both. One may be there several times. */
+  readonly kinds: Kind[];
 }
 
 export interface Line {
@@ -28,26 +30,28 @@ export interface RowOptions {
 export const weightOf = (lines: readonly Line[]): number => lines.reduce((sum, { cell }) => sum + cell.weight, 0);
 
 export function rowsOf(now: readonly ReadCell[], before: readonly ReadCell[], options: RowOptions): Row[] {
-  const miner = new Miner();
+  const miner = new OrderedMiner();
   const pages = [...now, ...before].flatMap((cell, index) =>
-    cell.pages.map((bytes) => {
-      const page = maskedPageOf(bytes);
+    cell.pages.flatMap(decodePages).map((page) => {
+      const counts = new Uint32Array(page.kinds.length);
+      for (const kind of page.kindOf) counts[kind] = (counts[kind] as number) + 1;
       return {
         cell,
         page,
         isBefore: index >= now.length,
-        shapes: page.kinds.map(({ shape }) => miner.addShape(shape)),
+        shapes: page.kinds.map(({ shape }, kind) => miner.add(shape, counts[kind])),
       };
     }),
   );
   const { patterns, patternOfShape } = miner.finish(options.needsByte);
   const rows = new Map<string, Row>();
   for (const { cell, page, isBefore, shapes } of pages) {
-    const linesOfKind = page.kinds.map(({ level }, kind) => {
-      const index = patternOfShape[shapes[kind] as number] as number;
-      const key = options.byLevel ? `${index} ${level}` : `${index}`;
-      const row = rows.get(key) ?? { pattern: patterns[index] as string, lines: [], linesBefore: [] };
+    const linesOfKind = page.kinds.map((kind, at) => {
+      const index = patternOfShape[shapes[at] as number] as number;
+      const key = options.byLevel ? `${index} ${kind.level}` : `${index}`;
+      const row = rows.get(key) ?? { pattern: patterns[index] as string, lines: [], linesBefore: [], kinds: [] };
       rows.set(key, row);
+      row.kinds.push(kind);
       return isBefore ? row.linesBefore : row.lines;
     });
     page.kindOf.forEach((kind, hit) => linesOfKind[kind]?.push(lineOf(cell, page, hit)));
@@ -72,7 +76,15 @@ export const shownLines = ({ lines, linesBefore }: Row): Line[] => (lines.length
 export function levelOf(lines: readonly Line[]): string {
   const weights = new Map<string, number>();
   for (const { kind, cell } of lines) weights.set(kind.level, (weights.get(kind.level) ?? 0) + cell.weight);
-  return [...weights].reduce((best, each) => (each[1] > best[1] ? each : best))[0];
+  return [...weights].reduce((best, each) =>
+    each[1] > best[1] || (each[1] === best[1] && each[0] < best[0]) ? each : best,
+  )[0];
+}
+
+/** The oldest of the lines that have the level. */
+export function exampleOf(lines: readonly Line[], level: string): string {
+  const ofLevel = lines.filter(({ kind }) => kind.level === level);
+  return ofLevel.reduce((oldest, line) => (line.offsetMs < oldest.offsetMs ? line : oldest)).kind.example;
 }
 
 /** The weight of the lines in each of `count` steps from `startMs` on. */

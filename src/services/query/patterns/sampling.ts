@@ -4,13 +4,15 @@
  */
 import type { TimeRange } from '../common/records.js';
 import type { PinnedShard } from '../fan-out/shards.js';
-import { countsOf, type Cell, type Source } from './reading.js';
+import { countsOf, type Cell, type Scan, type Source } from './reading.js';
 import { lengthMsOf, nanosOf } from './steps.js';
 
 /** Each cell is a search. */
 const shardsOfSliceMax = 16;
 /** A slice that got the part of many empty ones is sliced again, so that its sample is not one stretch. */
 const slicing = { usual: 60, least: 4, depthMax: 4 };
+/** A hit costs several times what a scanned line does, so up to this factor all lines are scanned and some are left out. */
+const thinning = { factorMax: 4, quotaMin: 100 };
 const goldenRatio = (Math.sqrt(5) - 1) / 2;
 
 export interface Plan {
@@ -21,7 +23,8 @@ export interface Plan {
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
 export async function planOf(source: Source, range: TimeRange, stepMs: number, budget: number): Promise<Plan> {
-  const whole = { cells: source.shards.map((shard) => ({ shard, spans: [range], quota: Infinity })), isSampled: false };
+  const all = { spans: [range], quota: Infinity, scan: { time: range, leftOut: 0 } };
+  const whole = { cells: source.shards.map((shard) => ({ shard, ...all })), isSampled: false };
   if (sumOf(source.shards.map(({ firstSeq, nextSeq }) => nextSeq - firstSeq)) <= budget) return whole;
   const counts = await countsOf(source, range, stepMs);
   if (sumOf(counts.map(sumOf)) <= budget) return whole;
@@ -74,11 +77,18 @@ function cellsOfSlice(
     { startNanos, endNanos: middle },
   ];
   return fairShares(available, quota).flatMap((share, rank) => {
+    if (share === 0) return [];
     const spans = share === counts[rank] ? [{ startNanos, endNanos }] : around;
-    return share === 0
-      ? []
-      : [{ shard: shards[rank] as PinnedShard, spans, quota: share, count: standsFor[rank] as number }];
+    const scan = scanOf({ startNanos, endNanos }, share, counts[rank] as number);
+    return [{ shard: shards[rank] as PinnedShard, spans, quota: share, scan, count: standsFor[rank] as number }];
   });
+}
+
+/** It aims a little below the quota, since how many it takes is a matter of chance. */
+function scanOf(time: TimeRange, quota: number, count: number): Scan | undefined {
+  if (quota === count) return { time, leftOut: 0 };
+  if (quota < thinning.quotaMin || count > thinning.factorMax * quota) return undefined;
+  return { time, leftOut: 1 - (quota - 3 * Math.sqrt(quota)) / count };
 }
 
 /** Draws shards at even distances among all hits, and answers the hits that each then stands for. */

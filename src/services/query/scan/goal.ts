@@ -8,6 +8,7 @@ import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
 import type { Run } from '../segment/group-reader.js';
 import { columnQueriesOf, leafPipelinesOf, metricQueryOf, pipelineOf, type ColumnQuery } from './compiled.js';
+import { ShapeCollector } from './shape-collector.js';
 import { SourceCollector } from './source-counts.js';
 
 /** Part of the input of each task of a search. */
@@ -38,9 +39,10 @@ export interface Goal {
 
 export function goalOf({ search, limits, shard }: Subject): Goal {
   if (search.type !== 'samples') {
-    const text = search.type === 'hits' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
+    const text = search.type !== 'sources' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
     const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
     const goal = { pipeline: pipelineOf(text), columns, time: search.time };
+    if (search.type === 'shapes') return { ...goal, collector: new ShapeCollector(search) };
     return search.type === 'hits' ? goal : { ...goal, collector: new SourceCollector(search) };
   }
   const { query, leaf, steps } = search;

@@ -2,6 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { freeBytes, hasOwnMemory } from '../../../lib/platform/free-bytes.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
+import { withinLimit } from '../common/masked-pages.js';
 import { isJsonPartial } from '../metrics/partial-format.js';
 import type { Subject } from '../scan/goal.js';
 import { mergeSamplesTask, mergeSourcesTask } from './pool-tasks.js';
@@ -73,6 +74,7 @@ export function partialsOf(
 ): Partials {
   return new Partials((partials, isLast) => {
     if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
+    if (search.type === 'shapes') return Promise.resolve(withinLimit(joined(partials), search.bytesMax));
     assert(search.type === 'samples', () => 'hits have no partial results');
     // Whoever reads them merges them anyway.
     if (isLast && !partials.some(isJsonPartial)) return Promise.resolve(joined(partials));

@@ -29,7 +29,7 @@ export class Searcher implements ShardSearcher {
   ): Promise<ShardResult> {
     const { signal, workers = this.#options.workers } = options;
     const unreadable = new Set<string>();
-    let needsText = search.type === 'hits';
+    let needsText = search.type === 'hits' || search.type === 'shapes';
     for (let restarts = 0; ; restarts += 1) {
       signal.throwIfAborted();
       const all = restarts > restartsMax ? [] : await orAborted(this.#options.index.segmentsOf(shard.stream()), signal);

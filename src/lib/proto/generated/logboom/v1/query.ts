@@ -203,7 +203,7 @@ export interface FindPatternsRequest {
   readonly stepMs: number;
   /**
    * Answers only what is new, gone or surging against this much time before the start. The range then ends at the present at the
-   * latest, and without a start it has this length too.
+   * latest, and without a start it has this length too, or half the age of topics that are too young for that.
    */
   readonly compareMs: number;
   /** A pattern comes once for each level that its lines have. A comparison always does this. */
@@ -218,7 +218,7 @@ export interface FindPatternsRequest {
 export interface Pattern {
   /** <_> stands for what varies. */
   readonly pattern: string;
-  /** Stages of LogQL. Appended to the query they find all lines of the pattern, and those of others that fit it too. */
+  /** Stages of LogQL. Appended to the query they find the lines of the pattern. */
   readonly filter: string;
   readonly count: number;
   /** The detected_level that most of its lines have. */
@@ -314,8 +314,9 @@ export interface SearchShardRequest {
   readonly endUnixNanos?: string | undefined;
   readonly hits?: ShardHitsSearch | undefined;
   readonly samples?: ShardSamplesSearch | undefined;
-  readonly sources?:
-    | ShardSourcesSearch
+  readonly sources?: ShardSourcesSearch | undefined;
+  readonly shapes?:
+    | ShardShapesSearch
     | undefined;
   /** A sealed segment that cannot be read for one of these reasons is a gap, and does not fail the search. */
   readonly gapReasons: readonly string[];
@@ -342,6 +343,16 @@ export interface ShardSamplesSearch {
   readonly binary: boolean;
 }
 
+/** All hits, in no order, with only what patterns need of them. */
+export interface ShardShapesSearch {
+  /** Times are counted from this one. */
+  readonly originUnixNanos: string;
+  /** A larger result fails the search. The node lowers it to its own limit. */
+  readonly maxBytes: number;
+  /** From 0 to 1: the part of the hits to leave out, evenly. */
+  readonly leftOut: number;
+}
+
 /** As in ListSourcesRequest. */
 export interface ShardSourcesSearch {
   readonly by: readonly string[];
@@ -352,7 +363,7 @@ export interface ShardSourcesSearch {
 /** A message comes several times a second, with stats when there is nothing else to send. */
 export interface SearchShardResponse {
   readonly hits: readonly ShardHit[];
-  /** A piece of the shard's samples or sources, in an internal format. */
+  /** A piece of the shard's samples, sources or shapes, in an internal format. */
   readonly partial: Buffer;
   readonly stats:
     | QueryStats
@@ -2782,6 +2793,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     hits: undefined,
     samples: undefined,
     sources: undefined,
+    shapes: undefined,
     gapReasons: [],
   };
 }
@@ -2817,6 +2829,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     if (message.sources !== undefined) {
       ShardSourcesSearch.encode(message.sources, writer.uint32(82).fork()).join();
+    }
+    if (message.shapes !== undefined) {
+      ShardShapesSearch.encode(message.shapes, writer.uint32(98).fork()).join();
     }
     for (const v of message.gapReasons) {
       writer.uint32(90).string(v!);
@@ -2917,6 +2932,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.sources = ShardSourcesSearch.decode(reader, reader.uint32());
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.shapes = ShardShapesSearch.decode(reader, reader.uint32());
+            continue;
+          }
           case 11: {
             if (tag !== 90) {
               break;
@@ -2957,6 +2980,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
       : undefined;
     message.sources = (object.sources !== undefined && object.sources !== null)
       ? ShardSourcesSearch.fromPartial(object.sources)
+      : undefined;
+    message.shapes = (object.shapes !== undefined && object.shapes !== null)
+      ? ShardShapesSearch.fromPartial(object.shapes)
       : undefined;
     message.gapReasons = object.gapReasons?.map((e) => e) || [];
     return message;
@@ -3165,6 +3191,85 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
     message.stepMs = object.stepMs ?? 0;
     message.steps = object.steps ?? 0;
     message.binary = object.binary ?? false;
+    return message;
+  },
+};
+
+function createBaseShardShapesSearch(): ShardShapesSearch {
+  return { originUnixNanos: "0", maxBytes: 0, leftOut: 0 };
+}
+
+export const ShardShapesSearch: MessageFns<ShardShapesSearch> = {
+  encode(message: ShardShapesSearch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.originUnixNanos !== "0") {
+      writer.uint32(9).sfixed64(message.originUnixNanos);
+    }
+    if (message.maxBytes !== 0) {
+      writer.uint32(16).uint64(message.maxBytes);
+    }
+    if (message.leftOut !== 0) {
+      writer.uint32(25).double(message.leftOut);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardShapesSearch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardShapesSearch() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.originUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.maxBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.leftOut = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardShapesSearch>): ShardShapesSearch {
+    return ShardShapesSearch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardShapesSearch>): ShardShapesSearch {
+    const message = createBaseShardShapesSearch() as any;
+    message.originUnixNanos = object.originUnixNanos ?? "0";
+    message.maxBytes = object.maxBytes ?? 0;
+    message.leftOut = object.leftOut ?? 0;
     return message;
   },
 };

@@ -1,0 +1,56 @@
+/** What a whole request for patterns costs a node, with all its processes. */
+import { tmpdir } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { demoTopics, linesOfSecond } from '../../src/cli/demo/shop.js';
+import { LogboomClient } from '../../src/client/index.js';
+import { startNodeProcess } from '../support/node-process.js';
+import { usageOfTree } from '../support/proc.js';
+
+const rounds = 5;
+const seconds = 3600;
+
+async function fill(client: LogboomClient, rate: number): Promise<void> {
+  const startMs = Date.now() - 1000 * seconds;
+  await client.topics.create(demoTopics.shop, { shards: 3 });
+  const appender = await client.topicAppender(demoTopics.shop);
+  for (let second = 0; second < seconds; second += 1) {
+    for (const { timeMs, value, labels, attributes = {} } of linesOfSecond(
+      startMs + 1000 * second,
+      rate,
+      Math.random,
+    )) {
+      if (appender.full) await appender.ready();
+      appender.enqueue({ value, labels, attributes, timestampNanos: BigInt(timeMs) * 1_000_000n });
+    }
+  }
+  await appender.flush();
+}
+
+/** @param rate requests a second to the demo's shop, for an hour */
+export async function measureRequests(rate: number): Promise<object[]> {
+  const node = await startNodeProcess({ parentDirectory: tmpdir() });
+  const client = new LogboomClient({ address: node.address });
+  const cpuSeconds = (): number => usageOfTree(node.pid).cpuSeconds;
+  try {
+    await fill(client, rate);
+    // Indexing is no part of a request.
+    for (let before = -1; cpuSeconds() - before > 0.1; await delay(2000)) before = cpuSeconds();
+    const rows = [];
+    for (let round = 1; round <= rounds; round += 1) {
+      const before = cpuSeconds();
+      const { summary } = await client.search.patterns(`{topic="${demoTopics.shop}"}`);
+      const used = cpuSeconds() - before;
+      rows.push({
+        request: round,
+        lines: summary.records,
+        read: summary.recordsRead,
+        'CPU seconds': Number(used.toFixed(2)),
+        'lines a CPU second': Math.round(summary.records / used),
+      });
+    }
+    return rows;
+  } finally {
+    await client.close();
+    await node.stop();
+  }
+}

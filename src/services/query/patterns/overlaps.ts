@@ -1,0 +1,83 @@
+/** `<_>` stands for any text, so `job <_>` also finds the lines of `job <_> failed`. A filter has to rule such patterns out. */
+import { inLokiMode } from '../common/loki-mode.js';
+import type { Line } from '../pipeline/needle.js';
+import { compilePatternFilter } from '../pipeline/pattern.js';
+import { compilationOf } from '../pipeline/stage.js';
+import type { Row } from './rows.js';
+
+/** Of one filter: so many patterns, with so many characters. */
+const excludedMax = { patterns: 32, characters: 8192 };
+/** Of one answer. Random text has thousands of patterns, and the frequent ones are served first. */
+const testsMax = 1_000_000;
+
+interface Known {
+  readonly pattern: string;
+  lines: number;
+  /** By shape: the shape and an example, which stand for its lines. */
+  readonly texts: Map<string, readonly Line[]>;
+}
+
+const wordsOf = (text: string): string[] => text.match(/[a-zA-Z]{2,}/g) ?? [];
+
+function lineOf(text: string): Line {
+  const bytes = Buffer.from(text);
+  return { bytes, start: 0, end: bytes.length };
+}
+
+/** For each pattern, the others whose lines fit it. One that its own lines fit is left out, since they would be lost. */
+export function overlapsOf(rows: readonly Row[], needsByte: boolean): Map<string, string[]> {
+  const all = knownOf(rows);
+  const byWord = byWordOf(all);
+  const place = { ...compilationOf(needsByte ? inLokiMode('') : ''), position: 0 };
+  let tests = 0;
+  const fitting = ({ pattern }: Known): ((other: Known) => boolean) => {
+    const filter = compilePatternFilter(pattern, place);
+    return ({ texts }) => {
+      tests += texts.size;
+      for (const lines of texts.values()) if (lines.some((line) => filter.testLine(line))) return true;
+      return false;
+    };
+  };
+  const overlaps = new Map<string, string[]>();
+  for (const own of all) {
+    if (tests > testsMax) break;
+    if (!own.pattern.includes('<_>')) continue;
+    const lists = wordsOf(own.pattern).map((word) => byWord.get(word) ?? all);
+    const candidates = lists.reduce((shortest, list) => (list.length < shortest.length ? list : shortest), all);
+    const fitsOwn = fitting(own);
+    const excluded: string[] = [];
+    let characters = 0;
+    for (const other of candidates) {
+      if (other === own || !fitsOwn(other) || fitting(other)(own)) continue;
+      characters += other.pattern.length;
+      if (characters > excludedMax.characters || excluded.push(other.pattern) === excludedMax.patterns) break;
+    }
+    overlaps.set(own.pattern, excluded);
+  }
+  return overlaps;
+}
+
+/** The most frequent first. */
+function knownOf(rows: readonly Row[]): Known[] {
+  const byPattern = new Map<string, Known>();
+  for (const { pattern, lines, linesBefore, kinds } of rows) {
+    const known: Known = byPattern.get(pattern) ?? { pattern, lines: 0, texts: new Map() };
+    byPattern.set(pattern, known);
+    known.lines += lines.length + linesBefore.length;
+    for (const { shape, example } of kinds)
+      if (!known.texts.has(shape)) known.texts.set(shape, [lineOf(shape), lineOf(example)]);
+  }
+  return [...byPattern.values()].sort((a, b) => b.lines - a.lines || (a.pattern < b.pattern ? -1 : 1));
+}
+
+function byWordOf(all: readonly Known[]): Map<string, Known[]> {
+  const byWord = new Map<string, Known[]>();
+  for (const known of all) {
+    for (const word of new Set([...known.texts.keys()].flatMap(wordsOf))) {
+      const list = byWord.get(word);
+      if (list === undefined) byWord.set(word, [known]);
+      else list.push(known);
+    }
+  }
+  return byWord;
+}
