@@ -15,6 +15,7 @@ import { monitoringServer } from './monitoring-server.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../services/protocols/grpc/grpc-server.js';
 import { ArchiveService } from '../services/export/archive/archive-service.js';
+import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
 import { Listeners } from './listeners.js';
@@ -302,6 +303,7 @@ class NodeProcess implements RunningNode {
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
+      alertPorts: alertPortsOf(configuration, this.#queryWorkers, () => this.#listeners?.addresses.api),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),
       onApi: () => this.#startListeners(security),

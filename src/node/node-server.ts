@@ -7,6 +7,7 @@ import { sleep } from '../lib/base/ports/clock.js';
 import { shuttingDown } from '../server/api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
+import { Alerts, type AlertPorts } from '../services/alerts/alerts.js';
 import { Exports } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Groups } from '../services/groups/groups.js';
@@ -21,7 +22,6 @@ import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handl
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
-import type { AlertMethods } from '../server/api/common/alert-methods.js';
 import type { Api } from '../server/api/api.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
@@ -56,6 +56,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly startSql?: (parts: Omit<TableParts, 'workers'>, search: SearchService) => SqlService;
   /** Only the simulator does without, in the runs that have no export. */
   readonly exportPorts?: ExportPorts | undefined;
+  /** The same for alerts. */
+  readonly alertPorts?: AlertPorts | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -73,7 +75,7 @@ export class NodeServer {
   #api: Api | undefined;
   #groups: Groups | undefined;
   #exports: Exports | undefined;
-  #alerts: { readonly methods: AlertMethods } | undefined;
+  #alerts: Alerts | undefined;
   #search: SearchService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
@@ -192,7 +194,10 @@ export class NodeServer {
       exports: () => opened(this.#exports).methods,
       archives: () => this.#archives ?? noArchives,
       alerts: () => opened(this.#alerts).methods,
-      exportFindings: async (context) => (await this.#exports?.findings(context)) ?? [],
+      serviceFindings: async (context) =>
+        (await Promise.all([this.#exports?.findings(context), this.#alerts?.findings(context)])).flatMap(
+          (some) => some ?? [],
+        ),
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
@@ -229,6 +234,11 @@ export class NodeServer {
     this.#stops.push(() => this.#search?.stop());
     this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);
     this.#stops.push(() => this.#sql?.stop());
+    const { alertPorts: ports } = this.#parts;
+    const { authenticator } = security;
+    this.#alerts = ports && new Alerts({ ...queryParts, ports, nodeId, authenticator, peers: member.peerCalls });
+    this.#alerts?.run();
+    this.#stops.push(() => this.#alerts?.stop());
     return encodedApi;
   }
 

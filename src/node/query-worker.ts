@@ -1,5 +1,6 @@
 /** The module of the query pool's processes: all that they can do. */
 import { ruleTasks } from '../services/alerts/rules/tasks.js';
+import { alertTasks } from '../services/alerts/search/tasks.js';
 import { fileTasks } from '../services/export/files/tasks.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
@@ -21,6 +22,7 @@ serveTasks([
   renderSearchTask,
   ...lokiTasks,
   ...fileTasks,
+  ...alertTasks,
   ...ruleTasks,
   {
     name: 'check-pipelines',

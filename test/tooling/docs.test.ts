@@ -36,7 +36,14 @@ test('the table of rights in docs/operate/security.md has every call, with the r
     methods.filter((name) => lets.includes(`\`${name}\``)),
   ]);
   const ofStreams = ['append', 'read', 'admin', 'append or admin', 'any of them'];
-  const others = ['cluster: read', 'cluster: admin', 'cluster: pipelines', 'agentGroups', 'any valid token'];
+  const others = [
+    'cluster: read',
+    'cluster: admin',
+    'cluster: pipelines',
+    'cluster: alerts',
+    'agentGroups',
+    'any valid token',
+  ];
   const expected = [...ofStreams, ...others].map((right) => [
     right,
     methods.filter((name) => rowsOf(name as keyof typeof methodTable).includes(right)),
@@ -53,7 +60,9 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];
   if (['CreateExport', 'ListExports', 'DescribeExport'].includes(name)) return ['read', 'admin'];
   if (['PauseExport', 'ResumeExport', 'FlushExport', 'DeleteExport'].includes(name)) return ['admin'];
-  if (name === 'ExecuteSql') return ['read'];
+  if (name === 'ExecuteSql' || name === 'TestRule') return ['read'];
+  if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
+  if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;

@@ -72,7 +72,7 @@ export interface ServicesParts {
   readonly archives: () => ArchiveMethods;
   readonly alerts: () => AlertMethods;
   readonly checkPipelines: CheckPipelines;
-  readonly exportFindings: DiagnoseParts['exportFindings'];
+  readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
 
 export interface ClusterAccess {
@@ -266,7 +266,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
 }
 
 function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {
-  const { environment, configuration, partitions, nodeFacts, replicaOf, exportFindings } = parts;
+  const { environment, configuration, partitions, nodeFacts, replicaOf, serviceFindings } = parts;
   const { leaders, remote, nodes } = parts.cluster;
   const membership = new MembershipMethods(parts.cluster.membership, environment.random);
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
@@ -283,7 +283,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
   });
   return {
     cluster,
-    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, exportFindings }),
+    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
     transfers: new TransferMethod({
       clock: environment.clock,

@@ -2,6 +2,7 @@
 import { LogboomError, outcomeUnknown } from '../../lib/base/errors.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { LogRate } from '../../lib/base/log-rate.js';
+import { NodePasses } from './node-passes.js';
 import { matchesPattern } from './stream-pattern.js';
 import { digestOf } from './token-table.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
@@ -28,6 +29,10 @@ export interface Caller {
 export interface Authenticator {
   /** Tokens are off. */
   readonly isOpen: boolean;
+  /** This and the next are for alerts, and missing while tokens are off. */
+  readonly passes?: NodePasses;
+  /** What the token of this name may read now; undefined if there is none, or if it has expired. */
+  readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
   /** The error for a caller with this header; undefined if authentication succeeds. */
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined;
   /**
@@ -58,6 +63,7 @@ const shownNameMax = 300;
 
 export class TokenAuthenticator implements Authenticator {
   readonly isOpen = false;
+  readonly passes = new NodePasses();
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #refused: Counter;
   readonly #tokens: Gauge;
@@ -89,6 +95,11 @@ export class TokenAuthenticator implements Authenticator {
     return caller;
   }
 
+  readRightsOf(name: string): ((topic: string) => boolean) | undefined {
+    const entry = this.#table.named(name);
+    return entry === undefined || this.#hasExpired(entry) ? undefined : (topic) => isGranted(entry, topic, ['read']);
+  }
+
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined {
     const found = this.#find(authorization);
     return 'refusal' in found ? this.#refuse(found.refusal, method) : undefined;
@@ -100,7 +111,7 @@ export class TokenAuthenticator implements Authenticator {
     const token = bearerOf(authorization);
     if (token === undefined) return { refusal: tokenMissing(authorization) };
     const digest = digestOf(token);
-    const entry = this.#table.findDigest(digest);
+    const entry = this.#table.findDigest(digest) ?? this.passes.findDigest(digest);
     if (entry === undefined) return { refusal: tokenInvalid() };
     return this.#hasExpired(entry) ? { refusal: tokenExpired(entry) } : { digest, entry };
   }
@@ -110,7 +121,7 @@ export class TokenAuthenticator implements Authenticator {
     this.#table = table;
     this.#tokens.set(table.size);
     for (const caller of this.#callers) {
-      const entry = table.findDigest(caller.digest);
+      const entry = table.findDigest(caller.digest) ?? this.passes.findDigest(caller.digest);
       const failure = entry === undefined ? tokenInvalid() : caller.become(entry);
       if (failure !== undefined) this.#end(caller, failure);
     }
@@ -193,11 +204,7 @@ class TokenCaller implements Caller {
   }
 
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean {
-    const topic = topicOfStream(stream);
-    return this.entry.grants.some(
-      ({ streams, rights }) =>
-        rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, topic)),
-    );
+    return isGranted(this.entry, topicOfStream(stream), anyOf);
   }
 
   mayOnCluster(anyOf: readonly ClusterPermission[]): boolean {
@@ -227,6 +234,13 @@ class TokenCaller implements Caller {
         return this.mayOn(stream, requirement.anyOf) ? undefined : streamDenied(name, requirement.anyOf, stream);
     }
   }
+}
+
+function isGranted({ grants }: TokenEntry, topic: string, anyOf: readonly StreamPermission[]): boolean {
+  return grants.some(
+    ({ streams, rights }) =>
+      rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, topic)),
+  );
 }
 
 /** The token of `Bearer TOKEN` (RFC 6750, section 2.1); undefined when there is none. */

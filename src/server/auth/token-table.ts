@@ -24,14 +24,20 @@ const keyDigits = 16;
 export class TokenTable {
   readonly size: number;
   readonly #known = new Map<string, Known[]>();
+  readonly #byName: ReadonlyMap<string, TokenEntry>;
 
   constructor(entries: readonly TokenEntry[]) {
     this.size = entries.length;
+    this.#byName = new Map(entries.map((entry) => [entry.name, entry]));
     for (const entry of entries) {
       const key = entry.sha256.slice(0, keyDigits);
       const known = { entry, digest: Buffer.from(entry.sha256, 'hex') };
       this.#known.set(key, [...(this.#known.get(key) ?? []), known]);
     }
+  }
+
+  named(name: string): TokenEntry | undefined {
+    return this.#byName.get(name);
   }
 
   find(token: string): TokenEntry | undefined {

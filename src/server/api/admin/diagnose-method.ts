@@ -21,7 +21,8 @@ export interface DiagnoseParts {
   readonly cluster: ClusterMethods;
   readonly membership: MembershipMethods;
   readonly forwarding: Forwarding;
-  readonly exportFindings: (context: CallContext) => Promise<readonly Finding[]>;
+  /** Those of exports and alerts. */
+  readonly serviceFindings: (context: CallContext) => Promise<readonly Finding[]>;
 }
 
 export class DiagnoseMethod {
@@ -43,8 +44,8 @@ export class DiagnoseMethod {
       },
       context.signal,
     );
-    const [diagnosed, ofExports] = await Promise.all([diagnosing, this.#parts.exportFindings(context)]);
-    return { ...diagnosed, findings: [...diagnosed.findings, ...ofExports].toSorted(worstFirst) };
+    const [diagnosed, ofServices] = await Promise.all([diagnosing, this.#parts.serviceFindings(context)]);
+    return { ...diagnosed, findings: [...diagnosed.findings, ...ofServices].toSorted(worstFirst) };
   }
 
   async #partitions(context: CallContext): Promise<readonly Partition[]> {

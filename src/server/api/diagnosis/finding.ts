@@ -44,7 +44,10 @@ export type FindingCode =
   | 'EXPORT_LAGGING'
   | 'EXPORT_GAP'
   | 'EXPORT_ROLLED_BACK'
-  | 'EXPORT_PAUSED';
+  | 'EXPORT_PAUSED'
+  | 'ALERT_RULE_FAILING'
+  | 'ALERT_RECORDS_MISSED'
+  | 'ALERT_RECEIVER_FAILING';
 
 const severities = ['blocked', 'degraded', 'note'] as const;
 

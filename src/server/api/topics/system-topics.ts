@@ -1,11 +1,12 @@
-/** The topics in which Logboom records its own logs and losses, with the settings that they are created with. */
-import { agentLogTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
+/** The topics in which Logboom records its own logs, losses and alerts, with the settings that they are created with. */
+import { agentLogTopic, alertTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
 
 /** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
 const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
 const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 ** 28 };
 export const systemTopics = new Map([
   [ledgerTopic, ledger],
+  [alertTopic, { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 28 }],
   [serverLogTopic, ownLog],
   [agentLogTopic, ownLog],
 ]);

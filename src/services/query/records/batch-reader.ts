@@ -44,12 +44,13 @@ export class BatchReader implements RecordView {
   /**
    * Stands before the batch's first record.
    *
+   * @param bytes those of another reader that has this batch open
    * @throws LogboomError DATA_CORRUPT
    */
-  open(batch: Batch): void {
+  open(batch: Batch, bytes?: Buffer): void {
     this.#firstSeq = batch.firstSeq;
     this.#appendTimeMs = batch.appendTimeMs;
-    this.bytes = recordSetOf(batch, batch.payload, this.#roomFor, this.#corrupt);
+    this.bytes = bytes ?? recordSetOf(batch, batch.payload, this.#roomFor, this.#corrupt);
     this.stored.open(this.bytes, batch.codec === Codec.zstdLabels, batch.recordCount);
     this.seq = batch.firstSeq - 1;
     this.#knownAttributes.clear();

@@ -35,8 +35,9 @@ export class Candidates {
     this.#range = range;
   }
 
-  open(batch: Batch): void {
-    this.reader.open(batch);
+  /** @param opened as in `BatchReader.open` */
+  open(batch: Batch, opened?: Buffer): void {
+    this.reader.open(batch, opened);
     const { bytes } = this.reader;
     this.#finder = undefined;
     this.#place = 0;

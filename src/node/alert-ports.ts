@@ -1,0 +1,25 @@
+/** The real world of alerts: search and templates in the query pool, and receivers over HTTP. */
+import type { Workers } from '../lib/platform/worker-pool.js';
+import type { Configuration } from '../server/config/index.js';
+import type { AlertPorts } from '../services/alerts/alerts.js';
+import { configuredReceivers } from '../services/alerts/delivery/receivers.js';
+import { ruleLanguage } from '../services/alerts/rules/language.js';
+import type { Surroundings } from '../services/alerts/rules/templates.js';
+import { nodeQueries } from '../services/alerts/search/node-queries.js';
+
+/** @param apiUrl of this node's HTTP API, if it listens */
+export function alertPortsOf(
+  { alerts }: Configuration,
+  workers: Workers,
+  apiUrl: () => string | undefined,
+): AlertPorts {
+  const surroundings = (): Surroundings => ({
+    externalLabels: alerts.externalLabels,
+    externalUrl: (alerts.externalUrl || apiUrl() || 'http://localhost').replace(/\/+$/, ''),
+  });
+  return {
+    language: ruleLanguage(workers, surroundings),
+    receivers: configuredReceivers(alerts, surroundings),
+    queries: (parts) => nodeQueries({ ...parts, workers }),
+  };
+}

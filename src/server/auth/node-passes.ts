@@ -1,0 +1,46 @@
+/**
+ * The node that evaluates alerts calls other nodes when no caller is there to lend a token. It makes up one of its own, a pass, and tells
+ * them its digest over the links, which carry all records anyway. A pass is never stored, and ends with its process.
+ */
+import { alertTopic } from '../../lib/base/shards.js';
+import { digestOf, newToken, TokenTable } from './token-table.js';
+import type { TokenEntry } from './tokens-file.js';
+
+/** A node renews its pass while it evaluates. */
+const validMs = 10 * 60_000;
+
+const entryOf = (sha256: string, expiresUnixMs: number | undefined): TokenEntry => ({
+  // No name in a tokens file begins so.
+  name: '@alerts',
+  sha256,
+  expiresUnixMs,
+  grants: [
+    { streams: ['*'], rights: ['read'] },
+    { streams: [alertTopic], rights: ['append'] },
+  ],
+  cluster: [],
+});
+
+export class NodePasses {
+  /** This node's. */
+  readonly authorization: string;
+  readonly sha256: string;
+  readonly #others = new Map<number, TokenEntry>();
+  #table: TokenTable;
+
+  constructor() {
+    const token = newToken();
+    this.authorization = `Bearer ${token}`;
+    this.sha256 = digestOf(token).toString('hex');
+    this.#table = new TokenTable([entryOf(this.sha256, undefined)]);
+  }
+
+  trust(nodeId: number, sha256: string, nowUnixMs: number): void {
+    this.#others.set(nodeId, entryOf(sha256, nowUnixMs + validMs));
+    this.#table = new TokenTable([entryOf(this.sha256, undefined), ...this.#others.values()]);
+  }
+
+  findDigest(digest: Buffer): TokenEntry | undefined {
+    return this.#table.findDigest(digest);
+  }
+}

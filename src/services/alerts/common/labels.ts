@@ -1,0 +1,54 @@
+/** The labels of alerts: their identity, and what can be told of a rule's templates without running them. */
+import type { LabelSet } from './ports.js';
+
+export const isTemplate = (text: string): boolean => text.includes('{{');
+
+export const hasTemplates = (texts: LabelSet): boolean => Object.values(texts).some(isTemplate);
+
+const filtered = (labels: LabelSet, keeps: (name: string, value: string) => boolean): LabelSet =>
+  Object.fromEntries(Object.entries(labels).filter(([name, value]) => keeps(name, value)));
+
+/** Those that hold nothing from a log. */
+export const fixedLabels = (templates: LabelSet): LabelSet => filtered(templates, (_, text) => !isTemplate(text));
+
+export const onlyLabels = (labels: LabelSet, names: readonly string[]): LabelSet =>
+  filtered(labels, (name) => names.includes(name));
+
+/** The names that the templates may look up in `$labels`, as `.name` or `"name"`. */
+export function namesIn(templates: LabelSet): string[] {
+  const actions = Object.values(templates).flatMap((text) => text.split('{{').slice(1));
+  const names = actions.flatMap((action) => [...(action.split('}}')[0] ?? '').matchAll(/[."`]([a-zA-Z_]\w*)/g)]);
+  return [...new Set(names.map(([, name = '']) => name))].filter((name) => name !== 'Labels' && name !== 'Value');
+}
+
+/** Later sets override earlier ones, and an empty value removes a label. Ascending by name. */
+export function joinLabels(...sets: readonly LabelSet[]): LabelSet {
+  const joined = [...new Map(sets.flatMap((labels) => Object.entries(labels)))];
+  return Object.fromEntries(joined.filter(([, value]) => value !== '').sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+export const bytesOfLabels = (labels: LabelSet): number =>
+  Object.entries(labels).reduce((sum, [name, value]) => sum + Buffer.byteLength(name) + Buffer.byteLength(value), 0);
+
+/** As Prometheus computes it: 64-bit FNV-1a of the names and values, ascending, each followed by the byte 255. */
+export function fingerprintOf(labels: LabelSet): string {
+  let [high, low] = [0xcbf2_9ce4, 0x8422_2325];
+  const add = (byte: number): void => {
+    const mixed = (low ^ byte) >>> 0;
+    // The prime is 2^40 + 0x1b3.
+    const product = mixed * 0x1b3;
+    high = (high * 0x1b3 + Math.floor(product / 2 ** 32) + (mixed << 8)) >>> 0;
+    low = product >>> 0;
+  };
+  for (const text of Object.entries(joinLabels(labels)).flat()) {
+    for (const byte of Buffer.from(text)) add(byte);
+    add(0xff);
+  }
+  return high.toString(16).padStart(8, '0') + low.toString(16).padStart(8, '0');
+}
+
+/** The first `bytesMax` bytes as text, without a character that they would split. */
+export function cutText(text: string | Uint8Array, bytesMax: number): string {
+  const bytes = typeof text === 'string' ? Buffer.from(text) : text;
+  return new TextDecoder().decode(bytes.subarray(0, bytesMax), { stream: bytes.length > bytesMax });
+}

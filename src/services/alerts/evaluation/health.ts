@@ -1,0 +1,58 @@
+/** How the rules have fared on this node. Only lasting trouble is stored, as an alert. */
+import { troubleOf } from '../state/log-step.js';
+import type { AlertEntries } from '../state/entries.js';
+
+export interface Outcome {
+  readonly atMs: number;
+  readonly tookMs: number;
+  /** Undefined after a success. */
+  readonly problem: string | undefined;
+}
+
+export interface RuleHealth {
+  readonly health: 'ok' | 'err' | 'unknown';
+  readonly lastError: string;
+  readonly lastEvaluationUnixMs: number;
+  readonly evaluationMs: number;
+}
+
+/** An election, or a node that restarts, fails queries for less than this. */
+const graceMs = 30_000;
+
+export class Health {
+  readonly #outcomes = new Map<number, Outcome & { readonly failingSinceMs: number }>();
+
+  note(ruleId: number, outcome: Outcome): void {
+    const before = this.#outcomes.get(ruleId);
+    const failingSinceMs = before?.problem === undefined ? outcome.atMs : before.failingSinceMs;
+    this.#outcomes.set(ruleId, { ...outcome, failingSinceMs });
+  }
+
+  isWell(ruleId: number): boolean {
+    const outcome = this.#outcomes.get(ruleId);
+    return outcome !== undefined && outcome.problem === undefined;
+  }
+
+  /** Why the rule has failed for longer than the grace, if it has. */
+  lastingProblem(ruleId: number): string | undefined {
+    const outcome = this.#outcomes.get(ruleId);
+    return outcome !== undefined && outcome.atMs - outcome.failingSinceMs >= graceMs ? outcome.problem : undefined;
+  }
+
+  of(ruleId: number, entries: AlertEntries): RuleHealth {
+    const outcome = this.#outcomes.get(ruleId);
+    const stored = (trouble: 'failing' | 'missed'): string | undefined =>
+      troubleOf(entries.alertsOf(ruleId).values(), trouble)?.source['problem'];
+    const problem = (outcome === undefined ? stored('failing') : outcome.problem) ?? stored('missed');
+    return {
+      health: problem !== undefined ? 'err' : outcome === undefined ? 'unknown' : 'ok',
+      lastError: problem ?? '',
+      lastEvaluationUnixMs: outcome?.atMs ?? 0,
+      evaluationMs: outcome?.tookMs ?? 0,
+    };
+  }
+
+  forgetDeleted({ rules }: AlertEntries): void {
+    for (const id of this.#outcomes.keys()) if (!rules.has(id)) this.#outcomes.delete(id);
+  }
+}

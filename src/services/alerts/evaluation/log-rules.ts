@@ -1,0 +1,193 @@
+/** Runs the rules with a log query: one listing of the shards' ends for all of them, and a follower for each shard. */
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import type { ShardEnds } from '../common/queries.js';
+import { isActive, keys, type AlertEntries, type StoredAlert } from '../state/entries.js';
+import { quietUntilMs } from '../state/log-step.js';
+import { reaches, type Rule } from '../state/rule.js';
+import type { Health } from './health.js';
+import { alertsPerChange, change, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
+import type { Presenter } from './presenter.js';
+import { ShardFollower } from './shard-follower.js';
+
+const listEveryMs = 400;
+/** Where listing takes long, at most one part in so many is spent on it. */
+const listingShare = 5;
+const stepsAtOnce = 4;
+/** A rule that is further behind counts as failing. */
+const lagMsMax = 60_000;
+const forgottenAtOnce = 100;
+
+/** The topics to list for these rules; undefined for all. */
+export function topicsToList(rules: readonly Pick<Rule, 'plan'>[]): string[] | undefined {
+  const named = new Set(rules.flatMap(({ plan }) => plan.topics));
+  // One call for each partition then costs less than one for each shard.
+  return named.size > 16 || rules.some(({ plan }) => plan.isOpen) ? undefined : [...named];
+}
+
+export class LogRules {
+  /** Until the next round. */
+  pauseMs = listEveryMs;
+  readonly #parts: TermParts;
+  readonly #health: Health;
+  readonly #presenter: Presenter;
+  readonly #turns = new Semaphore(stepsAtOnce);
+  readonly #followers = new Map<string, ShardFollower>();
+  readonly #busy = new Set<string>();
+  #all: ReadonlyMap<number, Rule> | undefined;
+  #rules: readonly Rule[] = [];
+  #byTopic = new Map<string, readonly Rule[]>();
+  /** The last listing, for the rules that there were then. */
+  #listed: { readonly atMs: number; readonly tookMs: number; readonly gaps: ShardEnds['gaps'] } | undefined;
+  #sweepsPositions = true;
+
+  constructor(parts: TermParts, health: Health, presenter: Presenter) {
+    this.#parts = parts;
+    this.#health = health;
+    this.#presenter = presenter;
+  }
+
+  async round(entries: AlertEntries): Promise<void> {
+    await this.#endQuiet(entries, this.#report());
+    if (this.#all !== entries.rules) {
+      this.#all = entries.rules;
+      this.#rules = [...entries.rules.values()].filter(({ plan }) => plan.kind === 'log');
+      this.#byTopic = new Map();
+      this.#sweepsPositions = true;
+    }
+    const { clock } = this.#parts.environment;
+    const [atMs, startedMs] = [nowMsOf(this.#parts), clock.monotonicMs()];
+    const { ends, gaps } = await this.#list().catch((error: unknown): ShardEnds => {
+      this.#parts.signal.throwIfAborted();
+      return { ends: new Map(), gaps: [{ topic: '', error: error as Error }] };
+    });
+    const tookMs = clock.monotonicMs() - startedMs;
+    // The wait for a partition without a leader is no work.
+    this.pauseMs = gaps.length > 0 ? listEveryMs : Math.max(listEveryMs, Math.min(listingShare * tookMs, 5000));
+    this.#listed = { atMs, tookMs, gaps };
+    for (const [stream, end] of ends) {
+      const target = { end, listedMs: atMs, rules: this.#byTopic.get(topicOfStream(stream)) ?? [] };
+      if (target.rules.length === 0) continue;
+      const follower = this.#followers.get(stream) ?? new ShardFollower(this.#parts, this.#presenter, stream, target);
+      this.#followers.set(stream, follower);
+      follower.target = target;
+      if (!this.#busy.has(stream) && follower.hasWork()) void this.#follow(stream, follower);
+    }
+    if (gaps.length === 0) await this.#forgetOthers(entries, ends);
+  }
+
+  async #list(): Promise<ShardEnds> {
+    const { queries, signal } = this.#parts;
+    if (this.#rules.length === 0) return { ends: new Map(), gaps: [] };
+    const listing = await queries.listShards(topicsToList(this.#rules), signal);
+    const topics = new Set([...[...listing.ends.keys()].map(topicOfStream), ...listing.gaps.map(({ topic }) => topic)]);
+    const added = [...topics].filter((topic) => topic !== '' && !this.#byTopic.has(topic));
+    if (added.length === 0) return listing;
+    // Only a query with this word can tell topics apart.
+    const choosy = this.#rules.filter(({ plan, expr }) => plan.isOpen && expr.includes('topic'));
+    const narrowed =
+      choosy.length === 0
+        ? []
+        : await queries.narrow(
+            choosy.map(({ expr }) => expr),
+            added,
+            signal,
+          );
+    const chosen = new Map(choosy.map((rule, index) => [rule, new Set(narrowed[index])]));
+    for (const topic of added) {
+      this.#byTopic.set(
+        topic,
+        this.#rules.filter((rule) => reaches(rule, topic) && chosen.get(rule)?.has(topic) !== false),
+      );
+    }
+    return listing;
+  }
+
+  async #follow(stream: string, follower: ShardFollower): Promise<void> {
+    this.#busy.add(stream);
+    do {
+      const release = await this.#turns.acquire(1);
+      if (!this.#parts.signal.aborted) await follower.step();
+      release();
+    } while (!this.#parts.signal.aborted && this.#followers.get(stream) === follower && follower.hasWork());
+    this.#busy.delete(stream);
+  }
+
+  /** Notes the health of each rule. Answers, by rule, the time up to which it has read all of its shards. */
+  #report(): Map<number, number> {
+    const readUpTo = new Map<number, number>();
+    if (this.#listed === undefined) return readUpTo;
+    const { atMs, tookMs, gaps } = this.#listed;
+    const problems = new Map<number, string>();
+    const lagging = new Map<readonly Rule[], { upToMs: number; problem: string | undefined }>();
+    for (const [stream, follower] of this.#followers) {
+      const { readUpToMs, sinceMs, failure, ruleFailures, target } = follower;
+      for (const [id, { problem }] of ruleFailures) problems.set(id, problem);
+      if (readUpToMs >= atMs && failure === undefined) continue;
+      const isFar = atMs - Math.max(readUpToMs, sinceMs) > lagMsMax;
+      const before = lagging.get(target.rules);
+      const far = `It is over a minute behind the records of ${stream}. Narrow the rules, or raise query.threads.`;
+      const problem = before?.problem ?? failure?.problem ?? (isFar ? far : undefined);
+      lagging.set(target.rules, { upToMs: Math.min(readUpToMs, before?.upToMs ?? Infinity), problem });
+    }
+    for (const [rules, { upToMs, problem }] of lagging) {
+      for (const { id } of rules) {
+        readUpTo.set(id, Math.min(upToMs, readUpTo.get(id) ?? atMs));
+        if (problem !== undefined) problems.set(id, problem);
+      }
+    }
+    for (const { topic, error } of new Map(gaps.map((gap) => [gap.topic, gap])).values()) {
+      const rules = topic === '' ? this.#rules : (this.#byTopic.get(topic) ?? []);
+      for (const { id } of rules) problems.set(id, `It sees only part of its shards. ${problemOf(error)}`);
+    }
+    for (const rule of this.#rules) {
+      const problem = this.#refusalOf(rule) ?? problems.get(rule.id);
+      this.#health.note(rule.id, { atMs, tookMs, problem });
+      readUpTo.set(rule.id, problem === undefined ? (readUpTo.get(rule.id) ?? atMs) : 0);
+    }
+    return readUpTo;
+  }
+
+  #refusalOf(rule: Rule): string | undefined {
+    try {
+      readableBy(this.#parts, rule);
+      return undefined;
+    } catch (error) {
+      return problemOf(error);
+    }
+  }
+
+  /** A time is quiet only once its records have been read. So neither a failover nor a failure resolves an alert. */
+  async #endQuiet(entries: AlertEntries, readUpTo: ReadonlyMap<number, number>): Promise<void> {
+    const isOver = (rule: Rule, alert: StoredAlert | undefined): alert is StoredAlert =>
+      alert !== undefined && isActive(alert) && quietUntilMs(rule, alert) <= (readUpTo.get(rule.id) ?? 0);
+    const over = this.#rules.flatMap((rule) =>
+      [...entries.alertsOf(rule.id)].filter(([, alert]) => isOver(rule, alert)).map(([key]) => ({ rule, key })),
+    );
+    if (over.length === 0) return;
+    await change(this.#parts, (draft) => {
+      for (const { rule, key } of over.slice(0, alertsPerChange(this.#parts))) {
+        const alert = draft.entries.alerts.get(key);
+        if (isOver(rule, alert)) draft.end(rule, alert);
+      }
+    });
+  }
+
+  /** Shards that are deleted, or that no rule reads any more. */
+  async #forgetOthers(entries: AlertEntries, ends: ShardEnds['ends']): Promise<void> {
+    const isRead = (stream: string): boolean =>
+      ends.has(stream) && this.#byTopic.get(topicOfStream(stream))?.length !== 0;
+    for (const stream of this.#followers.keys()) {
+      if (isRead(stream)) continue;
+      this.#followers.delete(stream);
+      this.#sweepsPositions = true;
+    }
+    if (!this.#sweepsPositions) return;
+    const unread = entries.streams.filter((stream) => !isRead(stream));
+    this.#sweepsPositions = unread.length > 0;
+    if (unread.length === 0) return;
+    await change(this.#parts, (draft) => {
+      for (const stream of unread.slice(0, forgottenAtOnce)) draft.set(keys.shard(stream), undefined);
+    });
+  }
+}

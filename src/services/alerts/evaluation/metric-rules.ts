@@ -1,0 +1,229 @@
+/** Evaluates the rules with a metric query, each at its own ticks. */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { Semaphore } from '../../../lib/async/semaphore.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { bytesOfLabels, fingerprintOf, joinLabels } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { TemplateData } from '../common/ports.js';
+import type { Reader } from '../common/queries.js';
+import { Draft } from '../state/draft.js';
+import type { AlertEntries, StoredAlert } from '../state/entries.js';
+import { placeOf } from '../state/log-step.js';
+import { stepMetric, willFire, type Evaluation, type Seen } from '../state/metric-step.js';
+import { alertsMaxOf, type Rule } from '../state/rule.js';
+import type { Health } from './health.js';
+import { alertsPerChange, change, expandLabels, ifInTime, nowMsOf } from './parts.js';
+import { problemOf, readableBy, type TermParts } from './parts.js';
+import type { Presenter } from './presenter.js';
+import { findSamples } from './samples.js';
+
+/** Users' queries have the other turns of `query.concurrent`. */
+const evaluationsAtOnce = 2;
+/** A failed evaluation is tried again before its next tick, which may be a day away. */
+const retry = { minMs: 2000, maxMs: 60_000 };
+/** For the samples of one evaluation. Further alerts get theirs with the next. */
+const sampling = { alerts: 20, ms: 5000 };
+const replayStepsMax = 1000;
+
+interface Schedule {
+  rule: Rule;
+  /** 0 for at once. */
+  dueMs: number;
+  isRunning: boolean;
+  failures: number;
+  /** This node has evaluated every tick since then. */
+  watchedSinceMs: number;
+  lastMs: number;
+}
+
+interface Run {
+  readonly rule: Rule;
+  readonly atMs: number;
+  readonly reader: Reader;
+  /** The rule's alerts before it. */
+  readonly active: ReadonlyMap<string, StoredAlert>;
+  readonly seen: Map<string, Seen>;
+}
+
+/** The last tick at or before `nowMs`. The golden ratio spreads the ticks of consecutive ids evenly, the same on every node. */
+function tickOf({ id, intervalMs }: Rule, nowMs: number): number {
+  const phaseMs = Math.floor(((id * 0.618_033_988_75) % 1) * intervalMs);
+  return Math.floor((nowMs - phaseMs) / intervalMs) * intervalMs + phaseMs;
+}
+
+export class MetricRules {
+  readonly #parts: TermParts;
+  readonly #health: Health;
+  readonly #presenter: Presenter;
+  readonly #turns = new Semaphore(evaluationsAtOnce);
+  readonly #schedules = new Map<number, Schedule>();
+
+  constructor(parts: TermParts, health: Health, presenter: Presenter) {
+    this.#parts = parts;
+    this.#health = health;
+    this.#presenter = presenter;
+  }
+
+  /** Begins the evaluations that are due. */
+  round({ rules }: AlertEntries): void {
+    const nowMs = nowMsOf(this.#parts);
+    for (const id of this.#schedules.keys()) {
+      if (rules.has(id)) continue;
+      this.#schedules.delete(id);
+      this.#presenter.values.delete(id);
+    }
+    for (const rule of rules.values()) {
+      if (rule.plan.kind !== 'metric') continue;
+      const fresh = { rule, dueMs: 0, isRunning: false, failures: 0, watchedSinceMs: 0, lastMs: 0 };
+      const schedule = this.#schedules.get(rule.id) ?? fresh;
+      this.#schedules.set(rule.id, schedule);
+      if (schedule.isRunning) continue;
+      // The rule has changed, or the clock has gone back.
+      if (schedule.rule !== rule || schedule.dueMs > nowMs + rule.intervalMs)
+        Object.assign(schedule, { rule, dueMs: 0 });
+      if (schedule.dueMs <= nowMs) void this.#runInTurn(schedule);
+    }
+  }
+
+  async #runInTurn(schedule: Schedule): Promise<void> {
+    schedule.isRunning = true;
+    // Without the signal, to which thousands would listen: after the term, each turn ends at once.
+    const release = await this.#turns.acquire(1);
+    try {
+      if (!this.#parts.signal.aborted) await this.#run(schedule);
+    } finally {
+      release();
+      schedule.isRunning = false;
+    }
+  }
+
+  async #run(schedule: Schedule): Promise<void> {
+    const { environment, metrics, signal } = this.#parts;
+    const { rule } = schedule;
+    const [nowMs, startedMs] = [nowMsOf(this.#parts), environment.clock.monotonicMs()];
+    const isTick = schedule.dueMs > 0 && schedule.failures === 0;
+    const atMs = isTick ? tickOf(rule, nowMs) : nowMs;
+    if (isTick && atMs > schedule.dueMs)
+      metrics.evaluations.add(Math.round((atMs - schedule.dueMs) / rule.intervalMs), { outcome: 'skipped' });
+    if (atMs - schedule.lastMs > rule.intervalMs) schedule.watchedSinceMs = atMs;
+    const problem = await this.#evaluate(rule, atMs, schedule.watchedSinceMs).then(() => undefined, problemOf);
+    if (signal.aborted) return;
+    const tookMs = environment.clock.monotonicMs() - startedMs;
+    this.#health.note(rule.id, { atMs: nowMs, tookMs, problem });
+    metrics.evaluations.add(1, { outcome: problem === undefined ? 'ok' : 'failed' });
+    metrics.evaluationSeconds.observe(tookMs / 1000);
+    schedule.dueMs = tickOf(rule, atMs) + rule.intervalMs;
+    schedule.failures = problem === undefined ? 0 : schedule.failures + 1;
+    if (problem === undefined) schedule.lastMs = atMs;
+    else schedule.dueMs = Math.min(schedule.dueMs, nowMsOf(this.#parts) + backoffMs(retry, schedule.failures));
+  }
+
+  async #evaluate(rule: Rule, atMs: number, watchedSinceMs: number): Promise<void> {
+    const { queries, signal } = this.#parts;
+    const reader = { signal, mayRead: readableBy(this.#parts, rule) };
+    const seriesMax = alertsMaxOf(rule);
+    const request = { expr: rule.expr, atMs: atMs - rule.queryOffsetMs, seriesMax };
+    const { series, topics } = await queries.evaluate(request, reader);
+    if (series.length > seriesMax) {
+      if (seriesMax === rule.limit) await this.#clear(rule, atMs);
+      const whose = seriesMax === rule.limit ? 'the limit of its group' : 'the limit of a rule';
+      throw tooMany(`The query returns more than ${seriesMax} series, which is ${whose}. Aggregate by fewer labels.`);
+    }
+    const seen = await this.#identify(rule, series);
+    const draft = await this.#draft();
+    const active = draft.activeOf(rule);
+    const added = [...seen.keys()].filter((fingerprint) => !active.has(fingerprint)).length;
+    if (added > 0 && draft.activeCount + added > alertLimits.alerts)
+      throw tooMany(`The cluster would have more than ${alertLimits.alerts} alerts. Aggregate by fewer labels.`);
+    const run = { rule, atMs, reader, active, seen };
+    await this.#checkUnwatched(run, watchedSinceMs);
+    const sampled = await this.#addSamples(run);
+    const lastValues = this.#presenter.values.get(rule.id) ?? new Map<string, number>();
+    await this.#store(rule, { atMs, seen, lastValues }, [...rule.plan.topics, ...topics, ...sampled]);
+    this.#presenter.values.set(rule.id, new Map([...seen].map(([fingerprint, { value }]) => [fingerprint, value])));
+  }
+
+  async #identify(rule: Rule, series: readonly TemplateData[]): Promise<Map<string, Seen>> {
+    const expanded = await expandLabels(this.#parts, rule, series);
+    const seen = new Map<string, Seen>();
+    for (const [index, { labels: source, value }] of series.entries()) {
+      const labels = joinLabels(source, expanded[index] ?? {}, { alertname: rule.name });
+      if (Math.max(bytesOfLabels(labels), bytesOfLabels(source)) > alertLimits.labelBytes)
+        throw tooMany(`An alert has over ${alertLimits.labelBytes} bytes of labels. Aggregate by fewer labels.`);
+      seen.set(fingerprintOf(labels), { labels, source, value });
+    }
+    if (seen.size === series.length) return seen;
+    const message =
+      "Two series have the same labels once the rule's are applied. Do not override a label in which they differ.";
+    throw new LogboomError('RULE_INVALID', message);
+  }
+
+  /**
+   * Time in which nobody evaluated counts toward `for` only as far as the series was there. The logs still tell. If they do not
+   * answer, the alert fires.
+   */
+  async #checkUnwatched({ rule, atMs, reader, active, seen }: Run, watchedSinceMs: number): Promise<void> {
+    const fromMs = atMs - rule.forMs;
+    const due = [...seen].filter(([fingerprint, each]) => {
+      const alert = active.get(fingerprint);
+      return alert !== undefined && alert.firedMs === undefined && willFire(rule, alert, each, atMs);
+    });
+    if (due.length === 0 || watchedSinceMs <= fromMs) return;
+    const stepMs = rule.intervalMs * Math.ceil(rule.forMs / rule.intervalMs / replayStepsMax);
+    const toMs = atMs - rule.queryOffsetMs;
+    const span = { fromMs: toMs - Math.floor(rule.forMs / stepMs) * stepMs, toMs, stepMs };
+    const request = { ...span, expr: rule.expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
+    const replay = await this.#parts.queries.replay(request, reader).catch(() => undefined);
+    const lasting = (replay?.firings ?? []).filter(({ resolvedMs }) => resolvedMs === undefined);
+    const sinceOf = new Map(lasting.map(({ labels, activeMs }) => [fingerprintOf(labels), activeMs]));
+    for (const [fingerprint, each] of due) {
+      const sinceMs = sinceOf.get(fingerprintOf(each.source)) ?? span.fromMs;
+      if (sinceMs > span.fromMs) seen.set(fingerprint, { ...each, sinceMs: sinceMs + rule.queryOffsetMs });
+    }
+  }
+
+  /** Answers the topics of the samples. */
+  async #addSamples({ rule, atMs, reader, active, seen }: Run): Promise<string[]> {
+    const { queries, environment, signal } = this.#parts;
+    const lacking = [...seen].filter(([fingerprint, each]) => {
+      const alert = active.get(fingerprint);
+      return alert?.samples === undefined && willFire(rule, alert, each, atMs);
+    });
+    const topics: string[] = [];
+    if (lacking.length === 0) return topics;
+    await ifInTime(environment.clock, { ms: sampling.ms, signal }, async (limited) => {
+      for (const [fingerprint, each] of lacking.slice(0, sampling.alerts)) {
+        const wanted = { rule, source: each.source, evaluated: { fromMs: atMs, toMs: atMs } };
+        const { samples, leaf } = await findSamples(queries, wanted, { ...reader, signal: limited });
+        limited.throwIfAborted();
+        this.#presenter.remember(rule, samples);
+        topics.push(...samples.map(({ topic }) => topic));
+        seen.set(fingerprint, { ...each, found: { samples: samples.map(placeOf), leaf } });
+      }
+    });
+    return topics;
+  }
+
+  #clear(rule: Rule, atMs: number): Promise<void> {
+    return this.#store(rule, { atMs, seen: new Map(), lastValues: new Map() }, [], { ...rule, keepFiringForMs: 0 });
+  }
+
+  async #store(rule: Rule, evaluation: Evaluation, topics: readonly string[], as = rule): Promise<void> {
+    const step = (draft: Draft): boolean => {
+      if (draft.entries.rules.get(rule.id)?.expr !== rule.expr) return false;
+      const hasMore = stepMetric(draft, as, evaluation, alertsPerChange(this.#parts));
+      draft.addTopics(rule, topics);
+      return hasMore;
+    };
+    // Most evaluations change nothing, and then send no message.
+    const trial = await this.#draft();
+    step(trial);
+    for (let hasMore = !trial.isEmpty; hasMore;) hasMore = await change(this.#parts, step);
+  }
+
+  async #draft(): Promise<Draft> {
+    return new Draft(await this.#parts.table.readApplied(), nowMsOf(this.#parts), []);
+  }
+}
+
+const tooMany = (message: string): LogboomError => new LogboomError('RULE_LIMIT_REACHED', message);

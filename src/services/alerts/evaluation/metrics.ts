@@ -1,0 +1,57 @@
+/** The metrics of alerts. Only the node that evaluates has any above 0. */
+import {
+  latencyBoundsSeconds,
+  type Counter,
+  type Gauge,
+  type Histogram,
+  type Metrics,
+} from '../../../lib/base/ports/metrics.js';
+
+export interface AlertMetrics {
+  readonly rules: Gauge;
+  readonly alerts: Gauge;
+  readonly waiting: Gauge;
+  readonly evaluations: Counter;
+  readonly evaluationSeconds: Histogram;
+  readonly notifications: Counter;
+  readonly missedRecords: Counter;
+  readonly dropped: Counter;
+}
+
+export function alertMetrics(metrics: Metrics): AlertMetrics {
+  return {
+    rules: metrics.gauge(
+      'logboom_alert_rules',
+      'Alerting rules that this node evaluates, by health: ok, err or unknown.',
+    ),
+    alerts: metrics.gauge(
+      'logboom_alert_active',
+      'Alerts of the rules that this node evaluates, by state: pending or firing.',
+    ),
+    waiting: metrics.gauge(
+      'logboom_alert_waiting',
+      'Alerts whose firing or resolution a receiver has not taken yet, by receiver.',
+    ),
+    evaluations: metrics.counter(
+      'logboom_alert_evaluations_total',
+      'Evaluations of rules with a metric query, by outcome: ok, failed, or skipped because earlier ones took too long.',
+    ),
+    evaluationSeconds: metrics.histogram(
+      'logboom_alert_evaluation_duration_seconds',
+      'Duration of the evaluations of rules with a metric query.',
+      latencyBoundsSeconds,
+    ),
+    notifications: metrics.counter(
+      'logboom_alert_notifications_total',
+      'Attempts to send alerts, by receiver and outcome: ok or failed.',
+    ),
+    missedRecords: metrics.counter(
+      'logboom_alert_missed_records_total',
+      'Records that retention deleted before the rules with a log query had read them.',
+    ),
+    dropped: metrics.counter(
+      'logboom_alert_dropped_total',
+      'Resolved alerts that were given up because too many waited for a receiver.',
+    ),
+  };
+}

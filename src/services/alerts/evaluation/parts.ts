@@ -1,0 +1,93 @@
+/** What the parts of the engine share. */
+import { linkAbort, orAborted } from '../../../lib/async/abort.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { hasTemplates } from '../common/labels.js';
+import type { LabelSet, Receiver, RuleLanguage, TemplateData } from '../common/ports.js';
+import type { AlertQueries } from '../common/queries.js';
+import { Draft } from '../state/draft.js';
+import type { AlertTable, StateChange } from '../state/entries.js';
+import { reaches, type Rule } from '../state/rule.js';
+import type { AlertMetrics } from './metrics.js';
+
+export interface EngineParts {
+  readonly environment: Pick<Environment, 'clock' | 'random' | 'logger'>;
+  readonly metrics: AlertMetrics;
+  readonly table: AlertTable;
+  readonly queries: AlertQueries;
+  readonly language: RuleLanguage;
+  readonly receivers: readonly Receiver[];
+  /** What the token of this name may read now. @throws LogboomError if it is withdrawn or has expired */
+  readonly rightsOf: (author: string) => (topic: string) => boolean;
+  /** Appends to the topic of changes. */
+  readonly record: (changes: readonly StateChange[], signal: AbortSignal) => Promise<void>;
+}
+
+export interface TermParts extends EngineParts {
+  /** Aborts when this node no longer leads. */
+  readonly signal: AbortSignal;
+}
+
+export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>
+  Math.floor(environment.clock.wallMs());
+
+/** Stores what `plan` drafts on the newest state. */
+export function change<Result>(parts: TermParts, plan: (draft: Draft) => Result): Promise<Result> {
+  const receivers = parts.receivers.map(({ name }) => name);
+  return parts.table.change(parts.signal, (state) => {
+    const draft = new Draft(state, nowMsOf(parts), receivers);
+    const result = plan(draft);
+    return { edits: draft.finish(), result };
+  });
+}
+
+/** How many alerts one change may have. Each has labels twice, and a record for the topic of changes. */
+export const alertsPerChange = ({ table }: EngineParts): number =>
+  Math.max(1, Math.min(200, Math.floor(table.changeBytesMax / (32 * 1024))));
+
+/** @throws LogboomError if the author may not read a topic that the rule names: it would be blind, and not say so */
+export function readableBy(parts: Pick<EngineParts, 'rightsOf'>, rule: Rule): (topic: string) => boolean {
+  const mayRead = parts.rightsOf(rule.author);
+  const denied = rule.plan.topics.find((topic) => !mayRead(topic));
+  if (denied === undefined) return (topic) => reaches(rule, topic) && mayRead(topic);
+  const message = `Token ${rule.author} may not read the topic ${denied}. Apply the rule with a token that may.`;
+  throw new LogboomError('PERMISSION_DENIED', message, {
+    facts: { token: rule.author, right: 'read', stream: denied },
+  });
+}
+
+/** The rule's labels for each item. */
+export async function expandLabels(
+  { language, signal }: Pick<TermParts, 'language' | 'signal'>,
+  { labels }: Rule,
+  data: readonly TemplateData[],
+): Promise<LabelSet[]> {
+  if (!hasTemplates(labels) || data.length === 0) return data.map(() => labels);
+  return (await language.expand({ labels, annotations: {} }, data, signal)).map((texts) => texts.labels);
+}
+
+/** For what an alert can do without: undefined if `work` fails, or takes too long. */
+export async function ifInTime<Result>(
+  clock: Clock,
+  limit: { readonly ms: number; readonly signal: AbortSignal },
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result | undefined> {
+  const controller = new AbortController();
+  const unlink = linkAbort(controller, limit.signal);
+  const timer = clock.setTimer(limit.ms, () =>
+    controller.abort(new LogboomError('DEADLINE_EXCEEDED', 'no time is left')),
+  );
+  try {
+    return await orAborted(work(controller.signal), controller.signal);
+  } catch {
+    limit.signal.throwIfAborted();
+    return undefined;
+  } finally {
+    timer.cancel();
+    unlink();
+  }
+}
+
+export const problemOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).slice(0, 1000);

@@ -1,0 +1,156 @@
+/** Stored alerts as users and receivers see them. Annotations and the text of samples are made when they are needed, and never stored. */
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
+import type { Alert, AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import { cutText, hasTemplates } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { LabelSet } from '../common/ports.js';
+import { isActive, stateOf, type SamplePlace, type StoredAlert } from '../state/entries.js';
+import type { Rule } from '../state/rule.js';
+import { ifInTime, nowMsOf, type EngineParts } from './parts.js';
+import { linkOf } from './samples.js';
+
+export interface RuleAlert {
+  readonly rule: Rule;
+  readonly alert: StoredAlert;
+}
+
+/** An alert is shown without what takes longer. */
+const patienceMs = 5000;
+/** Then a line is read again, so that one that has been deleted is not shown for long. */
+const lineKeptMs = 10 * 60_000;
+const atOnce = 4;
+
+export class Presenter {
+  /** By rule and fingerprint, the values of the last evaluation. */
+  readonly values = new Map<number, ReadonlyMap<string, number>>();
+  readonly #parts: EngineParts;
+  readonly #annotations = new WeakMap<LabelSet, { rule: Rule; value: number; texts: LabelSet }>();
+  readonly #lines = new Map<string, { readonly line: string; readonly readMs: number }>();
+
+  constructor(parts: EngineParts) {
+    this.#parts = parts;
+  }
+
+  /** For samples whose text is at hand. */
+  remember(rule: Rule, samples: readonly AlertSample[]): void {
+    const readMs = this.#parts.environment.clock.monotonicMs();
+    for (const sample of samples) this.#lines.set(lineKey(rule, sample), { line: sample.line, readMs });
+  }
+
+  /** Forgets the lines that are old, or that no alert has. */
+  prune(alerts: Iterable<StoredAlert>): void {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    const used = new Set(
+      [...alerts].flatMap(({ ruleId: id, samples = [] }) => samples.map((each) => lineKey({ id }, each))),
+    );
+    for (const [key, { readMs }] of this.#lines) {
+      if (nowMs - readMs > (used.has(key) ? lineKeptMs : 2 * patienceMs)) this.#lines.delete(key);
+    }
+  }
+
+  /**
+   * @param withLines how many of the first alerts get the text of their samples
+   * @param untilMs where the links of alerts that have not resolved end
+   */
+  async present(
+    all: readonly RuleAlert[],
+    withLines: number,
+    signal: AbortSignal,
+    untilMs = nowMsOf(this.#parts),
+  ): Promise<Alert[]> {
+    const { clock } = this.#parts.environment;
+    const limit = { ms: patienceMs, signal };
+    const valued = all.map((each) => ({ ...each, value: this.#valueOf(each.alert) }));
+    const readable = all.slice(0, withLines).map(({ rule, alert }) => this.#readable(rule, alert));
+    await Promise.all([
+      ifInTime(clock, limit, (limited) => this.#expand(valued, limited)),
+      ifInTime(clock, limit, (limited) => this.#readLines(all, readable, limited)),
+    ]);
+    return valued.map(({ rule, alert, value }, index) => ({
+      ...{ namespace: rule.namespace, group: rule.group, rule: rule.name, fingerprint: alert.fingerprint },
+      labels: alert.labels,
+      annotations: troubleTexts(rule, alert) ?? this.#annotations.get(alert.source)?.texts ?? rule.annotations,
+      state: stateOf(alert),
+      activeUnixMs: alert.activeMs,
+      firedUnixMs: alert.firedMs ?? 0,
+      resolvedUnixMs: alert.resolvedMs ?? 0,
+      value,
+      samples: (alert.samples ?? []).map((sample) => ({
+        ...sample,
+        line: (readable[index]?.includes(sample) && this.#lines.get(lineKey(rule, sample))?.line) || '',
+      })),
+      link: linkOf(rule, alert, untilMs),
+    }));
+  }
+
+  #valueOf(alert: StoredAlert): number {
+    return (isActive(alert) ? this.values.get(alert.ruleId)?.get(alert.fingerprint) : undefined) ?? Number(alert.value);
+  }
+
+  /** The samples that the rule's author may still read. */
+  #readable(rule: Rule, { samples = [] }: StoredAlert): readonly SamplePlace[] {
+    try {
+      const mayRead = this.#parts.rightsOf(rule.author);
+      return samples.filter(({ topic }) => mayRead(topic));
+    } catch (error) {
+      if (isLogboomError(error)) return [];
+      throw error;
+    }
+  }
+
+  async #expand(all: readonly (RuleAlert & { readonly value: number })[], signal: AbortSignal): Promise<void> {
+    const stale = new Map<Rule, { labels: LabelSet; value: number }[]>();
+    for (const { rule, alert, value } of all) {
+      const known = this.#annotations.get(alert.source);
+      if (alert.trouble !== undefined || (known?.rule === rule && Object.is(known.value, value))) continue;
+      if (!hasTemplates(rule.annotations)) this.#annotations.delete(alert.source);
+      else stale.set(rule, [...(stale.get(rule) ?? []), { labels: alert.source, value }]);
+    }
+    await inParallel([...stale], { width: atOnce, signal }, async ([rule, data]) => {
+      const templates = { labels: {}, annotations: rule.annotations };
+      // One rule whose templates are too much for a worker takes no annotations from the others.
+      const expanded = await this.#parts.language.expand(templates, data, signal).catch(() => []);
+      for (const [index, { labels, value }] of data.entries()) {
+        const texts = expanded[index]?.annotations;
+        if (texts !== undefined) this.#annotations.set(labels, { rule, value, texts: cutAnnotations(texts) });
+      }
+    });
+  }
+
+  async #readLines(
+    all: readonly RuleAlert[],
+    readable: (readonly SamplePlace[])[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const wanted = all.flatMap((each, index) => (readable[index] ?? []).map((sample) => ({ ...each, sample })));
+    const missing = wanted.filter(({ rule, sample }) => !this.#lines.has(lineKey(rule, sample)));
+    await inParallel(missing, { width: atOnce, signal }, async ({ rule, alert, sample }) => {
+      const query = rule.plan.leaves[alert.leaf ?? 0]?.query;
+      const line = query && (await this.#parts.queries.line(query, sample, signal).catch(() => undefined));
+      if (line !== undefined) this.remember(rule, [{ ...sample, line }]);
+    });
+  }
+}
+
+const lineKey = ({ id }: Pick<Rule, 'id'>, { topic, shard, seq, timeUnixMs }: SamplePlace): string =>
+  `${id}/${shard}/${seq}/${timeUnixMs}/${topic}`;
+
+function troubleTexts({ name, group, namespace }: Rule, { trouble, source, value }: StoredAlert): LabelSet | undefined {
+  if (trouble === undefined) return undefined;
+  const what = trouble === 'failing' ? 'fails' : `has missed ${plural(Number(value), 'record')}`;
+  return { summary: `The rule ${name} of ${namespace}/${group} ${what}.`, description: source['problem'] ?? '' };
+}
+
+/** Short ones stay whole, and the long ones share the rest. */
+function cutAnnotations(texts: LabelSet): LabelSet {
+  const shortestFirst = Object.entries(texts).sort(([, a], [, b]) => a.length - b.length);
+  let left: number = alertLimits.annotationBytes;
+  const cut = shortestFirst.map(([name, text], index): [string, string] => {
+    const kept = cutText(text, Math.floor(left / (shortestFirst.length - index)));
+    left -= Buffer.byteLength(kept);
+    return [name, kept];
+  });
+  return { ...texts, ...Object.fromEntries(cut) };
+}

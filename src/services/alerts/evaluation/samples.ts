@@ -1,0 +1,47 @@
+/** The records behind an alert: the query that finds them, and the link to them. */
+import { namesIn, onlyLabels } from '../common/labels.js';
+import type { LabelSet } from '../common/ports.js';
+import type { AlertQueries, FoundSample, Leaf, Reader, Span } from '../common/queries.js';
+import type { StoredAlert } from '../state/entries.js';
+import type { Rule } from '../state/rule.js';
+
+/** With `or`, a series may come from any of the expression's log queries. So many are tried. */
+const leavesMax = 3;
+const minuteMs = 60_000;
+
+/** The leaf's query, narrowed to the records of one series. */
+function seriesQuery(rule: Rule, leaf: Leaf, source: LabelSet): string {
+  const labels = rule.plan.kind === 'log' ? onlyLabels(source, namesIn(rule.labels)) : source;
+  const own = Object.entries(labels).filter(([name]) => !rule.plan.madeLabels.includes(name));
+  return [leaf.query, ...own.map(([name, value]) => `${name}=${JSON.stringify(value)}`)].join(' | ');
+}
+
+/** The event times that evaluations from `fromMs` to `toMs` see. */
+function coveredBy(rule: Rule, leaf: Leaf, { fromMs, toMs }: Span): Span {
+  const offsetMs = rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs + leaf.offsetMs;
+  return { fromMs: fromMs - offsetMs - leaf.rangeMs, toMs: toMs - offsetMs };
+}
+
+export async function findSamples(
+  queries: AlertQueries,
+  { rule, source, evaluated }: { readonly rule: Rule; readonly source: LabelSet; readonly evaluated: Span },
+  reader: Reader,
+): Promise<{ readonly samples: readonly FoundSample[]; readonly leaf: number }> {
+  for (const [index, leaf] of rule.plan.leaves.slice(0, leavesMax).entries()) {
+    const samples = await queries.samples(seriesQuery(rule, leaf, source), coveredBy(rule, leaf, evaluated), reader);
+    if (samples.length > 0) return { samples, leaf: index };
+  }
+  return { samples: [], leaf: 0 };
+}
+
+/** docs/read/console.md has the parameters of Explore. */
+export function linkOf(rule: Rule, alert: StoredAlert, nowMs: number): string {
+  const leaf = rule.plan.leaves[alert.leaf ?? 0];
+  if (leaf === undefined || alert.trouble !== undefined) return '/#/alerts';
+  const evaluated = { fromMs: alert.activeMs, toMs: alert.resolvedMs ?? nowMs };
+  const { fromMs, toMs } = alert.span ?? coveredBy(rule, leaf, evaluated);
+  const minute = (timeMs: number): string =>
+    new Date(Math.max(0, Math.floor(timeMs / minuteMs) * minuteMs)).toISOString();
+  const view = { q: seriesQuery(rule, leaf, alert.source), from: minute(fromMs), to: minute(toMs + minuteMs) };
+  return `/#/explore?${new URLSearchParams(view).toString()}`;
+}

@@ -1,0 +1,152 @@
+/** Sends the alerts to one receiver, at least once. It hears that an alert fired before it hears that it resolved, however late. */
+import { orAborted } from '../../../lib/async/abort.js';
+import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
+import type { Notice, Receiver } from '../common/ports.js';
+import { isActive, isOwed, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
+import type { StoredAlert } from '../state/entries.js';
+import { alertsPerChange, change, nowMsOf, problemOf, type TermParts } from './parts.js';
+import type { Presenter, RuleAlert } from './presenter.js';
+
+const noticesMax = 64;
+const retry = { minMs: 250, maxMs: 15_000 };
+/**
+ * Alertmanager tells nobody of an alert that resolves within its `group_wait`. So an alert lasts as long for a receiver that
+ * takes it late as it has lasted, up to this.
+ */
+const heldMsMax = 2 * 60_000;
+/** A receiver that needs alerts again this soon may have waited through the failover, and gets them at once. */
+const forgetfulMs = 5 * 60_000;
+
+interface Due extends RuleAlert {
+  readonly state: 'firing' | 'resolved';
+}
+
+export class Sender {
+  readonly receiver: Receiver;
+  /** Why the last attempt failed; empty if it did not. */
+  lastError = '';
+  readonly #parts: TermParts;
+  readonly #presenter: Presenter;
+  /** When alerts that an earlier node has sent are sent again. */
+  readonly #firstResendMs: number;
+  /** By fingerprint, which is all that a receiver tells alerts apart by. The times are monotonic. */
+  readonly #resendMs = new Map<string, number>();
+  /** By key, when the receiver took the firing. */
+  readonly #toldMs = new Map<string, number>();
+  /** By key, the failed attempts. */
+  readonly #attempts = new Map<string, number>();
+  #failures = 0;
+  #retryMs = 0;
+  #idle = { revision: -1, untilMs: 0 };
+
+  constructor(parts: TermParts, presenter: Presenter, receiver: Receiver) {
+    this.#parts = parts;
+    this.#presenter = presenter;
+    this.receiver = receiver;
+    const { resendMs } = receiver;
+    this.#firstResendMs = parts.environment.clock.monotonicMs() + (resendMs > forgetfulMs ? resendMs : 0);
+  }
+
+  waiting({ alerts }: AlertEntries): number {
+    return [...alerts.values()].filter((alert) => isOwed(alert, this.receiver.name)).length;
+  }
+
+  /** Sends all that is due, or until an attempt fails. */
+  async round(): Promise<void> {
+    const { table, signal, environment } = this.#parts;
+    while (environment.clock.monotonicMs() >= this.#retryMs) {
+      if (this.#next(await table.readApplied()).length === 0) return;
+      // A node that has been deposed must not send what its successor has resolved.
+      const due = this.#next(await table.read(signal));
+      if (due.length > 0 && (await this.#send(due))) await this.#store(due);
+    }
+  }
+
+  #next({ entries, revision }: AlertsState): Due[] {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    if (this.#idle.revision === revision && nowMs < this.#idle.untilMs) return [];
+    const byFingerprint = new Map<string, StoredAlert[]>();
+    for (const alert of entries.alerts.values()) {
+      if (alert.firedMs === undefined || takenBy(alert, this.receiver.name) === 'resolved') continue;
+      byFingerprint.set(alert.fingerprint, [...(byFingerprint.get(alert.fingerprint) ?? []), alert]);
+    }
+    for (const known of this.#resendMs.keys()) if (!byFingerprint.has(known)) this.#resendMs.delete(known);
+    for (const map of [this.#toldMs, this.#attempts])
+      for (const key of map.keys()) if (!entries.alerts.has(key)) map.delete(key);
+    const due: (Due & { readonly rank: number })[] = [];
+    let untilMs = Infinity;
+    for (const alerts of byFingerprint.values()) {
+      const { alert, state, atMs } = this.#firstOf(alerts);
+      const rule = entries.ruleOf(alert);
+      const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(!isOwed(alert, this.receiver.name));
+      if (atMs > nowMs) untilMs = Math.min(untilMs, atMs);
+      else if (rule !== undefined) due.push({ rule, alert, state, rank });
+    }
+    if (due.length === 0) this.#idle = { revision, untilMs };
+    // A receiver may refuse one alert for good. With each failure fewer go together, and those that have failed least go first.
+    const count = Math.max(1, Math.min(alertsPerChange(this.#parts), noticesMax >> Math.min(2 * this.#failures, 8)));
+    return due.sort((a, b) => a.rank - b.rank).slice(0, count);
+  }
+
+  /** What is to be sent next of the alerts with one set of labels, and when. */
+  #firstOf(alerts: StoredAlert[]): Pick<Due, 'alert' | 'state'> & { readonly atMs: number } {
+    const { name } = this.receiver;
+    const orderOf = (each: StoredAlert): number => (!isActive(each) ? 0 : isOwed(each, name) ? 1 : 2);
+    const alert = alerts.sort((a, b) => orderOf(a) - orderOf(b) || a.serial - b.serial)[0] as StoredAlert;
+    if (takenBy(alert, name) === undefined) return { alert, state: 'firing', atMs: 0 };
+    if (isActive(alert))
+      return { alert, state: 'firing', atMs: this.#resendMs.get(alert.fingerprint) ?? this.#firstResendMs };
+    const { firedMs = 0, resolvedMs = 0 } = alert;
+    const heldUntilMs = (this.#toldMs.get(keys.alert(alert)) ?? -Infinity) + Math.min(resolvedMs - firedMs, heldMsMax);
+    return { alert, state: 'resolved', atMs: alerts.length > 1 ? 0 : heldUntilMs };
+  }
+
+  async #send(due: readonly Due[]): Promise<boolean> {
+    const { environment, metrics, signal } = this.#parts;
+    const { name, resendMs } = this.receiver;
+    const alerts = await this.#presenter.present(due, due.length, signal);
+    const nowMs = nowMsOf(this.#parts);
+    const notices = alerts.map((alert, index): Notice => {
+      const { state, rule } = due[index] as Due;
+      if (state === 'resolved') return { ...alert, endsUnixMs: alert.resolvedUnixMs };
+      return { ...alert, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
+    });
+    try {
+      await orAborted(this.receiver.send(notices, signal), signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (this.#failures === 0)
+        environment.logger.warn('a receiver does not take alerts', { receiver: name, detail: problemOf(error) });
+      this.lastError = problemOf(error);
+      this.#retryMs = environment.clock.monotonicMs() + jitteredBackoffMs(retry, ++this.#failures, environment.random);
+      for (const { alert } of due)
+        this.#attempts.set(keys.alert(alert), (this.#attempts.get(keys.alert(alert)) ?? 0) + 1);
+      metrics.notifications.add(1, { receiver: name, outcome: 'failed' });
+      return false;
+    }
+    [this.#failures, this.lastError] = [0, ''];
+    metrics.notifications.add(1, { receiver: name, outcome: 'ok' });
+    return true;
+  }
+
+  async #store(sent: readonly Due[]): Promise<void> {
+    const { name, resendMs } = this.receiver;
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    for (const { alert, state } of sent) {
+      this.#attempts.delete(keys.alert(alert));
+      // A resolution also ends another rule's alert with the same labels, which is then sent again at once.
+      this.#resendMs.set(alert.fingerprint, state === 'resolved' ? 0 : nowMs + resendMs);
+      if (takenBy(alert, name) === undefined) this.#toldMs.set(keys.alert(alert), nowMs);
+    }
+    const news = sent.filter(({ alert, state }) => takenBy(alert, name) !== state);
+    if (news.length === 0) return;
+    await change(this.#parts, (draft) => {
+      for (const { rule, alert: told, state } of news) {
+        const alert = draft.entries.alerts.get(keys.alert(told));
+        // One that has taken in an earlier time since has a count that the receiver does not know.
+        if (alert === undefined || alert.firedMs !== told.firedMs) continue;
+        draft.update(rule, { ...alert, taken: { ...alert.taken, [name]: state } });
+      }
+    });
+  }
+}

@@ -1,0 +1,277 @@
+/** Reads one shard for all rules with a log query. Positions are stored together with the alerts that the records before them cause. */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
+import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import { namesIn } from '../common/labels.js';
+import type { Matches, Position, Scan, ScannedRule } from '../common/queries.js';
+import type { Draft } from '../state/draft.js';
+import { keys, type AlertEntries } from '../state/entries.js';
+import { countMatches, raiseTrouble, type Counted } from '../state/log-step.js';
+import { byPosition, packPositions, positionKey, storedPosition } from '../state/positions.js';
+import { alertsMaxOf, type Rule } from '../state/rule.js';
+import { change, expandLabels, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
+import type { Presenter } from './presenter.js';
+
+/** Positions that no alert depends on are stored this often. A successor reads so much again. */
+const lazyMs = 10_000;
+const retry = { minMs: 500, maxMs: 30_000 };
+/** After an election, the shard is to be read again soon. */
+const shardRetry = { minMs: 250, maxMs: 2000 };
+
+/** What a listing says of the shard. */
+export interface ShardTarget {
+  readonly end: Position;
+  readonly listedMs: number;
+  /** All that may match its topic. The same object while they are the same. */
+  readonly rules: readonly Rule[];
+}
+
+interface Failure {
+  readonly problem: string;
+  readonly count: number;
+  readonly retryMs: number;
+}
+
+/** What some records mean for one rule. */
+interface Advance {
+  readonly rule: Rule;
+  readonly counted: readonly Counted[];
+}
+
+const scanned = new WeakMap<Rule, ScannedRule>();
+
+function scannedOf(rule: Rule): ScannedRule {
+  const { expr, labels, annotations } = rule;
+  const known = scanned.get(rule) ?? {
+    expr,
+    by: namesIn(labels),
+    wanted: namesIn(annotations),
+    matchesMax: alertsMaxOf(rule),
+  };
+  scanned.set(rule, known);
+  return known;
+}
+
+export class ShardFollower {
+  target: ShardTarget;
+  /** The rules that do not fail have read all that the shard had at this time. */
+  readUpToMs = 0;
+  /** When this node began to follow it. */
+  readonly sinceMs: number;
+  /** Of the shard, for all of its rules. */
+  failure: Failure | undefined;
+  /** Of single rules, which stay behind. */
+  readonly ruleFailures = new Map<number, Failure>();
+  readonly #parts: TermParts;
+  readonly #presenter: Presenter;
+  readonly #stream: string;
+  /** By rule. Ahead of the table only by records that matched nothing. */
+  #positions = new Map<number, Position>();
+  /** Of the stored entry that the positions continue. */
+  #revision: number | undefined;
+  #unstoredSinceMs = Infinity;
+  #reached: ShardTarget | undefined;
+  #checkMs = Infinity;
+
+  constructor(parts: TermParts, presenter: Presenter, stream: string, target: ShardTarget) {
+    this.#parts = parts;
+    this.#presenter = presenter;
+    this.#stream = stream;
+    this.target = target;
+    this.sinceMs = target.listedMs;
+  }
+
+  /** Whether a step has something to do. It costs nothing for a shard without new records, however many rules it has. */
+  hasWork(): boolean {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    if (this.failure !== undefined) return nowMs >= this.failure.retryMs;
+    const { end, rules, listedMs } = this.target;
+    const reached = this.#reached;
+    if (reached?.rules !== rules || reached.end.seq !== end.seq || reached.end.epoch !== end.epoch) return true;
+    this.readUpToMs = listedMs;
+    return nowMs >= Math.min(this.#checkMs, this.#unstoredSinceMs + lazyMs);
+  }
+
+  /** Reads a page from each position that rules stand at. */
+  async step(): Promise<void> {
+    const { clock } = this.#parts.environment;
+    const { target } = this;
+    try {
+      this.#load((await this.#parts.table.readApplied()).entries, target);
+      const ready = this.#ready(target);
+      for (const { position, ids } of byPosition(this.#behind(ready, target))) {
+        await this.#scan(
+          ids.map((id) => ready.get(id) as Rule),
+          position,
+          target.end,
+        );
+      }
+      if (clock.monotonicMs() >= this.#unstoredSinceMs + lazyMs) await this.#store(this.#positions, () => {});
+      this.failure = undefined;
+      const isBehind = this.#behind(this.#ready(target), target).size > 0;
+      this.#reached = isBehind ? undefined : target;
+      if (!isBehind) this.readUpToMs = target.listedMs;
+    } catch (error) {
+      const where = `Shard ${shardIndexOf(this.#stream)} of topic ${topicOfStream(this.#stream)}`;
+      const count = (this.failure?.count ?? 0) + 1;
+      const retryMs = clock.monotonicMs() + backoffMs(shardRetry, count);
+      this.failure = { problem: `${where} cannot be read: ${problemOf(error)}`, count, retryMs };
+    }
+  }
+
+  #load(entries: AlertEntries, { rules, end }: ShardTarget): void {
+    const stored = entries.positionsOf(this.#stream);
+    // A change whose outcome was unknown has been stored after all.
+    const known = stored?.revision === this.#revision ? this.#positions : new Map<number, Position>();
+    this.#revision = stored?.revision;
+    const positionOf = (rule: Rule): Position =>
+      known.get(rule.id) ??
+      storedPosition(stored, rule.id) ??
+      entries.startOf(rule, this.#stream) ?? { epoch: end.epoch, seq: 0 };
+    this.#positions = new Map(rules.map((rule) => [rule.id, positionOf(rule)]));
+    for (const id of this.ruleFailures.keys()) if (!this.#positions.has(id)) this.ruleFailures.delete(id);
+  }
+
+  /** The rules that may read now. One whose author has lost a right that it needs keeps its position, and goes on from there. */
+  #ready({ rules, end }: ShardTarget): Map<number, Rule> {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    const topic = topicOfStream(this.#stream);
+    const ready = new Map<number, Rule>();
+    this.#checkMs = Infinity;
+    for (const rule of rules) {
+      const mayRead = this.#mayRead(rule, topic);
+      const retryMs = mayRead === undefined ? nowMs + retry.minMs : (this.ruleFailures.get(rule.id)?.retryMs ?? 0);
+      if (retryMs > nowMs) this.#checkMs = Math.min(this.#checkMs, retryMs);
+      else if (mayRead === true) ready.set(rule.id, rule);
+      else this.#pass([rule], end);
+    }
+    return ready;
+  }
+
+  #mayRead(rule: Rule, topic: string): boolean | undefined {
+    try {
+      return readableBy(this.#parts, rule)(topic);
+    } catch (error) {
+      if (isLogboomError(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #behind(ready: ReadonlyMap<number, Rule>, { end }: ShardTarget): Map<number, Position> {
+    const isBehind = ({ epoch, seq }: Position): boolean => epoch !== end.epoch || seq < end.seq;
+    return new Map([...this.#positions].filter(([id, position]) => ready.has(id) && isBehind(position)));
+  }
+
+  async #scan(rules: readonly Rule[], from: Position, end: Position): Promise<void> {
+    const { queries, signal } = this.#parts;
+    let scan: Scan;
+    try {
+      scan = await queries.scan({ stream: this.#stream, from, end, rules: rules.map(scannedOf) }, signal);
+    } catch (error) {
+      if (!isLogboomError(error, 'WORKER_FAILED') && !isLogboomError(error, 'QUERY_LIMIT_EXCEEDED')) throw error;
+      // A rule that is too much for a worker must not hold up the others.
+      if (rules.length === 1) return this.#fail(rules[0] as Rule, error.message);
+      for (const half of halves(rules)) await this.#scan(half, from, end);
+      return;
+    }
+    const advances: Advance[] = [];
+    for (const [index, rule] of rules.entries()) {
+      const result = scan.results[index] ?? [];
+      const counted = 'problem' in result ? result.problem : await this.#label(rule, result).catch(problemOf);
+      if (typeof counted === 'string') this.#fail(rule, counted);
+      else advances.push({ rule, counted });
+    }
+    const isNews = ({ counted }: Advance): boolean => counted.length > 0 || scan.missed > 0;
+    this.#pass(
+      advances.filter((each) => !isNews(each)).map(({ rule }) => rule),
+      scan.position,
+    );
+    if (advances.some(isNews)) await this.#commit(advances.filter(isNews), scan);
+    if (scan.missed > 0) this.#parts.metrics.missedRecords.add(scan.missed);
+  }
+
+  async #label(rule: Rule, all: readonly Matches[]): Promise<Counted[]> {
+    // The count is no part of an alert's identity.
+    const expanded = await expandLabels(
+      this.#parts,
+      rule,
+      all.map(({ labels = {} }) => ({ labels, value: 1 })),
+    );
+    for (const { samples } of all) this.#presenter.remember(rule, samples);
+    return all.map((matches, index) => ({ matches, labels: matches.labels && expanded[index] }));
+  }
+
+  #pass(rules: readonly Rule[], position: Position): void {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    for (const { id } of rules) {
+      const before = this.#positions.get(id);
+      if (before && positionKey(before) !== positionKey(position))
+        this.#unstoredSinceMs = Math.min(this.#unstoredSinceMs, nowMs);
+      this.#positions.set(id, position);
+      this.ruleFailures.delete(id);
+    }
+  }
+
+  #fail({ id }: Rule, problem: string): void {
+    const count = (this.ruleFailures.get(id)?.count ?? 0) + 1;
+    const retryMs = this.#parts.environment.clock.monotonicMs() + backoffMs(retry, count);
+    this.ruleFailures.set(id, { problem, count, retryMs });
+  }
+
+  async #commit(advances: readonly Advance[], scan: Scan): Promise<void> {
+    const positions = new Map([...this.#positions, ...advances.map(({ rule }) => [rule.id, scan.position] as const)]);
+    try {
+      await this.#store(positions, (draft) => advances.forEach((advance) => this.#count(draft, advance, scan)));
+      for (const { rule } of advances) this.ruleFailures.delete(rule.id);
+    } catch (error) {
+      const [first] = advances;
+      if (!isLogboomError(error, 'BATCH_TOO_LARGE') || first === undefined) throw error;
+      if (advances.length > 1) for (const half of halves(advances)) await this.#commit(half, scan);
+      else {
+        // Ever more of the records go to the one alert for what is beyond the limits.
+        const own = Math.floor(first.counted.filter(({ labels }) => labels !== undefined).length / 2);
+        if (first.counted.every(({ labels }) => labels === undefined)) throw error;
+        const counted = first.counted.map((each, index) => (index < own ? each : { ...each, labels: undefined }));
+        await this.#commit([{ ...first, counted }], scan);
+      }
+    }
+  }
+
+  #count(draft: Draft, { rule: { id }, counted }: Advance, { missed, position }: Scan): void {
+    const rule = draft.entries.rules.get(id);
+    if (rule === undefined) return;
+    const topic = topicOfStream(this.#stream);
+    countMatches(draft, rule, counted);
+    if (missed > 0) {
+      const where = `before seq ${position.seq} of shard ${shardIndexOf(this.#stream)} of topic ${topic}`;
+      const when = new Date(nowMsOf(this.#parts)).toISOString();
+      raiseTrouble(
+        draft,
+        rule,
+        `At ${when}, retention had deleted ${plural(missed, 'unread record')} ${where}.`,
+        missed,
+      );
+    }
+    draft.addTopics(rule, [topic]);
+  }
+
+  /** Only if the stored positions are still those that this node went on from, so that no record is counted twice. */
+  async #store(positions: Map<number, Position>, addAlerts: (draft: Draft) => void): Promise<void> {
+    this.#revision = await change(this.#parts, (draft) => {
+      if (draft.entries.positionsOf(this.#stream)?.revision !== this.#revision)
+        throw new Error('its positions have moved');
+      const packed = packPositions(positions, draft.revision);
+      draft.set(keys.shard(this.#stream), packed);
+      addAlerts(draft);
+      return packed?.revision;
+    });
+    this.#positions = positions;
+    this.#unstoredSinceMs = Infinity;
+  }
+}
+
+const halves = <Item>(items: readonly Item[]): Item[][] => [
+  items.slice(0, items.length >> 1),
+  items.slice(items.length >> 1),
+];

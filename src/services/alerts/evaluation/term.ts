@@ -1,0 +1,93 @@
+/** All that a node does for alerts while it leads `@alerts`. It keeps nothing that a successor needs. */
+import { setMaxListeners } from 'node:events';
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { AlertEntries, stateOf } from '../state/entries.js';
+import { Health } from './health.js';
+import { LogRules } from './log-rules.js';
+import { MetricRules } from './metric-rules.js';
+import type { EngineParts, TermParts } from './parts.js';
+import { Presenter } from './presenter.js';
+import { Sender } from './sender.js';
+import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
+
+const quickMs = 100;
+const tickMs = 250;
+const upkeepMs = 1000;
+
+export class Term {
+  readonly parts: TermParts;
+  readonly health = new Health();
+  readonly presenter: Presenter;
+  readonly senders: readonly Sender[];
+  readonly #ended = new AbortController();
+  readonly #logRate = new LogRate(10_000);
+
+  constructor(engine: EngineParts) {
+    setMaxListeners(0, this.#ended.signal);
+    this.parts = { ...engine, signal: this.#ended.signal };
+    this.presenter = new Presenter(engine);
+    this.senders = engine.receivers.map((receiver) => new Sender(this.parts, this.presenter, receiver));
+  }
+
+  /** Resolves after `end`. */
+  async run(): Promise<void> {
+    const { parts, health, presenter } = this;
+    const [metricRules, logRules] = [new MetricRules(parts, health, presenter), new LogRules(parts, health, presenter)];
+    await Promise.all([
+      this.#repeat(tickMs, (entries) => metricRules.round(entries)),
+      this.#repeat(
+        () => logRules.pauseMs,
+        (entries) => logRules.round(entries),
+      ),
+      ...this.senders.map((sender) => this.#repeat(quickMs, () => sender.round())),
+      this.#repeat(upkeepMs, (entries) => recordChanges(parts, entries)),
+      this.#repeat(upkeepMs, async (entries) => {
+        health.forgetDeleted(entries);
+        presenter.prune(entries.alerts.values());
+        this.#measure(entries);
+        await reportFailures(parts, entries, health);
+        await sweepAlerts(parts, entries);
+      }),
+    ]);
+  }
+
+  end(reason: Error): void {
+    this.#ended.abort(reason);
+    this.#measure(new AlertEntries());
+  }
+
+  async #repeat(
+    pauseMs: number | (() => number),
+    work: (entries: AlertEntries) => Promise<void> | void,
+  ): Promise<void> {
+    const { environment, table, signal } = this.parts;
+    while (!signal.aborted) {
+      let leastMs = 0;
+      try {
+        const { entries } = await table.readApplied();
+        signal.throwIfAborted();
+        await orAborted(Promise.resolve(work(entries)), signal);
+      } catch (error) {
+        leastMs = upkeepMs;
+        const isExpected = signal.aborted || (isLogboomError(error) && error.retryable);
+        const heldBack = isExpected ? undefined : this.#logRate.take(environment.clock.monotonicMs());
+        if (heldBack !== undefined) environment.logger.warn('the upkeep of alerts failed', { error, heldBack });
+      }
+      await sleep(environment.clock, Math.max(leastMs, typeof pauseMs === 'number' ? pauseMs : pauseMs()), signal);
+    }
+  }
+
+  #measure(entries: AlertEntries): void {
+    const { metrics } = this.parts;
+    const healths = [...entries.rules.keys()].map((id) => this.health.of(id, entries).health);
+    const states = [...entries.alerts.values()].map(stateOf);
+    for (const health of ['ok', 'err', 'unknown'])
+      metrics.rules.set(healths.filter((each) => each === health).length, { health });
+    for (const state of ['pending', 'firing'])
+      metrics.alerts.set(states.filter((each) => each === state).length, { state });
+    for (const sender of this.senders) metrics.waiting.set(sender.waiting(entries), { receiver: sender.receiver.name });
+  }
+}

@@ -1,0 +1,68 @@
+/** The work of the evaluating node that no evaluation and no receiver causes. Each function does a bounded part, and is called again. */
+import { alertLimits } from '../common/limits.js';
+import { isActive, isOwed, keys, type AlertEntries, type StateChange } from '../state/entries.js';
+import { raiseTrouble, troubleOf } from '../state/log-step.js';
+import type { Health } from './health.js';
+import { alertsPerChange, change, type TermParts } from './parts.js';
+
+const recordedAtOnce = 500;
+
+/** Raises an alert for each rule that has failed for a while, and resolves it when the rule works again. */
+export async function reportFailures(parts: TermParts, entries: AlertEntries, health: Health): Promise<void> {
+  const due = [...entries.rules.keys()].filter((id) =>
+    troubleOf(entries.alertsOf(id).values(), 'failing') ? health.isWell(id) : health.lastingProblem(id) !== undefined,
+  );
+  if (due.length === 0) return;
+  await change(parts, (draft) => {
+    for (const rule of due.slice(0, alertsPerChange(parts)).flatMap((id) => draft.entries.rules.get(id) ?? [])) {
+      const [alert, problem] = [troubleOf(draft.activeOf(rule).values(), 'failing'), health.lastingProblem(rule.id)];
+      if (problem !== undefined) raiseTrouble(draft, rule, problem);
+      else if (alert !== undefined && health.isWell(rule.id)) draft.end(rule, alert);
+    }
+  });
+}
+
+/** Ends the alerts of deleted rules, and removes resolved ones that wait for no receiver, or that are the oldest of too many. */
+export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Promise<void> {
+  const all = [...entries.alerts.values()];
+  const resolved = all.filter((alert) => !isActive(alert));
+  const waiting = resolved.filter((alert) => parts.receivers.some(({ name }) => isOwed(alert, name)));
+  const excess = Math.max(0, waiting.length - alertLimits.alerts);
+  const dropped = new Set(excess === 0 ? [] : waiting.toSorted((a, b) => a.serial - b.serial).slice(0, excess));
+  const kept = new Set(waiting.filter((alert) => !dropped.has(alert)));
+  const due = all
+    .filter((alert) => (isActive(alert) ? !entries.rules.has(alert.ruleId) : !kept.has(alert)))
+    .slice(0, alertsPerChange(parts));
+  if (due.length === 0) return;
+  await change(parts, (draft) => {
+    for (const alert of due.flatMap((each) => draft.entries.alerts.get(keys.alert(each)) ?? [])) {
+      const rule = draft.entries.ruleOf(alert);
+      if (rule !== undefined && isActive(alert)) draft.end(rule, alert);
+      else draft.remove(alert);
+    }
+  });
+  const count = due.filter((alert) => dropped.has(alert)).length;
+  if (count === 0) return;
+  parts.metrics.dropped.add(count);
+  parts.environment.logger.warn('resolved alerts are given up, because too many wait for a receiver', { count });
+}
+
+/** Moves the changes of state from the table to their topic, at least once. */
+export async function recordChanges(parts: TermParts, entries: AlertEntries): Promise<void> {
+  while (entries.changes.size > 0) {
+    const [taken, changes]: [string[], StateChange[]] = [[], []];
+    const oldestFirst = [...entries.changes].sort(([a], [b]) => a.length - b.length || (a < b ? -1 : 1));
+    for (const [key, some] of oldestFirst) {
+      if (changes.length >= recordedAtOnce) break;
+      taken.push(key);
+      changes.push(...some);
+    }
+    await parts.record(changes, parts.signal);
+    // After a compaction that this node did not make, the table has other entries than those at hand.
+    const isSame = await change(parts, (draft) => {
+      for (const key of taken) draft.set(key, undefined);
+      return draft.entries === entries;
+    });
+    if (!isSame) return;
+  }
+}

@@ -1,0 +1,63 @@
+/** ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
+import { topicOfStream } from '../../../lib/base/shards.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { topicsToList } from '../evaluation/log-rules.js';
+import { change, nowMsOf, type EngineParts } from '../evaluation/parts.js';
+import { applyGroups, deleteGroups, type PlannedGroup } from '../state/definitions.js';
+import { Draft } from '../state/draft.js';
+import { keys } from '../state/entries.js';
+import type { Starts } from '../state/positions.js';
+import { planGroups, requireNamespace } from './validation.js';
+
+export async function applyRuleGroups(
+  parts: EngineParts,
+  { namespace, groups: given, replace, dryRun }: messages.ApplyRuleGroupsRequest,
+  context: CallContext,
+): Promise<messages.ApplyRuleGroupsResponse> {
+  const { signal, caller } = context;
+  requireNamespace(namespace);
+  const groups = await planGroups(parts, given, context);
+  const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
+  const trial = new Draft(await parts.table.read(signal), nowMsOf(parts), []);
+  const changes = applyGroups(trial, application);
+  if (dryRun || trial.isEmpty) return { changes };
+  // Rules that go on need no listing, so they can be edited while a shard is away.
+  const hasStarts = (draft: Draft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
+  for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
+    const stored = await change({ ...parts, signal }, (draft) => {
+      const planned = applyGroups(draft, { ...application, starts: starts ?? {} });
+      if (starts !== undefined || !hasStarts(draft)) return planned;
+      // Another change has come between, and has deleted such a rule.
+      draft.discard();
+      return undefined;
+    });
+    if (stored !== undefined) return { changes: stored };
+    starts = await startsOf(parts, groups, signal);
+  }
+}
+
+/** @throws LogboomError of a shard that does not answer: a rule that began at its first record would fire on all its history */
+async function startsOf(
+  { queries }: EngineParts,
+  groups: readonly PlannedGroup[],
+  signal: AbortSignal,
+): Promise<Starts> {
+  const plans = groups.flatMap((group) => group.plans).filter(({ kind }) => kind === 'log');
+  const { ends, gaps } = await queries.listShards(topicsToList(plans.map((plan) => ({ plan }))), signal);
+  const [isOpen, named] = [plans.some((plan) => plan.isOpen), new Set(plans.flatMap(({ topics }) => topics))];
+  const gap = gaps.find(({ topic }) => isOpen || topic === '' || named.has(topic));
+  if (gap !== undefined) throw gap.error;
+  return Object.fromEntries(
+    [...ends].filter(([stream, { seq }]) => seq > 0 && (isOpen || named.has(topicOfStream(stream)))),
+  );
+}
+
+export async function deleteRuleGroups(
+  parts: EngineParts,
+  { namespace, group }: messages.DeleteRuleGroupsRequest,
+  { signal }: CallContext,
+): Promise<messages.DeleteRuleGroupsResponse> {
+  requireNamespace(namespace);
+  return { groups: await change({ ...parts, signal }, (draft) => deleteGroups(draft, namespace, group)) };
+}

@@ -1,0 +1,125 @@
+/** ListRuleGroups and ListAlerts, on the node that evaluates. */
+import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import type { Caller } from '../../../server/auth/authenticator.js';
+import type { RuleAlert } from '../evaluation/presenter.js';
+import type { Term } from '../evaluation/term.js';
+import { defaultIntervalMs } from '../common/limits.js';
+import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
+import { rulesOf, type Rule, type StoredGroup } from '../state/rule.js';
+
+/** An answer is encoded on the thread that runs consensus, and must fit a client's largest message. */
+const shownMax = { alerts: 2000, bytes: 3 * 1024 * 1024 };
+const withLinesMax = 100;
+
+const mayRead = (caller: Caller, topics: readonly string[]): boolean =>
+  topics.every((topic) => caller.mayOn(topic, ['read']));
+
+/** Only a pattern that matches every topic matches `*`. */
+const mayReadAllOf = (caller: Caller, { plan, author }: Rule): boolean =>
+  mayRead(caller, plan.topics) && (!plan.isOpen || caller.name === author || mayRead(caller, ['*']));
+
+const maySeeAny = (caller: Caller): boolean => caller.mayOnCluster(['read', 'admin', 'alerts']);
+
+const maySeeGroup = (caller: Caller, stored: StoredGroup): boolean =>
+  maySeeAny(caller) ||
+  (stored.rules.some(({ plan }) => plan.isOpen || plan.topics.length > 0) &&
+    rulesOf(stored).every((rule) => mayReadAllOf(caller, rule)));
+
+/** The error of a query may name a series, of any topic that the rule looks at. */
+function shownOf(caller: Caller, entries: AlertEntries, rule: Rule, alerts: readonly StoredAlert[]): RuleAlert[] {
+  if (alerts.length === 0 || !mayRead(caller, entries.stateOf(rule.id)?.topics ?? [])) return [];
+  return alerts
+    .filter(({ trouble }) => trouble !== 'failing' || mayReadAllOf(caller, rule))
+    .map((alert) => ({ rule, alert }));
+}
+
+const fits = (filter: string, name: string): boolean => filter === '' || filter === name;
+
+function groupsFor(
+  caller: Caller,
+  entries: AlertEntries,
+  filter: { namespace: string; group: string; rule: string },
+): StoredGroup[] {
+  return [...entries.groups.values()]
+    .filter(({ namespace, group }) => fits(filter.namespace, namespace) && fits(filter.group, group.name))
+    .filter(({ group }) => filter.rule === '' || group.rules.some(({ alert }) => alert === filter.rule))
+    .filter((stored) => maySeeGroup(caller, stored))
+    .sort((a, b) => ((a.namespace === b.namespace ? a.group.name < b.group.name : a.namespace < b.namespace) ? -1 : 1));
+}
+
+/** The newest, as many as an answer has room for. */
+async function present(
+  term: Term,
+  all: RuleAlert[],
+  withLines: number,
+  signal: AbortSignal,
+): Promise<[RuleAlert, messages.Alert][]> {
+  const newest = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs).slice(0, shownMax.alerts);
+  let bytes = 0;
+  return (await term.presenter.present(newest, withLines, signal))
+    .filter((alert) => bytes <= shownMax.bytes && (bytes += JSON.stringify(alert).length) <= shownMax.bytes)
+    .map((alert, index) => [newest[index] as RuleAlert, alert]);
+}
+
+export async function listAlerts(
+  term: Term,
+  request: messages.ListAlertsRequest,
+  { caller, signal }: CallContext,
+): Promise<messages.ListAlertsResponse> {
+  const { entries } = await term.parts.table.read(signal);
+  let count = 0;
+  const shown = groupsFor(caller, entries, request)
+    .flatMap(rulesOf)
+    .filter(({ name }) => fits(request.rule, name))
+    .flatMap((rule) => {
+      const alerts = [...entries.alertsOf(rule.id).values()].filter(
+        (alert) => isActive(alert) && fits(request.fingerprint, alert.fingerprint),
+      );
+      const visible = shownOf(caller, entries, rule, alerts);
+      // A count by fingerprint would confirm a guess of the labels.
+      count += request.fingerprint === '' ? alerts.length : visible.length;
+      return visible;
+    });
+  const alerts = (await present(term, shown, request.withLines ? withLinesMax : 0, signal)).map(([, alert]) => alert);
+  return { alerts, hiddenAlerts: count - alerts.length };
+}
+
+export async function listRuleGroups(
+  term: Term,
+  request: messages.ListRuleGroupsRequest,
+  { caller, signal }: CallContext,
+): Promise<messages.ListRuleGroupsResponse> {
+  const { entries } = await term.parts.table.read(signal);
+  const groups = groupsFor(caller, entries, request);
+  const ownOf = ({ id }: Rule): StoredAlert[] =>
+    [...entries.alertsOf(id).values()].filter((alert) => isActive(alert) && !alert.trouble);
+  const own = new Map(groups.flatMap(rulesOf).map((rule) => [rule, ownOf(rule)]));
+  const shown = request.withoutAlerts
+    ? []
+    : [...own].flatMap(([rule, alerts]) => shownOf(caller, entries, rule, alerts));
+  const presented = new Map([...own.keys()].map((rule): [Rule, messages.Alert[]] => [rule, []]));
+  for (const [{ rule }, alert] of await present(term, shown, 0, signal)) presented.get(rule)?.push(alert);
+  const statusOf = (rule: Rule, definition: messages.AlertRule | undefined): messages.RuleStatus => {
+    const [states, alerts] = [(own.get(rule) ?? []).map(stateOf), presented.get(rule) ?? []];
+    const health = term.health.of(rule.id, entries);
+    const isHidden = health.lastError !== '' && !mayReadAllOf(caller, rule);
+    return {
+      ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
+      state: states.includes('firing') ? 'firing' : (states[0] ?? 'inactive'),
+      ...(isHidden && { lastError: "Only a token that may read the rule's topics is shown the error." }),
+    };
+  };
+  return {
+    groups: groups.map((stored) => ({
+      ...{ namespace: stored.namespace, group: stored.group, author: stored.author, appliedUnixMs: stored.appliedMs },
+      intervalMs: stored.group.intervalMs || defaultIntervalMs,
+      rules: rulesOf(stored).map((rule, index) => statusOf(rule, stored.group.rules[index])),
+    })),
+    receivers: (maySeeAny(caller) ? term.senders : []).map((sender) => ({
+      name: sender.receiver.name,
+      waiting: sender.waiting(entries),
+      lastError: sender.lastError,
+    })),
+  };
+}

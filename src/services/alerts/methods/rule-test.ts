@@ -1,0 +1,132 @@
+/** TestRule: one range query over the past, whose series are replayed. */
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { fingerprintOf, joinLabels, namesIn } from '../common/labels.js';
+import type { Firing, FoundSample, Reader, ReplayRequest } from '../common/queries.js';
+import { expandLabels, ifInTime, nowMsOf, type EngineParts } from '../evaluation/parts.js';
+import { Presenter, type RuleAlert } from '../evaluation/presenter.js';
+import { findSamples } from '../evaluation/samples.js';
+import { placeOf } from '../state/log-step.js';
+import { alertsMaxOf, reaches, rulesOf, type Rule } from '../state/rule.js';
+import { planGroups } from './validation.js';
+
+const stepsMax = 11_000;
+const sampling = { firings: 20, ms: 10_000, atOnce: 2 };
+/** Later times do not fit into the nanoseconds of a query. */
+const timeMsMax = 9e12;
+
+const invalid = (message: string): LogboomError => new LogboomError('INVALID_ARGUMENT', message);
+
+export async function testRule(
+  parts: EngineParts,
+  { group, startUnixMs, endUnixMs }: messages.TestRuleRequest,
+  context: CallContext,
+): Promise<messages.TestRuleResponse> {
+  const [definition, ...others] = group?.rules ?? [];
+  if (group === undefined || definition === undefined || others.length > 0)
+    throw invalid('The group must have exactly one rule.');
+  const endMs = endUnixMs || nowMsOf(parts);
+  if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
+    throw invalid('The test needs a start that is before its end.');
+  const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
+  const rules = (await planGroups(parts, [named], context)).flatMap(({ plans }) =>
+    plans.map((plan) => ({ id: 0, plan })),
+  );
+  const rule = rulesOf({ namespace: '', group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
+  const { signal, authorization } = context;
+  const reader = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
+  const request = replayOf(rule, startUnixMs, endMs);
+  const { firings, total, stepsOverLimit } = await parts.queries.replay(request, reader);
+  const { stepMs } = request;
+  const warnings = [
+    stepMs > rule.intervalMs &&
+      `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
+    stepsOverLimit > 0 &&
+      `It would have had more than its ${request.limit} alerts at ${plural(stepsOverLimit, 'evaluation')}.`,
+    total > firings.length && `Only ${firings.length} of ${total} firings are shown.`,
+  ].filter((warning) => warning !== false);
+  return {
+    firings: await present(parts, { rule, stepMs, endMs, reader }, firings),
+    total,
+    stepMs,
+    kind: rule.plan.kind,
+    warnings,
+  };
+}
+
+/** The last step is at the end. A log query becomes the count of its records in each step. */
+function replayOf(rule: Rule, startMs: number, endMs: number): ReplayRequest {
+  const stepMs = rule.intervalMs * Math.ceil((endMs - startMs) / rule.intervalMs / stepsMax);
+  const toMs = endMs - (rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs);
+  const common = { stepMs, toMs, forMs: rule.forMs, limit: alertsMaxOf(rule) };
+  const fromMs = toMs - Math.floor((endMs - startMs - 1) / stepMs) * stepMs;
+  if (rule.plan.kind === 'metric') return { ...common, fromMs, expr: rule.expr, keepFiringForMs: rule.keepFiringForMs };
+  // A record that a parser cannot read passes a log query, but would fail a count.
+  const counted = `count_over_time(${rule.plan.leaves[0]?.query} | drop __error__, __error_details__ [${stepMs}ms])`;
+  const by = namesIn(rule.labels);
+  const expr = by.length === 0 ? `sum(${counted})` : `sum by (${by.join(', ')}) (${counted})`;
+  // Its quiet time begins with the last record, and not with the first step without one.
+  return { ...common, fromMs, expr, keepFiringForMs: Math.max(0, rule.keepFiringForMs - stepMs) };
+}
+
+interface Test {
+  readonly rule: Rule;
+  readonly stepMs: number;
+  readonly endMs: number;
+  readonly reader: Reader;
+}
+
+async function present(parts: EngineParts, test: Test, firings: readonly Firing[]): Promise<messages.Alert[]> {
+  const { rule, stepMs, endMs, reader } = test;
+  const { signal } = reader;
+  const isLog = rule.plan.kind === 'log';
+  const timeOf = (stepAtMs: number): number => stepAtMs + (isLog ? 0 : rule.queryOffsetMs);
+  const found = new Map<Firing, { readonly samples: readonly FoundSample[]; readonly leaf: number }>();
+  await ifInTime(parts.environment.clock, { ms: sampling.ms, signal }, (limited) =>
+    inParallel(
+      firings.slice(-sampling.firings).reverse(),
+      { width: sampling.atOnce, signal: limited },
+      async (firing) => {
+        const evaluated = { fromMs: timeOf(firing.firedMs) - (isLog ? stepMs : 0), toMs: timeOf(firing.firedMs) };
+        found.set(
+          firing,
+          await findSamples(parts.queries, { rule, source: firing.labels, evaluated }, { ...reader, signal: limited }),
+        );
+      },
+    ),
+  );
+  // The caller has just read the samples itself.
+  const presenter = new Presenter({ ...parts, rightsOf: () => () => true });
+  const expanded = await expandLabels(
+    { ...parts, signal },
+    rule,
+    firings.map(({ labels, value }) => ({ labels, value: isLog ? 1 : value })),
+  );
+  const alerts = firings.map((firing, index): RuleAlert => {
+    const { samples = [], leaf } = found.get(firing) ?? {};
+    presenter.remember(rule, samples);
+    const labels = joinLabels(isLog ? {} : firing.labels, expanded[index] ?? {}, { alertname: rule.name });
+    const alert = {
+      ...{
+        ruleId: 0,
+        serial: 0,
+        taken: {},
+        labels,
+        fingerprint: fingerprintOf(labels),
+        leaf,
+        samples: samples.map(placeOf),
+      },
+      source: isLog ? { ...samples[0]?.labels, ...firing.labels } : firing.labels,
+      value: String(isLog ? firing.sum : firing.value),
+      activeMs: timeOf(firing.activeMs),
+      firedMs: timeOf(firing.firedMs),
+      resolvedMs: firing.resolvedMs && timeOf(firing.resolvedMs),
+      span: isLog ? { fromMs: firing.firedMs - stepMs, toMs: firing.lastMs } : undefined,
+    };
+    return { rule, alert };
+  });
+  return presenter.present(alerts, alerts.length, signal, endMs);
+}

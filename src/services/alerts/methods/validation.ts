@@ -1,0 +1,104 @@
+/** Checks groups of rules before they are stored or tested. */
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { validateTopicName } from '../../../lib/base/stream-name.js';
+import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { bytesOfLabels } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { RulePlan } from '../common/queries.js';
+import type { EngineParts } from '../evaluation/parts.js';
+import type { PlannedGroup } from '../state/definitions.js';
+
+const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
+
+function invalid(group: RuleGroup, rule: AlertRule | undefined, problem: string): LogboomError {
+  const where = `Group ${shown(group.name)}${rule === undefined ? '' : `, rule ${shown(rule.alert)}`}`;
+  const facts = {
+    group: group.name.slice(0, alertLimits.nameBytes),
+    ...(rule && { rule: rule.alert.slice(0, alertLimits.nameBytes) }),
+  };
+  return new LogboomError('RULE_INVALID', `${where}: ${problem}`, { facts });
+}
+
+const nameAdvice = `must have 1 to ${alertLimits.nameBytes} bytes, and no control character.`;
+const isName = (name: string): boolean =>
+  name !== '' && Buffer.byteLength(name) <= alertLimits.nameBytes && !/\p{Cc}/u.test(name);
+
+export function requireNamespace(namespace: string): void {
+  if (isName(namespace)) return;
+  throw new LogboomError('RULE_INVALID', `The namespace ${nameAdvice}`, { facts: { field: 'namespace' } });
+}
+
+/** @throws LogboomError RULE_INVALID, RULE_LIMIT_REACHED; PERMISSION_DENIED if the caller may not read a topic that a rule names */
+export async function planGroups(
+  { queries, language }: Pick<EngineParts, 'queries' | 'language'>,
+  groups: readonly RuleGroup[],
+  { signal, caller }: CallContext,
+): Promise<PlannedGroup[]> {
+  requireSize(groups);
+  const names = new Set<string>();
+  for (const group of groups) {
+    if (names.has(group.name)) throw invalid(group, undefined, 'another group has the same name.');
+    names.add(group.name);
+    checkGroup(group);
+  }
+  await language.check(groups, signal);
+  const all = await queries.plan(
+    groups.flatMap(({ rules }) => rules.map(({ expr }) => expr)),
+    signal,
+  );
+  return groups.map((group) => {
+    const plans = all
+      .splice(0, group.rules.length)
+      .map((plan, index) => checkPlan(group, group.rules[index] as AlertRule, plan));
+    for (const topic of plans.flatMap(({ topics }) => topics)) caller.require({ on: 'stream', anyOf: ['read'] }, topic);
+    return { group, plans };
+  });
+}
+
+function requireSize(groups: readonly RuleGroup[]): void {
+  const require = (limit: string, used: number, max: number): void => {
+    if (used <= max) return;
+    const message = `The request has ${used} ${limit}, and ${max} are allowed. Split it into several namespaces.`;
+    throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit, used, max } });
+  };
+  require('rules', groups.reduce((sum, { rules }) => sum + Math.max(1, rules.length), 0), alertLimits.rules);
+  require('bytes', Buffer.byteLength(JSON.stringify(groups)), alertLimits.applyBytes);
+}
+
+function checkGroup(group: RuleGroup): void {
+  const { intervalMs: interval, durationMs, rulesPerGroup, exprBytes, templateBytes } = alertLimits;
+  const refuse = (problem: string, rule?: AlertRule): never => {
+    throw invalid(group, rule, problem);
+  };
+  if (!isName(group.name)) refuse(`the name ${nameAdvice}`);
+  if (group.intervalMs !== 0 && (group.intervalMs < interval.min || group.intervalMs > interval.max))
+    refuse('the interval must be 1s to 24h.');
+  if (group.queryOffsetMs > durationMs) refuse('query_offset must be at most 365d.');
+  if (group.rules.length > rulesPerGroup)
+    refuse(`it has ${group.rules.length} rules, and ${rulesPerGroup} are allowed. Split it.`);
+  const shared = bytesOfLabels(group.labels);
+  for (const rule of group.rules) {
+    if (!isName(rule.alert)) refuse(`the name ${nameAdvice}`, rule);
+    if (rule.expr.trim() === '' || Buffer.byteLength(rule.expr) > exprBytes)
+      refuse(`expr must have 1 to ${exprBytes} bytes.`, rule);
+    if (Math.max(rule.forMs, rule.keepFiringForMs) > durationMs)
+      refuse('for and keep_firing_for must be at most 365d.', rule);
+    if (shared + bytesOfLabels(rule.labels) + bytesOfLabels(rule.annotations) > templateBytes)
+      refuse(`its labels and annotations have more than ${templateBytes} bytes.`, rule);
+  }
+}
+
+function checkPlan(group: RuleGroup, rule: AlertRule, plan: RulePlan | { readonly problem: string }): RulePlan {
+  if ('problem' in plan) throw invalid(group, rule, `expr: ${plan.problem}`);
+  if (plan.kind === 'log' && rule.forMs > 0) {
+    const advice = 'Remove `for`, or count the records: count_over_time(QUERY [5m]) > 0.';
+    throw invalid(group, rule, `a log query fires on the first matching record, so it cannot wait. ${advice}`);
+  }
+  try {
+    for (const topic of plan.topics) validateTopicName(topic, 1);
+  } catch (error) {
+    throw isLogboomError(error) ? invalid(group, rule, `expr: ${error.message}`) : error;
+  }
+  return plan;
+}

@@ -1,0 +1,129 @@
+/** Runs the log queries of many rules on the same batches, in a worker. Each batch is decompressed once. */
+import { getHeapStatistics } from 'node:v8';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { Batch, Entry, QueryPipeline } from '../../query/common/records.js';
+import { Candidates } from '../../query/scan/candidates.js';
+import { pipelineOf } from '../../query/scan/compiled.js';
+import { cutText } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { LabelSet } from '../common/ports.js';
+import type { Matches, ScannedRule } from '../common/queries.js';
+import type { MatchInput, MatchOutput } from './pages.js';
+
+/** Then the task ends with its batch, so that users' queries get their turn. */
+const turnMs = 100;
+
+/** Search keeps a few queries compiled, which a thousand rules would go through with each page. */
+const pipelines = new Map<string, QueryPipeline>();
+
+function compiled(expr: string): QueryPipeline {
+  const pipeline = pipelines.get(expr) ?? pipelineOf(expr);
+  pipelines.set(expr, pipeline);
+  return pipeline;
+}
+
+function makeRoom(): void {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
+  if (used > limit / 3 || pipelines.size > 2 * alertLimits.rules) pipelines.clear();
+}
+
+export function matchBatches(input: MatchInput): MatchOutput {
+  makeRoom();
+  const matchers = input.rules.map((rule) => new RuleMatcher(rule, input));
+  const startMs = performance.now();
+  let nextSeq = input.range.fromSeq;
+  for (const batch of input.batches) {
+    let bytes: Buffer | undefined;
+    for (const matcher of matchers) bytes = matcher.scan(batch, bytes);
+    nextSeq = Math.min(input.range.toSeq, batch.firstSeq + batch.recordCount);
+    if (nextSeq === input.range.toSeq || performance.now() - startMs > turnMs) break;
+  }
+  return { nextSeq, results: matchers.map((matcher) => matcher.result) };
+}
+
+interface Group {
+  readonly labels: LabelSet | undefined;
+  readonly samples: AlertSample[];
+  count: number;
+  fromMs: number;
+  toMs: number;
+}
+
+class RuleMatcher {
+  readonly #rule: ScannedRule;
+  readonly #input: MatchInput;
+  readonly #groups = new Map<string, Group>();
+  #candidates: Candidates | undefined;
+  #problem: string | undefined;
+
+  constructor(rule: ScannedRule, input: MatchInput) {
+    this.#rule = rule;
+    this.#input = input;
+  }
+
+  get result(): readonly Matches[] | { readonly problem: string } {
+    return this.#problem === undefined ? [...this.#groups.values()] : { problem: this.#problem };
+  }
+
+  /** Takes and answers the decompressed batch, once a rule has opened it. */
+  scan(batch: Batch, bytes: Buffer | undefined): Buffer | undefined {
+    if (this.#problem !== undefined) return bytes;
+    try {
+      const pipeline = compiled(this.#rule.expr);
+      const candidates = (this.#candidates ??= new Candidates(
+        this.#input.topic,
+        pipeline.requirements,
+        this.#input.range,
+      ));
+      for (candidates.open(batch, bytes); candidates.next();) {
+        const entry = pipeline.run(candidates.reader);
+        if (entry !== undefined) this.#add(entry);
+      }
+      return candidates.reader.bytes;
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      this.#problem = error.message;
+      return undefined;
+    }
+  }
+
+  #add(entry: Entry): void {
+    const { by, matchesMax } = this.#rule;
+    const own = by.length === 0 ? '[]' : JSON.stringify(by.map((name) => entry.label(name)));
+    const key = this.#groups.has(own) || this.#groups.size < matchesMax ? own : '';
+    const timeUnixMs = Number(entry.record.timeNanos() / 1_000_000n);
+    let group = this.#groups.get(key);
+    if (group === undefined) {
+      const labels = key === '' ? undefined : this.#labelsOf(entry);
+      group = { labels, samples: [], count: 0, fromMs: timeUnixMs, toMs: timeUnixMs };
+      this.#groups.set(key, group);
+    }
+    group.count += 1;
+    group.fromMs = Math.min(group.fromMs, timeUnixMs);
+    group.toMs = Math.max(group.toMs, timeUnixMs);
+    if (group.samples.length === alertLimits.samples) return;
+    const { topic, shard } = this.#input;
+    group.samples.push({
+      topic,
+      shard,
+      seq: entry.record.seq,
+      timeUnixMs,
+      line: cutText(entry.line(), alertLimits.sampleBytes),
+    });
+  }
+
+  /** Those that the templates name, and the source's as far as there is room. They are stored with the alert. */
+  #labelsOf(entry: Entry): LabelSet {
+    const { by, wanted } = this.#rule;
+    const labels: [string, string][] = [];
+    let left: number = alertLimits.labelBytes;
+    for (const name of new Set([...by, ...wanted, ...entry.fields().labels.keys()])) {
+      const value = cutText(entry.label(name), Math.max(0, Math.min(alertLimits.sampleBytes, left - name.length)));
+      if (value === '') continue;
+      labels.push([name, value]);
+      left -= name.length + Buffer.byteLength(value);
+    }
+    return Object.fromEntries(labels);
+  }
+}

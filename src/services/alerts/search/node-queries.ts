@@ -1,0 +1,132 @@
+/** The queries of alerts on a node's search. Workers decode every answer. */
+import { orAborted } from '../../../lib/async/abort.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { shardName, topicOfStream } from '../../../lib/base/shards.js';
+import type { TaskName } from '../../../lib/platform/worker-pool.js';
+import type { Init } from '../../../lib/proto/codec.js';
+import { QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { Direction } from '../../../lib/proto/generated/logboom/v1/streams.js';
+import { methods } from '../../../lib/proto/methods.js';
+import type { CallContext } from '../../../server/api/common/context.js';
+import { LocalCall } from '../../../server/api/local-call.js';
+import type { Caller } from '../../../server/auth/authenticator.js';
+import type { QueryParts } from '../../query/common/parts.js';
+import { listShards } from '../../query/fan-out/shard-listing.js';
+import { failureOf } from '../../query/fan-out/shards.js';
+import { alertLimits } from '../common/limits.js';
+import type { AlertQueries, Reader } from '../common/queries.js';
+import { pageScanner, readLine, type Match, type PageParts } from './pages.js';
+import type * as tasks from './tasks.js';
+
+const planRules: TaskName<typeof tasks.planRulesTask> = { name: 'plan-rules' };
+const narrowRules: TaskName<typeof tasks.narrowRulesTask> = { name: 'narrow-rules' };
+const matchRules: TaskName<typeof tasks.matchRulesTask> = { name: 'match-rules' };
+const readSeries: TaskName<typeof tasks.readSeriesTask> = { name: 'read-rule-series' };
+const replayRule: TaskName<typeof tasks.replayRuleTask> = { name: 'replay-rule' };
+const readSamples: TaskName<typeof tasks.readSamplesTask> = { name: 'read-rule-samples' };
+
+type Parts = QueryParts & PageParts;
+
+const nanosOf = (timeMs: number): string => String(BigInt(Math.floor(timeMs)) * 1_000_000n);
+
+export function nodeQueries(parts: Parts): AlertQueries {
+  const { workers, configuration } = parts;
+  const match: Match = (input, signal) =>
+    workers.run(matchRules, input, [], signal).catch((error: unknown) => {
+      if (signal.aborted || !isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
+      // The rule is at fault, and not the shard.
+      throw new LogboomError('QUERY_LIMIT_EXCEEDED', 'The query is too slow for these records. Simplify it.');
+    });
+  return {
+    plan: (exprs, signal) => workers.run(planRules, exprs, [], signal),
+    narrow: (exprs, topics, signal) => workers.run(narrowRules, { exprs, topics }, [], signal),
+    async listShards(topics, signal) {
+      const request = {
+        topics: topics ?? [],
+        allowMissingTopics: true,
+        query: { type: 'log', selector: [], stages: [] },
+      } as const;
+      const { shards, gaps } = await asCall(parts, { signal }, (context) => listShards(parts, request, context));
+      return {
+        ends: new Map(shards.map(({ stream, epoch, nextSeq }) => [stream, { epoch, seq: nextSeq }])),
+        gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(failureOf(gap)) })),
+      };
+    },
+    scan: pageScanner(parts, match),
+    line: (query, sample, signal) =>
+      readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
+    async evaluate({ expr, atMs, seriesMax }, reader) {
+      const { messages, topics } = await query(parts, { query: expr, endUnixNanos: nanosOf(atMs) }, reader);
+      return { topics, series: await workers.run(readSeries, { messages, seriesMax }, [], reader.signal) };
+    },
+    async replay(request, reader) {
+      const { expr, fromMs, toMs, stepMs } = request;
+      const range = { startUnixNanos: nanosOf(fromMs), endUnixNanos: nanosOf(toMs), stepMs };
+      const { messages } = await query(parts, { query: expr, ...range }, reader);
+      return workers.run(replayRule, { messages, request }, [], reader.signal);
+    },
+    async samples(text, { fromMs, toMs }, reader) {
+      // A range aggregation has its end and not its start.
+      const [startUnixNanos, endUnixNanos] = [fromMs, toMs].map((timeMs) => String(BigInt(nanosOf(timeMs)) + 1n));
+      const page = {
+        direction: Direction.DIRECTION_BACKWARD,
+        limit: Math.min(alertLimits.samples, configuration.query.hits),
+      };
+      const { messages } = await query(parts, { query: text, startUnixNanos, endUnixNanos, ...page }, reader);
+      return workers.run(readSamples, { messages }, [], reader.signal);
+    },
+  };
+}
+
+async function asCall<Result>(
+  parts: Parts,
+  { signal, authorization = parts.authorization() }: Pick<Reader, 'signal' | 'authorization'>,
+  work: (context: CallContext) => Promise<Result>,
+): Promise<Result> {
+  const call = new LocalCall(parts.environment.clock, { signal, authorization });
+  try {
+    return await orAborted(parts.services.calls.run('Query', call, work), call.signal);
+  } finally {
+    call.end();
+  }
+}
+
+/** A query lists the topics that its caller may read, and at its end requires the right on each one that it has searched. */
+async function query(
+  parts: Parts,
+  request: Init<QueryRequest>,
+  reader: Reader,
+): Promise<{ messages: Buffer[]; topics: string[] }> {
+  const [messages, topics]: [Buffer[], Set<string>] = [[], new Set()];
+  const write = (message: Init<QueryResponse> | Buffer): Promise<void> => {
+    messages.push(Buffer.isBuffer(message) ? message : methods.Query.response.encode(message));
+    return Promise.resolve();
+  };
+  const narrowed = (caller: Caller): Caller => ({
+    isUnlimited: false,
+    mayOn: (stream, anyOf) => reader.mayRead(topicOfStream(stream)) && caller.mayOn(stream, anyOf),
+    mayOnCluster: () => false,
+    require(requirement, stream) {
+      caller.require(requirement, stream);
+      topics.add(topicOfStream(stream));
+    },
+    leave: () => {},
+  });
+  await asCall(parts, reader, (context) =>
+    parts.services
+      .queries()
+      .query(QueryRequest.fromPartial(request as never), { write }, { ...context, caller: narrowed(context.caller) }),
+  ).catch((error: unknown) => {
+    throw isLogboomError(error) ? withoutAdvice(error) : error;
+  });
+  return { messages, topics: [...topics] };
+}
+
+/** A rule cannot allow partial results. */
+function withoutAdvice(error: LogboomError): LogboomError {
+  const message = error.message.replace(
+    / (Try again later|Search another time range), or allow partial results\.$/,
+    '',
+  );
+  return message === error.message ? error : new LogboomError(error.reason, message, { facts: error.facts });
+}

@@ -1,0 +1,97 @@
+/** Scans a shard through `Read`. The node and the simulator differ only in what looks into the batches. */
+import { encodePageToken } from '../../../core/streams/index.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { asSeq } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import type { Api } from '../../../server/api/api.js';
+import type { Batch, SeqRange } from '../../query/common/records.js';
+import { acceptCodecs, sliceOf } from '../../query/follow/pages.js';
+import { alertLimits } from '../common/limits.js';
+import type { AlertQueries, Position, Scan, ScannedRule, ScanRequest } from '../common/queries.js';
+
+export interface MatchInput {
+  readonly topic: string;
+  readonly shard: number;
+  /** Consecutive, and as they are stored. */
+  readonly batches: readonly Batch[];
+  readonly range: SeqRange;
+  readonly rules: readonly ScannedRule[];
+}
+
+export interface MatchOutput extends Pick<Scan, 'results'> {
+  /** The first record that was not looked at. It may be before the end of the range, but not at its start. */
+  readonly nextSeq: number;
+}
+
+export interface PageParts {
+  readonly api: Api;
+  readonly environment: Pick<Environment, 'crc32'>;
+  readonly configuration: { readonly limits: { readonly pageRecords: number } };
+  readonly authorization: () => string | undefined;
+}
+
+export type Match = (input: MatchInput, signal: AbortSignal) => Promise<MatchOutput>;
+
+const pageBytes = 1024 * 1024;
+
+export function pageScanner(parts: PageParts, match: Match): AlertQueries['scan'] {
+  return async (request, signal) => {
+    const { stream, from, end, rules } = request;
+    // Unlike a seq, a token holds through a restore for as long as its records are the same.
+    const position = { direction: 'forward', seq: asSeq(from.seq), boundSeq: asSeq(0) } as const;
+    const pageToken = encodePageToken({ name: stream, epoch: from.epoch }, position, parts.environment.crc32);
+    const limit = Math.max(1, Math.min(end.seq - from.seq, parts.configuration.limits.pageRecords));
+    const read = { stream, pageToken, limit, maxBytes: pageBytes, acceptCodecs, wholeBatches: true };
+    const page = await parts.api
+      .call('Read', read, { authorization: parts.authorization(), signal })
+      .catch((error: unknown) => skipped(request, error));
+    if ('position' in page) return page;
+    const epoch = requireListed(end, page.streamEpoch);
+    const batches = page.batches.map(sliceOf);
+    const range = { fromSeq: from.seq, toSeq: Math.min(end.seq, batches.at(-1)?.window.toSeq ?? 0) };
+    if (range.toSeq <= from.seq) {
+      if (from.seq < end.seq) throw new Error(`it has no record ${from.seq} yet`);
+      return { position: { epoch, seq: from.seq }, missed: 0, results: [] };
+    }
+    const input = { topic: topicOfStream(stream), shard: shardIndexOf(stream), batches, range, rules };
+    const { nextSeq, results } = await match(input, signal);
+    return { position: { epoch, seq: nextSeq }, missed: 0, results };
+  };
+}
+
+/** Moves behind records that are gone. */
+function skipped({ from, end }: ScanRequest, error: unknown): Scan {
+  if (!isLogboomError(error, 'RECORD_TRIMMED') && !isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
+  const { facts } = error;
+  const epoch = requireListed(end, Number(facts['stream_epoch']));
+  // Restored from a snapshot that ends before the position, or deleted and created again.
+  if (error.reason === 'STREAM_EPOCH_MISMATCH')
+    return { position: { epoch, seq: Number(facts['fork_seq'] ?? 0) }, missed: 0, results: [] };
+  const seq = Number(facts['first_seq']);
+  return { position: { epoch, seq }, missed: seq - from.seq, results: [] };
+}
+
+function requireListed(end: Position, epoch: number): number {
+  if (epoch !== end.epoch) throw new Error('it was created again after it was listed');
+  return epoch;
+}
+
+/** The text of one record as the query shows it; empty if it is gone, or if another record has its place. */
+export async function readLine(
+  { api, authorization }: PageParts,
+  match: Match,
+  { query, stream, seq, timeUnixMs }: { query: string; stream: string; seq: number; timeUnixMs: number },
+  signal: AbortSignal,
+): Promise<string> {
+  const request = { stream, fromSeq: seq, limit: 1, acceptCodecs, wholeBatches: true };
+  const page = await api.call('Read', request, { authorization: authorization(), signal }).catch((error: unknown) => {
+    if (!isLogboomError(error) || error.retryable) throw error;
+  });
+  if (page === undefined || page.batches.length === 0) return '';
+  const rules = [{ expr: query, by: [], wanted: [], matchesMax: alertLimits.samples }];
+  const place = { topic: topicOfStream(stream), shard: shardIndexOf(stream), range: { fromSeq: seq, toSeq: seq + 1 } };
+  const [result = []] = (await match({ ...place, batches: page.batches.map(sliceOf), rules }, signal)).results;
+  const sample = 'problem' in result ? undefined : result[0]?.samples[0];
+  return sample?.timeUnixMs === timeUnixMs ? sample.line : '';
+}

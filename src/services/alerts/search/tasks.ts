@@ -1,0 +1,132 @@
+/** What the query pool does for alerts. */
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { topicLabel } from '../../query/common/records.js';
+import type { LogQuery, MetricQuery } from '../../query/common/syntax.js';
+import { formatQuery } from '../../query/logql/format.js';
+import { leavesOf } from '../../query/logql/leaves.js';
+import { planTask } from '../../query/scan/tasks.js';
+import { cutText } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { TemplateData } from '../common/ports.js';
+import type { FoundSample, Leaf, Replay, ReplayRequest, RulePlan } from '../common/queries.js';
+import { matchBatches } from './match-task.js';
+import type { MatchInput, MatchOutput } from './pages.js';
+import { labelsOf, replaySeries } from './replay.js';
+
+type Planned = Awaited<ReturnType<typeof planTask.run>>;
+
+/** It compiles the query too. */
+const planned = (query: string, topics: readonly string[]): Planned => planTask.run({ query, topics }) as Planned;
+
+const msOf = (nanos: bigint): number => Number(nanos / 1_000_000n);
+
+function planOf(expr: string): RulePlan {
+  const { query } = planned(expr, []);
+  const ranges = query.type === 'log' ? [] : leavesOf(query);
+  const logs = query.type === 'log' ? [query] : ranges.map(({ log }) => log);
+  const topics = logs.map(
+    ({ selector }) => selector.find(({ name, operator }) => name === topicLabel && operator === '=')?.value,
+  );
+  const leafOf = (log: LogQuery, rangeMs = 0, offsetMs = 0): Leaf => ({
+    // Text in the query has its line ends escaped, so those that are left are layout.
+    query: formatQuery(log).replaceAll(/\n\s*/g, ' '),
+    rangeMs,
+    offsetMs,
+  });
+  return {
+    kind: query.type === 'log' ? 'log' : 'metric',
+    topics: [...new Set(topics.filter((topic) => topic !== undefined))],
+    isOpen: topics.includes(undefined),
+    leaves:
+      query.type === 'log'
+        ? [leafOf(query)]
+        : ranges.map((each) => leafOf(each.log, msOf(each.rangeNanos), msOf(each.offsetNanos))),
+    madeLabels: query.type === 'log' ? [] : madeLabelsOf(query),
+  };
+}
+
+function madeLabelsOf(query: MetricQuery): string[] {
+  if (query.type === 'label-replace') return [query.target, ...madeLabelsOf(query.operand)];
+  if (query.type === 'aggregation') return madeLabelsOf(query.operand);
+  if (query.type !== 'binary') return [];
+  return [...(query.matching?.group?.names ?? []), ...madeLabelsOf(query.left), ...madeLabelsOf(query.right)];
+}
+
+export const planRulesTask: Task<readonly string[], (RulePlan | { readonly problem: string })[]> = {
+  name: 'plan-rules',
+  run: (exprs) =>
+    exprs.map((expr) => {
+      try {
+        return planOf(expr);
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        return { problem: error.message };
+      }
+    }),
+};
+
+export const narrowRulesTask: Task<
+  { readonly exprs: readonly string[]; readonly topics: readonly string[] },
+  string[][]
+> = {
+  name: 'narrow-rules',
+  run: ({ exprs, topics }) => exprs.map((expr) => planned(expr, topics).topics.flat()),
+};
+
+export const matchRulesTask: Task<MatchInput, MatchOutput> = { name: 'match-rules', run: matchBatches };
+
+/** The encoded answer of a query. */
+interface Answer {
+  readonly messages: readonly Uint8Array[];
+}
+
+const decoded = ({ messages }: Answer): QueryResponse[] =>
+  messages.map((bytes) => QueryResponse.decode(asBuffer(bytes)));
+
+export const readSeriesTask: Task<Answer & { readonly seriesMax: number }, TemplateData[]> = {
+  name: 'read-rule-series',
+  run: (input) =>
+    decoded(input)
+      .flatMap(({ series }) => series)
+      .slice(0, input.seriesMax + 1)
+      .map(({ labels, values }) => ({ labels: labelsOf(labels), value: values[0] ?? NaN })),
+};
+
+export const replayRuleTask: Task<Answer & { readonly request: ReplayRequest }, Replay> = {
+  name: 'replay-rule',
+  run: (input) =>
+    replaySeries(
+      decoded(input).flatMap(({ series }) => series),
+      input.request,
+    ),
+};
+
+export const readSamplesTask: Task<Answer, FoundSample[]> = {
+  name: 'read-rule-samples',
+  run: (input) =>
+    decoded(input)
+      .flatMap(({ hits }) => hits)
+      .reverse()
+      .map(({ topic, shard, seq, timeUnixNanos, line, labels, attributes, parsed }) => ({
+        ...{ topic, shard, seq, timeUnixMs: msOf(BigInt(timeUnixNanos)) },
+        line: cutText(line, alertLimits.sampleBytes),
+        labels: labelsOf(
+          [...labels, ...attributes, ...parsed].map(({ key, value }) => ({
+            key,
+            value: cutText(value, alertLimits.sampleBytes),
+          })),
+        ),
+      })),
+};
+
+export const alertTasks = [
+  planRulesTask,
+  narrowRulesTask,
+  matchRulesTask,
+  readSeriesTask,
+  replayRuleTask,
+  readSamplesTask,
+];

@@ -1,0 +1,132 @@
+/** Applying and deleting groups of rules. */
+import { isDeepStrictEqual } from 'node:util';
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { AlertRule, RuleGroup, RuleGroupChange } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import { alertLimits } from '../common/limits.js';
+import type { RulePlan } from '../common/queries.js';
+import type { Draft } from './draft.js';
+import { keys, type AlertEntries } from './entries.js';
+import type { Starts } from './positions.js';
+import { rulesOf, type StoredGroup, type StoredRule } from './rule.js';
+
+export interface PlannedGroup {
+  readonly group: RuleGroup;
+  /** In the order of its rules. */
+  readonly plans: readonly RulePlan[];
+}
+
+export interface Application {
+  readonly namespace: string;
+  readonly groups: readonly PlannedGroup[];
+  readonly author: string;
+  readonly replace: boolean;
+  /** Where the new rules with a log query begin. */
+  readonly starts: Starts;
+}
+
+export const groupsOf = (entries: AlertEntries, namespace: string): StoredGroup[] =>
+  [...entries.groups.values()]
+    .filter((stored) => stored.namespace === namespace)
+    .sort((a, b) => (a.group.name < b.group.name ? -1 : 1));
+
+/** @throws LogboomError RULE_LIMIT_REACHED */
+export function applyGroups(draft: Draft, application: Application): RuleGroupChange[] {
+  const { namespace, groups, author, replace, starts } = application;
+  const { entries } = draft;
+  const next = new Map(entries.groups);
+  const firstId = entries.lastId + 1;
+  let lastId = entries.lastId;
+  const changes = groups.map(({ group, plans }): RuleGroupChange => {
+    const key = keys.group(namespace, group.name);
+    const before = entries.groups.get(key);
+    const { name } = group;
+    if (before?.author === author && isDeepStrictEqual(before.group, group)) return { name, change: 'unchanged' };
+    const kept = continued(before, { group, plans });
+    const rules = plans.map((plan, index): StoredRule => {
+      const rule = kept[index] ?? { id: ++lastId, starts: plan.kind === 'log' ? firstId : undefined };
+      return { ...rule, plan };
+    });
+    next.set(key, { namespace, group, rules, author, appliedMs: draft.nowMs });
+    return { name, change: before === undefined ? 'created' : 'updated' };
+  });
+  const names = new Set(groups.map(({ group }) => group.name));
+  for (const { group } of replace ? groupsOf(entries, namespace) : []) {
+    if (names.has(group.name)) continue;
+    next.delete(keys.group(namespace, group.name));
+    changes.push({ name: group.name, change: 'deleted' });
+  }
+  requireRoom(next);
+  if (lastId >= firstId) draft.set(keys.lastId, lastId);
+  if (storeGroups(draft, next).has(firstId)) draft.set(keys.starts(firstId), starts);
+  return changes;
+}
+
+/** Answers their names. @param name empty for all @throws LogboomError RULE_GROUP_NOT_FOUND */
+export function deleteGroups(draft: Draft, namespace: string, name: string): string[] {
+  const names = groupsOf(draft.entries, namespace)
+    .map(({ group }) => group.name)
+    .filter((each) => name === '' || each === name);
+  if (names.length === 0) {
+    const what = name === '' ? 'no group of rules' : `no group of rules ${JSON.stringify(name)}`;
+    const message = `The namespace ${JSON.stringify(namespace)} has ${what}. \`logboom alert list\` shows the groups.`;
+    throw new LogboomError('RULE_GROUP_NOT_FOUND', message, { facts: { namespace, group: name } });
+  }
+  const next = new Map(draft.entries.groups);
+  for (const each of names) next.delete(keys.group(namespace, each));
+  storeGroups(draft, next);
+  return names;
+}
+
+/** Answers the starts that the rules still need. */
+function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<number | undefined> {
+  const { groups } = draft.entries;
+  const rules = [...next.values()].flatMap((stored) => stored.rules);
+  const [ids, starts] = [new Set(rules.map(({ id }) => id)), new Set(rules.map((rule) => rule.starts))];
+  for (const key of new Set([...groups.keys(), ...next.keys()])) {
+    const before = groups.get(key);
+    if (before === next.get(key)) continue;
+    draft.set(key, next.get(key));
+    for (const rule of before === undefined ? [] : rulesOf(before)) {
+      if (!ids.has(rule.id)) draft.retire(rule);
+      if (rule.starts !== undefined && !starts.has(rule.starts)) draft.set(keys.starts(rule.starts), undefined);
+    }
+  }
+  return starts;
+}
+
+/**
+ * For each rule, the stored one that it continues. A metric query may change, as when a threshold is tuned, but positions belong to
+ * one log query. Rules may share a name, so the closest matches are made first.
+ */
+function continued(before: StoredGroup | undefined, { group, plans }: PlannedGroup): (StoredRule | undefined)[] {
+  const likenesses = [
+    ({ expr, labels }: AlertRule): unknown => [expr, labels],
+    ({ labels }: AlertRule): unknown => labels,
+    (): unknown => null,
+  ];
+  const kept = group.rules.map((): StoredRule | undefined => undefined);
+  const taken = new Set<StoredRule>();
+  for (const likeness of likenesses) {
+    const keyOf = (rule: AlertRule, plan: RulePlan | undefined): string =>
+      JSON.stringify([rule.alert, plan?.kind === 'log' ? rule.expr : null, likeness(rule)]);
+    const free = new Map<string, StoredRule[]>();
+    for (const [index, stored] of before?.rules.entries() ?? []) {
+      const key = keyOf(before?.group.rules[index] as AlertRule, stored.plan);
+      if (!taken.has(stored)) free.set(key, [...(free.get(key) ?? []), stored]);
+    }
+    for (const [index, rule] of group.rules.entries()) {
+      const stored = (kept[index] ??= free.get(keyOf(rule, plans[index]))?.shift());
+      if (stored !== undefined) taken.add(stored);
+    }
+  }
+  return kept;
+}
+
+function requireRoom(groups: ReadonlyMap<string, StoredGroup>): void {
+  // An empty group counts as a rule, so that their number has a limit too.
+  const used = [...groups.values()].reduce((sum, { rules }) => sum + Math.max(1, rules.length), 0);
+  const max = alertLimits.rules;
+  if (used <= max) return;
+  const message = `The cluster would have ${used} rules, and ${max} are allowed. Delete groups that are no longer used.`;
+  throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit: 'rules', used, max } });
+}

@@ -1,0 +1,144 @@
+/** One change of `@alerts` while it is planned. Every change of an alert goes through it, so that each is recorded and cleaned up. */
+import { fixedLabels } from '../common/labels.js';
+import { isActive, isOwed, keys, stateOf } from './entries.js';
+import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, Value } from './entries.js';
+import { readsChanges, type Rule } from './rule.js';
+
+/** Entries that wait for the topic of changes. While it cannot be written, further changes are not recorded. */
+const changesMax = 10_000;
+/** Of one alert that fires and resolves again and again while a receiver is away. */
+const waitingTimesMax = 5;
+
+export type NewAlert = Omit<StoredAlert, 'ruleId' | 'serial' | 'taken'>;
+
+export class Draft {
+  readonly entries: AlertEntries;
+  readonly revision: number;
+  readonly nowMs: number;
+  readonly #receivers: readonly string[];
+  readonly #edits = new Map<string, Value | undefined>();
+  readonly #alerts = new Map<number, Map<string, StoredAlert>>();
+  readonly #changes: StateChange[] = [];
+  #activeCount: number;
+
+  constructor({ entries, revision }: AlertsState, nowMs: number, receivers: readonly string[]) {
+    this.entries = entries;
+    this.revision = revision;
+    this.nowMs = nowMs;
+    this.#receivers = receivers;
+    this.#activeCount = entries.activeCount;
+  }
+
+  /** In the cluster. */
+  get activeCount(): number {
+    return this.#activeCount;
+  }
+
+  get isEmpty(): boolean {
+    return this.#edits.size === 0;
+  }
+
+  /** The rule's pending and firing alerts, by fingerprint. */
+  activeOf(rule: Rule): Map<string, StoredAlert> {
+    const alerts = (this.#alerts.get(rule.id) ?? this.entries.alertsOf(rule.id)).values();
+    return new Map([...alerts].filter(isActive).map((alert) => [alert.fingerprint, alert]));
+  }
+
+  set(key: string, value: Value | undefined): void {
+    this.#edits.set(key, value);
+  }
+
+  add(rule: Rule, alert: NewAlert): StoredAlert {
+    const added = { ...alert, ruleId: rule.id, serial: this.revision, taken: {} };
+    this.update(rule, added);
+    return added;
+  }
+
+  /** An alert that has resolved is removed once every receiver knows. */
+  update(rule: Rule, alert: StoredAlert): void {
+    const before = this.#alertsOf(rule.id).get(keys.alert(alert));
+    if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
+    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isOwed(alert, receiver));
+    this.#store(alert, isDone ? undefined : alert);
+  }
+
+  /** A firing alert resolves, and a pending one is forgotten. */
+  end(rule: Rule, alert: StoredAlert, atMs = this.nowMs): void {
+    if (alert.firedMs === undefined) {
+      this.#record(rule, alert, 'inactive');
+      return this.remove(alert);
+    }
+    // Clocks of nodes differ, and Alertmanager refuses an alert that ends before it starts.
+    this.update(rule, { ...alert, resolvedMs: Math.max(atMs, alert.firedMs) });
+    const times = [...this.#alertsOf(rule.id).values()].filter((each) => each.fingerprint === alert.fingerprint);
+    const [oldest, next] = times.sort((a, b) => a.serial - b.serial);
+    if (times.length <= waitingTimesMax || oldest === undefined || next === undefined) return;
+    this.remove(oldest);
+    const value = next.span === undefined ? next.value : String(Number(oldest.value) + Number(next.value));
+    const { activeMs, firedMs } = oldest;
+    this.update(rule, { ...next, value, activeMs, firedMs });
+  }
+
+  remove(alert: StoredAlert): void {
+    this.#store(alert, undefined);
+  }
+
+  /** Notes where the rule's alerts come from, which decides who may see them. */
+  addTopics(rule: Rule, topics: readonly string[]): void {
+    const state = this.#stateOf(rule.id);
+    const all = new Set([...(state?.topics ?? []), ...topics]);
+    const hasAlerts = (this.#alerts.get(rule.id) ?? this.entries.alertsOf(rule.id)).size > 0;
+    if (hasAlerts && all.size > (state?.topics.length ?? 0))
+      this.set(keys.rule(rule.id), { ...state, topics: [...all] });
+  }
+
+  /** For a rule that is being deleted. Its alerts are ended later, a few at a time, so that a deletion is never too large. */
+  retire(rule: Rule): void {
+    if (this.entries.alertsOf(rule.id).size === 0) return;
+    this.set(keys.rule(rule.id), { topics: this.#stateOf(rule.id)?.topics ?? [], deleted: rule });
+  }
+
+  /** Nothing of it is to be stored. */
+  discard(): void {
+    this.#edits.clear();
+    this.#alerts.clear();
+    this.#changes.length = 0;
+  }
+
+  finish(): ReadonlyMap<string, Value | undefined> {
+    for (const [ruleId, alerts] of this.#alerts) {
+      if (alerts.size === 0 && this.#stateOf(ruleId) !== undefined) this.set(keys.rule(ruleId), undefined);
+    }
+    if (this.#changes.length > 0 && this.entries.changes.size < changesMax)
+      this.set(keys.changes(this.revision), this.#changes);
+    return this.#edits;
+  }
+
+  #stateOf(ruleId: number): RuleState | undefined {
+    const key = keys.rule(ruleId);
+    return this.#edits.has(key) ? (this.#edits.get(key) as RuleState | undefined) : this.entries.stateOf(ruleId);
+  }
+
+  #alertsOf(ruleId: number): Map<string, StoredAlert> {
+    const alerts = this.#alerts.get(ruleId) ?? new Map(this.entries.alertsOf(ruleId));
+    this.#alerts.set(ruleId, alerts);
+    return alerts;
+  }
+
+  #store(which: StoredAlert, alert: StoredAlert | undefined): void {
+    const [key, alerts] = [keys.alert(which), this.#alertsOf(which.ruleId)];
+    const before = alerts.get(key);
+    if (before !== undefined && isActive(before)) this.#activeCount -= 1;
+    if (alert !== undefined && isActive(alert)) this.#activeCount += 1;
+    if (alert === undefined) alerts.delete(key);
+    else alerts.set(key, alert);
+    this.set(key, alert);
+  }
+
+  #record(rule: Rule, { fingerprint, labels: all }: StoredAlert, state: StateChange['state']): void {
+    if (readsChanges(rule)) return;
+    const { namespace, group, name } = rule;
+    const labels = { ...fixedLabels(rule.labels), alertname: all['alertname'] ?? name };
+    this.#changes.push({ timeMs: this.nowMs, namespace, group, rule: name, fingerprint, state, labels });
+  }
+}

@@ -1,0 +1,189 @@
+/** The entries of `@alerts`, indexed. docs/formats/system-streams.md has their layout. */
+import type { SystemTable, TableEntries, TableState } from '../../../server/api/streams/system-table.js';
+import type { LabelSet } from '../common/ports.js';
+import type { Position, Span } from '../common/queries.js';
+import type { ShardPositions, Starts } from './positions.js';
+import { rulesOf, type Rule, type StoredGroup } from './rule.js';
+
+/** Where a record is. Its text is not stored a second time. */
+export interface SamplePlace {
+  readonly topic: string;
+  readonly shard: number;
+  readonly seq: number;
+  readonly timeUnixMs: number;
+}
+
+/** One time that an alert is active: from pending or firing until every receiver knows that it has resolved. */
+export interface StoredAlert {
+  readonly ruleId: number;
+  readonly fingerprint: string;
+  /** Later times of the same alert have higher ones. */
+  readonly serial: number;
+  /** The server has raised it about the rule. */
+  readonly trouble?: 'failing' | 'missed' | undefined;
+  readonly labels: LabelSet;
+  /** `$labels`. For trouble, `problem` describes it. */
+  readonly source: LabelSet;
+  /** As text, because JSON has no infinity. */
+  readonly value: string;
+  readonly activeMs: number;
+  readonly firedMs?: number | undefined;
+  /** When its series went, or when a record last matched. */
+  readonly quietSinceMs?: number | undefined;
+  readonly resolvedMs?: number | undefined;
+  /** Undefined until they have been looked for. */
+  readonly samples?: readonly SamplePlace[] | undefined;
+  /** Which of the plan's leaves has the samples. */
+  readonly leaf?: number | undefined;
+  /** The event times of the matching records. */
+  readonly span?: Span | undefined;
+  /** By receiver, the last state that it has taken. */
+  readonly taken: Readonly<Record<string, 'firing' | 'resolved'>>;
+}
+
+/** It exists while the rule has alerts. */
+export interface RuleState {
+  /** Those that its alerts come from. */
+  readonly topics: readonly string[];
+  /** A deleted rule, whose alerts wait for a receiver. */
+  readonly deleted?: Rule | undefined;
+}
+
+/** A record for the topic of changes. It has nothing that comes from a log. */
+export interface StateChange {
+  readonly timeMs: number;
+  readonly namespace: string;
+  readonly group: string;
+  readonly rule: string;
+  readonly fingerprint: string;
+  readonly state: 'pending' | 'firing' | 'resolved' | 'inactive';
+  readonly labels: LabelSet;
+}
+
+export type Value = StoredGroup | StoredAlert | RuleState | ShardPositions | Starts | readonly StateChange[] | number;
+
+export const keys = {
+  group: (namespace: string, name: string): string => `group/${JSON.stringify([namespace, name])}`,
+  rule: (id: number): string => `rule/${id}`,
+  alert: ({ ruleId, fingerprint, serial }: StoredAlert): string => `alert/${ruleId}/${fingerprint}/${serial}`,
+  starts: (id: number): string => `starts/${id}`,
+  shard: (stream: string): string => `shard/${stream}`,
+  changes: (revision: number): string => `changes/${revision}`,
+  lastId: 'last-id/',
+} as const;
+
+export const isActive = (alert: StoredAlert): boolean => alert.resolvedMs === undefined;
+
+export const stateOf = ({ firedMs, resolvedMs }: StoredAlert): 'pending' | 'firing' | 'resolved' =>
+  resolvedMs !== undefined ? 'resolved' : firedMs === undefined ? 'pending' : 'firing';
+
+export const takenBy = ({ taken }: StoredAlert, receiver: string): 'firing' | 'resolved' | undefined =>
+  Object.hasOwn(taken, receiver) ? taken[receiver] : undefined;
+
+/** Whether the receiver has yet to take the alert's state. */
+export const isOwed = (alert: StoredAlert, receiver: string): boolean =>
+  alert.firedMs !== undefined && takenBy(alert, receiver) !== stateOf(alert);
+
+const noAlerts: ReadonlyMap<string, StoredAlert> = new Map();
+const kindOf = (key: string): string => key.slice(0, key.indexOf('/'));
+
+export class AlertEntries implements TableEntries<Value> {
+  readonly groups = new Map<string, StoredGroup>();
+  readonly alerts = new Map<string, StoredAlert>();
+  readonly changes = new Map<string, readonly StateChange[]>();
+  /** Pending and firing. */
+  activeCount = 0;
+  readonly #values = new Map<string, Value>();
+  readonly #alertsByRule = new Map<number, Map<string, StoredAlert>>();
+  #rules: ReadonlyMap<number, Rule> | undefined;
+
+  get size(): number {
+    return this.#values.size;
+  }
+
+  /** By id. It is another object after a group has changed. */
+  get rules(): ReadonlyMap<number, Rule> {
+    this.#rules ??= new Map([...this.groups.values()].flatMap(rulesOf).map((rule) => [rule.id, rule]));
+    return this.#rules;
+  }
+
+  get lastId(): number {
+    return (this.get(keys.lastId) as number | undefined) ?? 0;
+  }
+
+  /** Those that have positions. */
+  get streams(): string[] {
+    return [...this.keys()].filter((key) => kindOf(key) === 'shard').map((key) => key.slice('shard/'.length));
+  }
+
+  /** Also finds a deleted rule that still has alerts. */
+  ruleOf({ ruleId }: StoredAlert): Rule | undefined {
+    return this.rules.get(ruleId) ?? this.stateOf(ruleId)?.deleted;
+  }
+
+  stateOf(ruleId: number): RuleState | undefined {
+    return this.get(keys.rule(ruleId)) as RuleState | undefined;
+  }
+
+  /** By key. */
+  alertsOf(ruleId: number): ReadonlyMap<string, StoredAlert> {
+    return this.#alertsByRule.get(ruleId) ?? noAlerts;
+  }
+
+  positionsOf(stream: string): ShardPositions | undefined {
+    return this.get(keys.shard(stream)) as ShardPositions | undefined;
+  }
+
+  /** Undefined if the shard was empty, or did not exist, when the rule was applied. */
+  startOf({ starts = 0 }: Rule, stream: string): Position | undefined {
+    const ends = (this.get(keys.starts(starts)) ?? {}) as Starts;
+    return Object.hasOwn(ends, stream) ? ends[stream] : undefined;
+  }
+
+  get(key: string): Value | undefined {
+    return this.#values.get(key);
+  }
+
+  keys(): Iterable<string> {
+    return this.#values.keys();
+  }
+
+  set(key: string, value: Value): void {
+    this.#values.set(key, value);
+    this.#index(key, value);
+  }
+
+  delete(key: string): void {
+    this.#values.delete(key);
+    this.#index(key, undefined);
+  }
+
+  #index(key: string, value: Value | undefined): void {
+    const kind = kindOf(key);
+    if (kind === 'alert') this.#indexAlert(key, value as StoredAlert | undefined);
+    else if (kind === 'changes') put(this.changes, key, value as readonly StateChange[] | undefined);
+    else if (kind === 'group') {
+      put(this.groups, key, value as StoredGroup | undefined);
+      this.#rules = undefined;
+    }
+  }
+
+  #indexAlert(key: string, alert: StoredAlert | undefined): void {
+    const before = this.alerts.get(key);
+    const ruleId = (alert ?? before)?.ruleId ?? 0;
+    this.activeCount +=
+      Number(alert !== undefined && isActive(alert)) - Number(before !== undefined && isActive(before));
+    put(this.alerts, key, alert);
+    const ofRule = this.#alertsByRule.get(ruleId) ?? new Map<string, StoredAlert>();
+    put(ofRule, key, alert);
+    put(this.#alertsByRule, ruleId, ofRule.size === 0 ? undefined : ofRule);
+  }
+}
+
+function put<Key, Item>(map: Map<Key, Item>, key: Key, item: Item | undefined): void {
+  if (item === undefined) map.delete(key);
+  else map.set(key, item);
+}
+
+export type AlertsState = TableState<AlertEntries>;
+export type AlertTable = Pick<SystemTable<Value, AlertEntries>, 'read' | 'readApplied' | 'change' | 'changeBytesMax'>;

@@ -1,0 +1,95 @@
+/** What matching records make of a rule's alerts, and the alerts that the server raises about a rule. */
+import { bytesOfLabels, fingerprintOf, fixedLabels, joinLabels } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
+import type { LabelSet } from '../common/ports.js';
+import type { Matches } from '../common/queries.js';
+import type { Draft } from './draft.js';
+import type { SamplePlace, StoredAlert } from './entries.js';
+import { alertsMaxOf, type Rule } from './rule.js';
+
+/** How long the alert about missed records fires. */
+const missedMs = 15 * 60_000;
+const troubleNames = { failing: 'LogboomRuleFailing', missed: 'LogboomRuleMissedRecords' } as const;
+
+export interface Counted {
+  readonly matches: Matches;
+  /** The rule's labels, expanded. Undefined if the records are beyond a limit. */
+  readonly labels: LabelSet | undefined;
+}
+
+export const placeOf = ({ topic, shard, seq, timeUnixMs }: SamplePlace): SamplePlace => ({
+  topic,
+  shard,
+  seq,
+  timeUnixMs,
+});
+
+/** Past a limit, records go to one further alert of the rule, so that none is without an alert. */
+export function countMatches(draft: Draft, rule: Rule, all: readonly Counted[]): void {
+  const active = draft.activeOf(rule);
+  const named = (labels: LabelSet): LabelSet => joinLabels(labels, { alertname: rule.name });
+  const fits = (labels: LabelSet): boolean => {
+    if (active.has(fingerprintOf(labels))) return true;
+    const own = [...active.values()].filter(({ trouble }) => trouble === undefined).length;
+    const hasRoom = own === 0 || (own < alertsMaxOf(rule) && draft.activeCount < alertLimits.alerts);
+    return hasRoom && bytesOfLabels(labels) <= alertLimits.labelBytes;
+  };
+  for (const { matches, labels: expanded } of all) {
+    const isOwn = expanded !== undefined && fits(named(expanded));
+    const labels = named(isOwn ? expanded : { ...fixedLabels(rule.labels), alert_overflow: 'true' });
+    const fingerprint = fingerprintOf(labels);
+    const before = active.get(fingerprint);
+    const { fromMs, toMs } = before?.span ?? matches;
+    const counted = {
+      value: String(Number(before?.value ?? 0) + matches.count),
+      quietSinceMs: draft.nowMs,
+      span: { fromMs: Math.min(fromMs, matches.fromMs), toMs: Math.max(toMs, matches.toMs) },
+      samples: firstAndLast([...(before?.samples ?? []), ...matches.samples.map(placeOf)]),
+    };
+    if (before === undefined) {
+      const source = (isOwn && matches.labels) || {};
+      const { nowMs } = draft;
+      active.set(
+        fingerprint,
+        draft.add(rule, { fingerprint, labels, source, activeMs: nowMs, firedMs: nowMs, ...counted }),
+      );
+    } else {
+      active.set(fingerprint, { ...before, ...counted });
+      draft.update(rule, { ...before, ...counted });
+    }
+  }
+}
+
+/** The records that began it, and the latest. */
+const firstAndLast = (samples: readonly SamplePlace[]): readonly SamplePlace[] =>
+  samples.filter((_, index) => index < alertLimits.samples - 1 || index === samples.length - 1);
+
+/** When an alert that records keep firing resolves, unless another one comes. */
+export function quietUntilMs(rule: Rule, { trouble, quietSinceMs = Infinity }: StoredAlert): number {
+  return quietSinceMs + (trouble === 'missed' ? missedMs : rule.keepFiringForMs);
+}
+
+export function troubleOf(alerts: Iterable<StoredAlert>, trouble: StoredAlert['trouble']): StoredAlert | undefined {
+  return [...alerts].find((alert) => alert.trouble === trouble && alert.resolvedMs === undefined);
+}
+
+/** @param missed the number of records, which adds up */
+export function raiseTrouble(draft: Draft, rule: Rule, problem: string, missed?: number): void {
+  const trouble = missed === undefined ? 'failing' : 'missed';
+  const before = troubleOf(draft.activeOf(rule).values(), trouble);
+  const { nowMs } = draft;
+  const now = {
+    source: { problem },
+    value: String(missed === undefined ? 1 : missed + Number(before?.value ?? 0)),
+    quietSinceMs: missed === undefined ? undefined : nowMs,
+  };
+  if (before !== undefined) return draft.update(rule, { ...before, ...now });
+  // With the rule's own labels it is routed to those who would have got the rule's alerts.
+  const labels = joinLabels(fixedLabels(rule.labels), {
+    alertname: troubleNames[trouble],
+    rule_namespace: rule.namespace,
+    rule_group: rule.group,
+    rule: rule.name,
+  });
+  draft.add(rule, { ...now, trouble, labels, fingerprint: fingerprintOf(labels), activeMs: nowMs, firedMs: nowMs });
+}

@@ -1,0 +1,79 @@
+/** What one evaluation of a metric query makes of a rule's alerts. The semantics are those of Prometheus. */
+import type { LabelSet } from '../common/ports.js';
+import type { Draft } from './draft.js';
+import type { SamplePlace, StoredAlert } from './entries.js';
+import type { Rule } from './rule.js';
+
+/** A series of the result. */
+export interface Seen {
+  readonly labels: LabelSet;
+  readonly source: LabelSet;
+  readonly value: number;
+  /** It was absent before this time, in which nobody evaluated. */
+  readonly sinceMs?: number | undefined;
+  readonly found?: { readonly samples: readonly SamplePlace[]; readonly leaf: number } | undefined;
+}
+
+export interface Evaluation {
+  readonly atMs: number;
+  /** By fingerprint. */
+  readonly seen: ReadonlyMap<string, Seen>;
+  /** The values of the evaluation before, which are not stored. */
+  readonly lastValues: ReadonlyMap<string, number>;
+}
+
+/** Whether the series fires once this evaluation is applied. */
+export function willFire(rule: Rule, alert: StoredAlert | undefined, seen: Seen, atMs: number): boolean {
+  return alert?.firedMs !== undefined || atMs - activeSince(alert, seen, atMs) >= rule.forMs;
+}
+
+const activeSince = (alert: StoredAlert | undefined, { sinceMs = 0 }: Seen, atMs: number): number =>
+  Math.min(atMs, Math.max(alert?.activeMs ?? atMs, sinceMs));
+
+/** Applying the same evaluation again changes nothing, so it can be applied in parts. Answers whether alerts are left to change. */
+export function stepMetric(draft: Draft, rule: Rule, evaluation: Evaluation, changesMax: number): boolean {
+  const active = draft.activeOf(rule);
+  let changes = 0;
+  for (const fingerprint of new Set([...evaluation.seen.keys(), ...active.keys()])) {
+    if (changes === changesMax) return true;
+    const [alert, seen] = [active.get(fingerprint), evaluation.seen.get(fingerprint)];
+    if (alert?.trouble !== undefined) continue;
+    if (seen !== undefined) changes += Number(stepPresent(draft, rule, { fingerprint, alert, seen }, evaluation.atMs));
+    else if (alert !== undefined) changes += Number(stepAbsent(draft, rule, alert, evaluation));
+  }
+  return false;
+}
+
+interface Present {
+  readonly fingerprint: string;
+  readonly alert: StoredAlert | undefined;
+  readonly seen: Seen;
+}
+
+function stepPresent(draft: Draft, rule: Rule, { fingerprint, alert, seen }: Present, atMs: number): boolean {
+  const { labels, source, found } = seen;
+  const firedMs = alert?.firedMs ?? (willFire(rule, alert, seen, atMs) ? atMs : undefined);
+  const activeMs = alert?.firedMs === undefined ? activeSince(alert, seen, atMs) : alert.activeMs;
+  const now = { fingerprint, labels, source, value: String(seen.value), activeMs, firedMs, ...found };
+  if (alert === undefined) {
+    draft.add(rule, now);
+    return true;
+  }
+  const isSame =
+    firedMs === alert.firedMs &&
+    activeMs === alert.activeMs &&
+    alert.quietSinceMs === undefined &&
+    (found === undefined || alert.samples !== undefined);
+  if (!isSame) draft.update(rule, { ...alert, ...now, quietSinceMs: undefined });
+  return !isSame;
+}
+
+function stepAbsent(draft: Draft, rule: Rule, alert: StoredAlert, { atMs, lastValues }: Evaluation): boolean {
+  const { quietSinceMs = atMs } = alert;
+  const last = { ...alert, quietSinceMs, value: String(lastValues.get(alert.fingerprint) ?? alert.value) };
+  if (alert.firedMs === undefined || Math.max(0, atMs - quietSinceMs) >= rule.keepFiringForMs)
+    draft.end(rule, last, atMs);
+  else if (alert.quietSinceMs === undefined) draft.update(rule, last);
+  else return false;
+  return true;
+}

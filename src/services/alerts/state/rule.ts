@@ -1,0 +1,69 @@
+/** A rule as the engine runs it: its definition, with what it inherits from its group. */
+import { alertTopic } from '../../../lib/base/shards.js';
+import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import { alertLimits, defaultIntervalMs, defaultQuietMs } from '../common/limits.js';
+import type { RuleTexts } from '../common/ports.js';
+import type { RulePlan } from '../common/queries.js';
+
+export interface StoredRule {
+  /** Later rules have higher ones. */
+  readonly id: number;
+  readonly plan: RulePlan;
+  /** For a log query: which entry has the ends that the shards had when it was applied. */
+  readonly starts?: number | undefined;
+}
+
+export interface StoredGroup {
+  readonly namespace: string;
+  readonly group: RuleGroup;
+  /** In the order of the group's rules. */
+  readonly rules: readonly StoredRule[];
+  /** The name of a token; empty if tokens were off. */
+  readonly author: string;
+  readonly appliedMs: number;
+}
+
+export interface Rule extends StoredRule, RuleTexts {
+  readonly namespace: string;
+  readonly group: string;
+  readonly name: string;
+  readonly author: string;
+  readonly expr: string;
+  readonly forMs: number;
+  readonly keepFiringForMs: number;
+  readonly intervalMs: number;
+  readonly queryOffsetMs: number;
+  /** The group's; 0 for none. */
+  readonly limit: number;
+}
+
+const known = new WeakMap<StoredGroup, readonly Rule[]>();
+
+/** The same objects for as long as the group is unchanged. */
+export function rulesOf(stored: StoredGroup): readonly Rule[] {
+  const rules = known.get(stored) ?? stored.rules.map((rule, index) => ruleOf(stored, rule, index));
+  known.set(stored, rules);
+  return rules;
+}
+
+function ruleOf({ namespace, group, author }: StoredGroup, stored: StoredRule, index: number): Rule {
+  const { alert, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
+  return {
+    ...stored,
+    ...{ namespace, group: group.name, name: alert, author, expr, forMs, annotations },
+    labels: { ...group.labels, ...labels },
+    keepFiringForMs: keepFiringForMs || (stored.plan.kind === 'log' ? defaultQuietMs : 0),
+    intervalMs: group.intervalMs || defaultIntervalMs,
+    queryOffsetMs: group.queryOffsetMs,
+    limit: group.limit,
+  };
+}
+
+export const alertsMaxOf = ({ limit }: Rule): number => Math.min(limit || Infinity, alertLimits.alertsPerRule);
+
+/** A rule reads the changes of alerts only if it names their topic. Its own are then not recorded, so that none feeds on itself. */
+export const readsChanges = ({ plan }: StoredRule): boolean => plan.topics.includes(alertTopic);
+
+/** Whether the rule looks at the topic, whatever its author may read. */
+export const reaches = ({ plan }: StoredRule, topic: string): boolean =>
+  plan.topics.includes(topic) || (plan.isOpen && topic !== alertTopic);
