@@ -278,7 +278,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
   const metrics = await node.metrics();
   for (const reason of ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED', 'PERMISSION_DENIED'])
     expect(metrics).toMatch(new RegExp(`logboom_security_refused_total{[^}]*reason="${reason}"[^}]*} [1-9]`));
-  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 11/);
+  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 12/);
 });
 
 test('a refusal names token, right and stream', async () => {
