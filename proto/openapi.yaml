@@ -627,6 +627,129 @@ paths:
               schema: { $ref: '#/components/schemas/Group' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/rules:
+    get:
+      operationId: listRuleGroups
+      summary: List the groups of alerting rules, with the state of each rule
+      parameters:
+        - { name: namespace, in: query, description: Filter by namespace., schema: { type: string } }
+        - { name: group, in: query, description: Filter by group., schema: { type: string } }
+        - { name: rule, in: query, description: Filter by the name of a rule., schema: { type: string } }
+        - { name: without_alerts, in: query, description: Count the alerts as hidden., schema: { type: boolean } }
+      responses:
+        '200':
+          description: The groups that the token may see, and the receivers.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups, receivers]
+                properties:
+                  groups: { type: array, items: { $ref: '#/components/schemas/RuleGroupStatus' } }
+                  receivers: { type: array, items: { $ref: '#/components/schemas/ReceiverStatus' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: applyRuleGroups
+      summary: Store groups of alerting rules, all or none
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The message ApplyRuleGroupsRequest of alerts.proto, which explains its fields.
+              required: [namespace, groups]
+              properties:
+                namespace: { type: string }
+                groups: { type: array, items: { $ref: '#/components/schemas/RuleGroup' } }
+                replace: { type: boolean, default: false }
+                dry_run: { type: boolean, default: false }
+      responses:
+        '200':
+          description: What has changed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [changes]
+                properties:
+                  changes: { type: array, items: { $ref: '#/components/schemas/RuleGroupChange' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deleteRuleGroups
+      summary: Delete a group of alerting rules, or a namespace
+      parameters:
+        - { name: namespace, in: query, required: true, description: The namespace., schema: { type: string } }
+        - { name: group, in: query, description: By default all of its groups., schema: { type: string } }
+      responses:
+        '200':
+          description: The names of the deleted groups.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups]
+                properties:
+                  groups: { type: array, items: { type: string } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/rules/test:
+    post:
+      operationId: testRule
+      summary: Say when a rule would have fired
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The message TestRuleRequest of alerts.proto. The group has one rule.
+              required: [group, start_unix_ms]
+              properties:
+                group: { $ref: '#/components/schemas/RuleGroup' }
+                start_unix_ms: { type: integer, format: int64 }
+                end_unix_ms: { type: integer, format: int64 }
+      responses:
+        '200':
+          description: The message TestRuleResponse of alerts.proto.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [firings, total]
+                properties:
+                  firings: { type: array, items: { $ref: '#/components/schemas/Alert' } }
+                  total: { type: integer }
+                  step_ms: { type: integer, format: int64 }
+                  kind: { type: string, enum: [metric, log] }
+                  warnings: { type: array, items: { type: string } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/alerts:
+    get:
+      operationId: listAlerts
+      summary: List the pending and firing alerts, the newest first
+      parameters:
+        - { name: namespace, in: query, description: Filter by namespace., schema: { type: string } }
+        - { name: group, in: query, description: Filter by group., schema: { type: string } }
+        - { name: rule, in: query, description: Filter by the name of a rule., schema: { type: string } }
+        - { name: fingerprint, in: query, description: Filter by fingerprint., schema: { type: string } }
+        - { name: with_lines, in: query, description: Read the text of the samples., schema: { type: boolean } }
+      responses:
+        '200':
+          description: The alerts that the token may see.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [alerts]
+                properties:
+                  alerts: { type: array, items: { $ref: '#/components/schemas/Alert' } }
+                  hidden_alerts: { type: integer }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/exports:
     get:
       operationId: listExports
@@ -1231,6 +1354,96 @@ components:
         sealed_records: { type: integer, format: int64 }
         disk_bytes: { type: integer, format: int64 }
         remote_bytes: { type: integer, format: int64, description: What is read from the snapshot repository. }
+    AlertRule:
+      type: object
+      description: The message AlertRule of alerts.proto, which explains its fields.
+      required: [alert, expr]
+      properties:
+        alert: { type: string }
+        expr: { type: string }
+        for_ms: { type: integer, format: int64 }
+        keep_firing_for_ms: { type: integer, format: int64 }
+        labels: { type: object, additionalProperties: { type: string } }
+        annotations: { type: object, additionalProperties: { type: string } }
+    RuleGroup:
+      type: object
+      description: The message RuleGroup of alerts.proto, which explains its fields.
+      required: [rules]
+      properties:
+        name: { type: string }
+        interval_ms: { type: integer, format: int64 }
+        limit: { type: integer }
+        query_offset_ms: { type: integer, format: int64 }
+        labels: { type: object, additionalProperties: { type: string } }
+        rules: { type: array, items: { $ref: '#/components/schemas/AlertRule' } }
+    RuleGroupChange:
+      type: object
+      description: The message RuleGroupChange of alerts.proto, which explains its fields.
+      required: [name, change]
+      properties:
+        name: { type: string }
+        change: { type: string, enum: [created, updated, unchanged, deleted] }
+    AlertSample:
+      type: object
+      description: The message AlertSample of alerts.proto, which explains its fields.
+      required: [topic, shard, seq]
+      properties:
+        topic: { type: string }
+        shard: { type: integer }
+        seq: { type: integer, format: int64 }
+        time_unix_ms: { type: integer, format: int64 }
+        line: { type: string }
+    Alert:
+      type: object
+      description: The message Alert of alerts.proto, which explains its fields.
+      required: [fingerprint, labels, state]
+      properties:
+        namespace: { type: string }
+        group: { type: string }
+        rule: { type: string }
+        fingerprint: { type: string }
+        labels: { type: object, additionalProperties: { type: string } }
+        annotations: { type: object, additionalProperties: { type: string } }
+        state: { type: string, enum: [pending, firing, resolved] }
+        active_unix_ms: { type: integer, format: int64 }
+        fired_unix_ms: { type: integer, format: int64 }
+        resolved_unix_ms: { type: integer, format: int64 }
+        value: { type: [number, 'null'], description: Null if it is not finite. }
+        samples: { type: array, items: { $ref: '#/components/schemas/AlertSample' } }
+        link: { type: string }
+    RuleStatus:
+      type: object
+      description: The message RuleStatus of alerts.proto, which explains its fields.
+      required: [rule, state, health]
+      properties:
+        rule: { $ref: '#/components/schemas/AlertRule' }
+        kind: { type: string, enum: [metric, log] }
+        state: { type: string, enum: [inactive, pending, firing] }
+        health: { type: string, enum: [ok, err, unknown] }
+        last_error: { type: string }
+        last_evaluation_unix_ms: { type: integer, format: int64 }
+        evaluation_ms: { type: number }
+        alerts: { type: array, items: { $ref: '#/components/schemas/Alert' } }
+        hidden_alerts: { type: integer }
+    RuleGroupStatus:
+      type: object
+      description: The message RuleGroupStatus of alerts.proto, which explains its fields.
+      required: [namespace, group, rules]
+      properties:
+        namespace: { type: string }
+        group: { $ref: '#/components/schemas/RuleGroup' }
+        rules: { type: array, items: { $ref: '#/components/schemas/RuleStatus' } }
+        author: { type: string }
+        applied_unix_ms: { type: integer, format: int64 }
+        interval_ms: { type: integer, format: int64 }
+    ReceiverStatus:
+      type: object
+      description: The message ReceiverStatus of alerts.proto, which explains its fields.
+      required: [name]
+      properties:
+        name: { type: string }
+        waiting: { type: integer }
+        last_error: { type: string }
     Export:
       type: object
       description: The message Export of exports.proto, which explains its fields.

@@ -68,7 +68,7 @@ export const slow = [
   'server/api/{local-api,streams/checkpoints,topics/local-limits,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,tiered-history}',
-  'services/alerts/node',
+  'services/alerts/{access,cluster,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
   'services/ingest/{groups,sink}',

@@ -32,9 +32,10 @@ a second or two.
 
 A grant is RIGHTS:STREAMS. The rights are append, read and admin (create, change
 and delete streams). In stream names, * matches any characters. The rights for
---cluster are read (view nodes and partitions), admin, and pipelines (manage what
-agents collect). --agent and --agent-group make a token for agents; both add the
-right to append to the loss ledger and to the topic of the agents' own logs.
+--cluster are read (view nodes and partitions), admin, pipelines (manage what
+agents collect) and alerts (manage alerting rules). --agent and --agent-group make
+a token for agents; both add the right to append to the loss ledger and to the
+topic of the agents' own logs.
 
 Examples:
   logboom token create --name shipper --grant 'append:web-*'
@@ -78,7 +79,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
           .argParser(grantArgument)
           .default([], 'none'),
       )
-      .option('--cluster <rights>', 'rights on the cluster: read, admin, pipelines')
+      .option('--cluster <rights>', 'rights on the cluster: read, admin, pipelines, alerts')
       .option('--agent <topics>', 'for an agent that appends to these topics', listArgument)
       .option('--agent-group <groups>', 'for an agent that gets the pipelines of these groups', listArgument)
       .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))

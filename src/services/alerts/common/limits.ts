@@ -3,6 +3,8 @@
 export const alertLimits = {
   /** In the cluster. */
   rules: 5000,
+  /** Of all groups, as JSON. */
+  definitionBytes: 16 * 1024 * 1024,
   rulesPerGroup: 1000,
   /** Of a namespace, a group or a rule. */
   nameBytes: 256,

@@ -122,11 +122,22 @@ function continued(before: StoredGroup | undefined, { group, plans }: PlannedGro
   return kept;
 }
 
+const sizes = new WeakMap<StoredGroup, number>();
+
+function bytesOf(stored: StoredGroup): number {
+  const bytes = sizes.get(stored) ?? Buffer.byteLength(JSON.stringify(stored.group));
+  sizes.set(stored, bytes);
+  return bytes;
+}
+
 function requireRoom(groups: ReadonlyMap<string, StoredGroup>): void {
+  const check = (limit: string, max: number, sizeOf: (stored: StoredGroup) => number): void => {
+    const used = [...groups.values()].reduce((sum, stored) => sum + sizeOf(stored), 0);
+    if (used <= max) return;
+    const message = `The cluster would have ${used} ${limit}, and ${max} are allowed. Delete groups that are no longer used.`;
+    throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit, used, max } });
+  };
   // An empty group counts as a rule, so that their number has a limit too.
-  const used = [...groups.values()].reduce((sum, { rules }) => sum + Math.max(1, rules.length), 0);
-  const max = alertLimits.rules;
-  if (used <= max) return;
-  const message = `The cluster would have ${used} rules, and ${max} are allowed. Delete groups that are no longer used.`;
-  throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit: 'rules', used, max } });
+  check('rules', alertLimits.rules, ({ rules }) => Math.max(1, rules.length));
+  check('bytes of rules', alertLimits.definitionBytes, bytesOf);
 }

@@ -2379,8 +2379,8 @@ export const AlertServiceDefinition = {
   fullName: "logboom.v1.AlertService",
   methods: {
     /**
-     * Stores all of the groups or none. A rule whose name, expr and labels stay the same keeps its alerts and its positions. From now
-     * on the groups read what the caller's token may read.
+     * Stores all of the groups or none. A rule that keeps its name goes on with its alerts, unless its log query changes. From now on the
+     * groups read what the caller's token may read.
      */
     applyRuleGroups: {
       name: "ApplyRuleGroups",

@@ -1,0 +1,253 @@
+/** The states of alerts, their delivery and their failovers, in simulated time. */
+import { describe, expect, test } from 'vitest';
+import { fingerprintOf, namesIn } from '../../../src/services/alerts/common/labels.js';
+import { AlertWorld } from './world.js';
+
+const expr = 'count_over_time({topic="t"}[1m])';
+const present = (): { app: string }[] => [{ app: 'x' }];
+const logRule = { alert: 'L', expr: '{topic="t"} |= "boom"', keepFiringForMs: 20_000 };
+
+test('a fingerprint is the FNV-1a hash of the sorted labels, and templates tell the labels that they use', () => {
+  let hash = 0xcbf29ce484222325n;
+  const bytes = ['a', 'ü', 'b', '2'].flatMap((text) => [...Buffer.from(text), 255]);
+  for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  expect(fingerprintOf({ b: '2', a: 'ü' })).toBe(hash.toString(16).padStart(16, '0'));
+  expect(namesIn({ a: 'x.y {{ $labels.app }}.z{{ index .Labels "host" }}', b: 'plain.text' })).toEqual(['app', 'host']);
+});
+
+describe('a metric query', () => {
+  test('is pending for `for`, fires, is sent again, is kept firing, and writes only its changes', async () => {
+    const world = new AlertWorld();
+    const [receiver] = world.receivers;
+    await world.apply([{ alert: 'M', expr, forMs: 30_000, keepFiringForMs: 30_000 }], { labels: { team: 'db' } });
+    world.seriesAt = present;
+    await world.pass(15);
+    expect(await world.alerts()).toEqual(['M x db pending 1']);
+    world.seriesAt = () => [];
+    await world.pass(11);
+    expect([await world.alerts(), receiver.taken]).toEqual([[], []]);
+
+    world.seriesAt = present;
+    await world.pass(45);
+    expect(await world.alerts()).toEqual(['M x db firing 1']);
+    const { revision } = world.table.state;
+    await world.pass(130);
+    expect(world.table.state.revision).toBe(revision);
+    expect(receiver.taken.map(({ endsUnixMs, atMs }) => endsUnixMs - atMs)).toEqual([240_000, 240_000, 240_000]);
+    expect(receiver.taken[0]!.firedUnixMs - receiver.taken[0]!.activeUnixMs).toBe(30_000);
+
+    for (const series of [[], present(), []]) {
+      world.seriesAt = () => series;
+      await world.pass(25);
+      expect(await world.alerts()).toEqual(['M x db firing 1']);
+    }
+    await world.pass(20);
+    expect(receiver.story).toEqual(['M firing', 'M resolved']);
+    expect(receiver.taken.at(-1)!.endsUnixMs).toBe(receiver.taken.at(-1)!.resolvedUnixMs);
+    expect(world.changes.map(({ state }) => state)).toEqual(['pending', 'inactive', 'pending', 'firing', 'resolved']);
+    expect([...world.table.state.entries.keys()].map((key) => key.split('/')[0]).sort()).toEqual(['group', 'last-id']);
+  });
+
+  test('goes on through a failover, and counts unwatched time only as far as the series was there', async () => {
+    const world = new AlertWorld();
+    const startMs = world.clock.nowMs;
+    const isGap = (timeMs: number): boolean => timeMs > startMs + 40_000 && timeMs < startMs + 60_000;
+    world.seriesAt = (timeMs) => [{ app: 'steady' }, ...(isGap(timeMs) ? [] : [{ app: 'broken' }])];
+    await world.apply([{ alert: 'M', expr, forMs: 60_000 }]);
+    await world.pass(20);
+    await world.failOver(60);
+    await world.pass(1);
+    expect(await world.alerts()).toEqual(['M broken pending 1', 'M steady firing 1']);
+    await world.pass(55);
+    await world.failOver(600);
+    await world.pass(1);
+    expect(await world.alerts()).toEqual(['M broken firing 1', 'M steady firing 1']);
+    expect(world.receivers[0].story).toEqual(['M firing']);
+  });
+
+  test('changes no state while it fails, and is itself reported after a grace', async () => {
+    const world = new AlertWorld();
+    world.seriesAt = present;
+    await world.apply([{ alert: 'M', expr }]);
+    await world.pass(1);
+    world.seriesAt = () => {
+      throw new Error('Shard 1 cannot be searched.');
+    };
+    await world.pass(25);
+    expect(await world.statuses()).toMatchObject([
+      { state: 'firing', health: 'err', lastError: 'Shard 1 cannot be searched.' },
+    ]);
+    expect(world.findings()).toEqual([]);
+    await world.pass(30);
+    await world.failOver(5);
+    await world.pass(5);
+    expect(world.findings()).toEqual(['ALERT_RULE_FAILING']);
+    world.seriesAt = present;
+    await world.pass(15);
+    expect(world.receivers[0].story).toEqual(['M firing', 'LogboomRuleFailing firing', 'LogboomRuleFailing resolved']);
+    expect(await world.statuses()).toMatchObject([{ state: 'firing', health: 'ok' }]);
+  });
+
+  test('fails and loses its alerts past the limit of its group, and is evaluated before its offset', async () => {
+    const world = new AlertWorld();
+    world.seriesAt = present;
+    await world.apply([{ alert: 'M', expr, keepFiringForMs: 600_000 }], { limit: 1, queryOffsetMs: 120_000 });
+    await world.pass(1);
+    expect(world.clock.nowMs - world.evaluatedMs[0]!).toBeGreaterThan(120_000);
+    world.seriesAt = () => [{ app: 'x' }, { app: 'y' }];
+    await world.pass(12);
+    expect(await world.statuses()).toMatchObject([{ state: 'inactive', health: 'err' }]);
+    expect(world.receivers[0].story).toEqual(['M firing', 'M resolved']);
+  });
+
+  test('has its own ticks among many, and stores many alerts in parts', async () => {
+    const world = new AlertWorld();
+    world.table.changeBytesMax = 64 * 1024;
+    await world.apply(Array.from({ length: 100 }, (_, index) => ({ alert: `M${index}`, expr })));
+    await world.pass(11);
+    world.evaluatedMs.length = 0;
+    await world.pass(10);
+    const seconds = world.evaluatedMs.map((timeMs) => Math.floor(timeMs / 1000));
+    expect(seconds).toHaveLength(100);
+    expect(Math.max(...seconds.map((second) => seconds.filter((each) => each === second).length))).toBeLessThan(15);
+
+    await world.apply([{ alert: 'M', expr }]);
+    world.seriesAt = () => Array.from({ length: 300 }, (_, index) => ({ app: String(index) }));
+    await world.pass(2);
+    expect(await world.alerts()).toHaveLength(300);
+  });
+});
+
+describe('a log query', () => {
+  test('counts each record once through failovers and lost answers, and resolves only after a quiet time that it has read', async () => {
+    const world = new AlertWorld();
+    world.append('t', 'boom before');
+    await world.apply([logRule]);
+    world.append('t', 'fine', 'boom');
+    world.table.losesAnswer = true;
+    await world.pass(2);
+    expect(await world.alerts()).toEqual(['L firing 1']);
+    await world.failOver(100, () => world.append('t#1', ...Array.from({ length: 250 }, () => 'boom')));
+    await world.pass(2);
+    expect(await world.alerts()).toEqual(['L firing 251']);
+
+    world.shards.get('t#1')!.isAway = true;
+    await world.pass(25);
+    expect(await world.statuses()).toMatchObject([
+      { state: 'firing', lastError: 'It sees only part of its shards. No leader.' },
+    ]);
+    world.shards.get('t#1')!.isAway = false;
+    await world.pass(3);
+    expect(world.receivers[0].story).toEqual(['L firing', 'L resolved']);
+    expect(world.receivers[0].taken.at(-1)).toMatchObject({
+      value: 251,
+      samples: [{ line: 'boom' }, {}, { seq: 249 }],
+    });
+  });
+
+  test('shares its reads with many others, which cost nothing while idle, and stores positions lazily', async () => {
+    const world = new AlertWorld();
+    world.append('t', 'old');
+    await world.apply(
+      Array.from({ length: 200 }, (_, index) => ({ alert: `L${index}`, expr: `{topic="t"} |= "<${index}>"` })),
+    );
+    await world.pass(5);
+    const { revision } = world.table.state;
+    world.append('t', 'fine');
+    await world.pass(5);
+    expect([world.scans, world.table.state.revision]).toEqual([1, revision]);
+    await world.pass(30);
+    expect([world.scans, world.table.state.revision]).toEqual([1, revision + 1]);
+    await world.failOver(1);
+    await world.apply([{ alert: 'Later', expr: '{topic="t"} |= "fine"' }], { name: 'later' });
+    world.append('t', '<7>');
+    await world.pass(2);
+    expect([world.scans, await world.alerts()]).toEqual([2, ['L7 firing 1']]);
+  });
+
+  test('that ends its worker holds up no other, and catches up after a failover', async () => {
+    const world = new AlertWorld();
+    world.poison = '{topic="t"} |= "oo"';
+    await world.apply([logRule, { alert: 'P', expr: world.poison }]);
+    world.append('t', 'boom');
+    await world.pass(2);
+    expect(await world.statuses()).toMatchObject([
+      { state: 'firing' },
+      { state: 'inactive', lastError: 'out of memory' },
+    ]);
+    await world.failOver(1, () => (world.poison = ''));
+    await world.pass(2);
+    expect(await world.alerts()).toEqual(['L firing 1', 'P firing 1']);
+  });
+
+  test('reports what retention took first', async () => {
+    const world = new AlertWorld();
+    await world.apply([logRule]);
+    await world.failOver(1, () => world.shards.set('t', { firstSeq: 3, lines: ['boom', 'boom', 'fine', 'boom'] }));
+    await world.pass(2);
+    expect(await world.alerts()).toEqual(['L firing 1', 'LogboomRuleMissedRecords L g ops firing 3']);
+    expect(world.findings()).toEqual(['ALERT_RECORDS_MISSED']);
+  });
+
+  test.each([
+    { limit: 2, changeBytesMax: 2 ** 22 },
+    { limit: 0, changeBytesMax: 4000 },
+  ])('gives every record an alert past its limits: %o', async ({ limit, changeBytesMax }) => {
+    const world = new AlertWorld();
+    world.table.changeBytesMax = changeBytesMax;
+    await world.apply([{ ...logRule, labels: { what: '{{ $labels.line }}' } }], { limit });
+    world.append('t', ...Array.from({ length: 50 }, (_, index) => `boom${index}`));
+    await world.pass(2);
+    const alerts = await world.alerts();
+    expect(alerts).toContain('L boom0 firing 1');
+    expect(alerts.at(-1)).toBe(`L true firing ${51 - alerts.length}`);
+    expect(alerts.length).toBeLessThan(10);
+  });
+});
+
+describe('a receiver', () => {
+  test('that is away blocks no other, and later hears of what fired and resolved, for as long as it lasted', async () => {
+    const world = new AlertWorld();
+    const [away, there] = world.receivers;
+    away.refuses = () => true;
+    await world.apply([logRule]);
+    world.append('t', 'boom');
+    await world.pass(30);
+    expect([there.story, world.findings()]).toEqual([['L firing', 'L resolved'], ['ALERT_RECEIVER_FAILING']]);
+    await world.apply([]);
+    await world.failOver(1);
+    away.refuses = () => false;
+    await world.pass(30);
+    expect(away.taken).toMatchObject([{ state: 'firing', samples: [{ line: 'boom' }] }, { state: 'resolved' }]);
+    expect(away.taken[1]!.atMs - away.taken[0]!.atMs).toBeGreaterThanOrEqual(20_000);
+    expect(there.taken).toHaveLength(2);
+    expect([...world.table.state.entries.keys()].map((key) => key.split('/')[0]).sort()).toEqual(['group', 'last-id']);
+  });
+
+  test('that misses many firings of one alert gets a few, with the whole count', async () => {
+    const world = new AlertWorld();
+    const [away, there] = world.receivers;
+    away.refuses = () => true;
+    await world.apply([{ ...logRule, keepFiringForMs: 1000 }]);
+    for (let time = 0; time < 9; time++) {
+      world.append('t', 'boom');
+      await world.pass(5);
+    }
+    away.refuses = () => false;
+    await world.pass(30);
+    const counts = ({ taken }: typeof away): number[] =>
+      taken.filter(({ state }) => state === 'resolved').map(({ value }) => value);
+    expect(counts(away)).toEqual([5, 1, 1, 1, 1]);
+    expect(counts(there)).toEqual(Array.from({ length: 9 }, () => 1));
+  });
+
+  test('that refuses one alert gets the others', async () => {
+    const world = new AlertWorld();
+    const [receiver] = world.receivers;
+    receiver.refuses = ({ labels }) => labels['app'] === '0';
+    world.seriesAt = () => Array.from({ length: 30 }, (_, index) => ({ app: String(index) }));
+    await world.apply([{ alert: 'M', expr }]);
+    await world.pass(55);
+    expect(new Set(receiver.taken.map(({ fingerprint }) => fingerprint)).size).toBe(29);
+  });
+});

@@ -1,0 +1,234 @@
+/** The engine on a clock that a test moves, with a table, logs and receivers in memory. */
+import { setImmediate } from 'node:timers/promises';
+import { onTestFinished } from 'vitest';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { noLogger } from '../../../src/lib/base/ports/logger.js';
+import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
+import { shardIndexOf, topicOfStream } from '../../../src/lib/base/shards.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import type { Init } from '../../../src/lib/proto/codec.js';
+import type { AlertRule, RuleGroup, RuleStatus } from '../../../src/lib/proto/generated/logboom/v1/alerts.js';
+import { methods } from '../../../src/lib/proto/methods.js';
+import type { CallContext } from '../../../src/server/api/common/context.js';
+import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
+import type { LabelSet, Notice, Receiver } from '../../../src/services/alerts/common/ports.js';
+import type { AlertQueries, Matches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
+import { alertMetrics } from '../../../src/services/alerts/evaluation/metrics.js';
+import type { EngineParts } from '../../../src/services/alerts/evaluation/parts.js';
+import { Term } from '../../../src/services/alerts/evaluation/term.js';
+import { applyRuleGroups } from '../../../src/services/alerts/methods/changes.js';
+import { findingsOf } from '../../../src/services/alerts/methods/findings.js';
+import { listAlerts, listRuleGroups } from '../../../src/services/alerts/methods/listing.js';
+import { checkRulesTask, expandTask } from '../../../src/services/alerts/rules/tasks.js';
+import { replaySeries } from '../../../src/services/alerts/search/replay.js';
+import { planRulesTask } from '../../../src/services/alerts/search/tasks.js';
+import {
+  AlertEntries,
+  type AlertsState,
+  type AlertTable,
+  type StateChange,
+  type Value,
+} from '../../../src/services/alerts/state/entries.js';
+import { ManualClock } from '../../support/manual-clock.js';
+
+export class MemoryTable implements AlertTable {
+  changeBytesMax = 2 ** 22;
+  state: AlertsState = { epoch: 1, revision: 0, entries: new AlertEntries() };
+  /** The next change is stored, and fails all the same. */
+  losesAnswer = false;
+
+  readonly read = (): Promise<AlertsState> => Promise.resolve(this.state);
+  readonly readApplied = this.read;
+
+  readonly change: AlertTable['change'] = async (signal, plan) => {
+    signal.throwIfAborted();
+    const { edits, result } = plan(this.state);
+    if (JSON.stringify([...edits]).length > this.changeBytesMax) throw new LogboomError('BATCH_TOO_LARGE', 'too large');
+    for (const [key, value] of edits) {
+      if (value === undefined) this.state.entries.delete(key);
+      else this.state.entries.set(key, JSON.parse(JSON.stringify(value)) as Value);
+    }
+    this.state = { ...this.state, revision: this.state.revision + edits.size };
+    if (!this.losesAnswer) return result;
+    this.losesAnswer = false;
+    throw new LogboomError('LEADERSHIP_LOST', 'the outcome is unknown');
+  };
+}
+
+export class TestReceiver implements Receiver {
+  readonly resendMs = 60_000;
+  readonly taken: (Notice & { readonly atMs: number })[] = [];
+  readonly name: string;
+  refuses: (notice: Notice) => boolean = () => false;
+  readonly #clock: ManualClock;
+
+  constructor(name: string, clock: ManualClock) {
+    this.name = name;
+    this.#clock = clock;
+  }
+
+  /** Without those that only repeat the one before. */
+  get story(): string[] {
+    const all = this.taken.map(({ labels, state }) => `${labels['alertname']} ${state}`);
+    return all.filter(
+      (line, index) => line !== all.slice(0, index).findLast((each) => each.split(' ')[0] === line.split(' ')[0]),
+    );
+  }
+
+  async send(notices: readonly Notice[]): Promise<void> {
+    if (notices.some(this.refuses)) throw new Error('it is away');
+    this.taken.push(...notices.map((notice) => ({ ...notice, atMs: this.#clock.nowMs })));
+  }
+}
+
+export class AlertWorld {
+  readonly clock = new ManualClock();
+  readonly table = new MemoryTable();
+  readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
+  readonly changes: StateChange[] = [];
+  readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean }>();
+  /** The result of every metric query. */
+  seriesAt: (timeMs: number) => readonly LabelSet[] = () => [];
+  /** A scan with this rule ends its worker. */
+  poison = '';
+  readonly evaluatedMs: number[] = [];
+  scans = 0;
+  readonly #parts: EngineParts;
+  #term: Term;
+
+  constructor() {
+    const surroundings = { externalLabels: {}, externalUrl: '' };
+    this.#parts = {
+      environment: { clock: this.clock, random: nodeEnvironmentParts.random, logger: noLogger },
+      metrics: alertMetrics(noMetrics),
+      table: this.table,
+      receivers: this.receivers,
+      queries: this.#queries(),
+      language: {
+        check: async (groups) => checkRulesTask.run(groups),
+        expand: async (templates, data) => expandTask.run({ templates, data, ...surroundings }),
+      },
+      rightsOf: () => () => true,
+      record: async (changes) => void this.changes.push(...changes),
+    };
+    this.#term = this.#lead();
+    onTestFinished(() => this.#term.end(new Error('the test has ended')));
+  }
+
+  async pass(seconds: number): Promise<void> {
+    for (let step = 0; step < 4 * seconds; step++) {
+      await this.clock.advance(250);
+      await setImmediate();
+    }
+  }
+
+  /** Nobody evaluates for so long. */
+  async failOver(seconds: number, meanwhile = (): void => {}): Promise<void> {
+    this.#term.end(new Error('deposed'));
+    meanwhile();
+    await this.clock.advance(1000 * seconds);
+    this.#term = this.#lead();
+  }
+
+  append(stream: string, ...lines: string[]): void {
+    const shard = this.shards.get(stream) ?? { firstSeq: 0, lines: [] };
+    shard.lines.push(...lines);
+    this.shards.set(stream, shard);
+  }
+
+  async apply(rules: Init<AlertRule>[], group: Init<RuleGroup> = {}): Promise<void> {
+    const { request } = methods.ApplyRuleGroups;
+    const groups = [{ name: 'g', intervalMs: 10_000, ...group, rules }];
+    await applyRuleGroups(this.#parts, request.decode(request.encode({ namespace: 'ops', groups })), context);
+  }
+
+  /** Each as its name, its other labels, its state and its value. */
+  async alerts(): Promise<string[]> {
+    const { alerts } = await listAlerts(this.#term, methods.ListAlerts.request.decode(Buffer.alloc(0)), context);
+    return alerts
+      .map(({ labels: { alertname, ...others }, state, value }) =>
+        [alertname, ...Object.values(others), state, value].join(' '),
+      )
+      .sort();
+  }
+
+  async statuses(): Promise<RuleStatus[]> {
+    const request = methods.ListRuleGroups.request.decode(Buffer.alloc(0));
+    return (await listRuleGroups(this.#term, request, context)).groups.flatMap(({ rules }) => rules);
+  }
+
+  findings(): string[] {
+    return findingsOf(this.#term, this.table.state.entries).map(({ code }) => code);
+  }
+
+  #lead(): Term {
+    const term = new Term(this.#parts);
+    void term.run();
+    return term;
+  }
+
+  #queries(): AlertQueries {
+    return {
+      plan: async (exprs) => planRulesTask.run(exprs),
+      narrow: async (exprs, topics) => exprs.map(() => [...topics]),
+      listShards: async () => ({
+        ends: new Map(
+          [...this.shards]
+            .filter(([, { isAway }]) => !isAway)
+            .map(([stream, { lines }]) => [stream, { epoch: 1, seq: lines.length }]),
+        ),
+        gaps: [...this.shards]
+          .filter(([, { isAway }]) => isAway)
+          .map(([stream]) => ({ topic: topicOfStream(stream), error: new Error('No leader.') })),
+      }),
+      scan: async ({ stream, from, end, rules }) => {
+        this.scans += 1;
+        const { firstSeq } = this.shards.get(stream)!;
+        if (rules.some(({ expr }) => expr === this.poison)) throw new LogboomError('WORKER_FAILED', 'out of memory');
+        if (from.seq < firstSeq)
+          return { position: { epoch: 1, seq: firstSeq }, missed: firstSeq - from.seq, results: [] };
+        const seq = Math.min(end.seq, from.seq + 100);
+        return {
+          position: { epoch: 1, seq },
+          missed: 0,
+          results: rules.map((rule) => this.#match(rule, stream, from.seq, seq)),
+        };
+      },
+      line: async (_query, { topic, seq }) => this.shards.get(topic)?.lines[seq] ?? '',
+      evaluate: async ({ atMs }) => {
+        this.evaluatedMs.push(atMs);
+        return { series: this.seriesAt(atMs).map((labels) => ({ labels, value: 1 })), topics: [] };
+      },
+      replay: async (request) => {
+        const times = new Map<string, number[]>();
+        for (let atMs = request.fromMs; atMs <= request.toMs; atMs += request.stepMs) {
+          for (const key of this.seriesAt(atMs).map((labels) => JSON.stringify(labels)))
+            times.set(key, [...(times.get(key) ?? []), atMs]);
+        }
+        const series = [...times].map(([labels, timesUnixMs]) => ({
+          labels: Object.entries(JSON.parse(labels) as LabelSet).map(([key, value]) => ({ key, value })),
+          timesUnixMs,
+          values: timesUnixMs.map(() => 1),
+        }));
+        return replaySeries(series, request);
+      },
+      samples: async () => [],
+    };
+  }
+
+  /** A line matches if it has the text of the query's last filter. It is its own label `line`. */
+  #match({ expr }: ScannedRule, stream: string, fromSeq: number, toSeq: number): Matches[] {
+    const [topic, shard, text] = [topicOfStream(stream), shardIndexOf(stream), expr.split('"').at(-2)!];
+    return this.shards
+      .get(stream)!
+      .lines.slice(fromSeq, toSeq)
+      .map((line, index) => ({ topic, shard, seq: fromSeq + index, timeUnixMs: 0, line }))
+      .filter(({ line }) => line.includes(text))
+      .map((sample) => ({ labels: { line: sample.line }, count: 1, fromMs: 0, toMs: 0, samples: [sample] }));
+  }
+}
+
+const context = {
+  signal: new AbortController().signal,
+  caller: openAuthenticator.enter('', undefined, () => {}),
+} as CallContext;
