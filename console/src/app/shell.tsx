@@ -3,6 +3,7 @@ import './shell.css';
 import type { JSX } from 'preact';
 import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
 import { AgentsPage } from '../agents/agents-page.js';
+import { AlertsPage } from '../alerts/alerts-page.js';
 import { ClusterPage } from '../cluster/cluster-page.js';
 import { ExplorePage } from '../explore/explore-page.js';
 import { asApiError, isReachable } from '../lib/api.js';
@@ -26,6 +27,7 @@ const pages = [
   { path: 'topics', title: 'Topics', icon: 'topics', Component: TopicsPage },
   { path: 'cluster', title: 'Cluster', icon: 'cluster', Component: ClusterPage },
   { path: 'agents', title: 'Agents', icon: 'agents', Component: AgentsPage },
+  { path: 'alerts', title: 'Alerts', icon: 'bell', Component: AlertsPage },
 ] as const;
 
 export function Shell(): JSX.Element {

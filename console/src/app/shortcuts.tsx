@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { Dialog } from '../ui/controls.js';
 
 const shortcuts = [
-  [['1', '2', '3', '4'], 'Explore, Topics, Cluster, Agents'],
+  [['1', '2', '3', '4', '5'], 'Explore, Topics, Cluster, Agents, Alerts'],
   [['/'], 'Go to the search box'],
   [['Enter'], 'Search; in the list, open a record'],
   [['Ctrl+Enter'], 'Run the SQL statement'],

@@ -7,6 +7,7 @@ import { Button, Dialog, Field, Tabs } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
 import { Notice } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
+import { AlertDialog } from './alert/alert-dialog.js';
 import { levelField } from './hits.js';
 import { filterText, modeOf } from './logql.js';
 import { nameOf, presets, rangeOf, spanAround, spanOf, zoomedOut } from './time-range.js';
@@ -31,6 +32,7 @@ interface ToolbarProps {
 export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element {
   const box = useRef<HTMLTextAreaElement>(null);
   const [text, setText] = useState(view.text);
+  const [isAlerting, setAlerting] = useState(false);
   useLayoutEffect(() => setText(view.text), [view.text]);
   /** What is in the box counts, whichever control was used. */
   const submit = (change: Partial<View> = {}): void => {
@@ -41,6 +43,10 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
   const toggleLive = (): void => {
     if (view.live !== 'off') return adjust(view, { live: view.live === 'on' ? 'paused' : 'on' });
     submit({ live: 'on', isOldestFirst: false, ...(view.to !== '' && { from: '15m', to: '' }) });
+  };
+  const alertOn = (): void => {
+    if (text.trim() !== view.text) submit();
+    setAlerting(true);
   };
   const zoomOut = (): void => submit(zoomedOut(view, Date.now()));
   useKeys({ '/': () => box.current?.focus(), l: toggleLive, z: zoomOut });
@@ -97,6 +103,8 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
           <Button icon="close" label="Stop the live tail" onClick={() => submit({ live: 'off' })} />
         )}
       </div>
+      <Button icon="bell" label="Alert on this search" onClick={alertOn} />
+      {isAlerting && <AlertDialog view={view} onClose={() => setAlerting(false)} />}
       {view.filters.length > 0 && (
         <ul class="chips" aria-label="Filters">
           {view.filters.map((filter) => (

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { expressionOf } from '../../../console/src/explore/alert/expression.js';
 import {
   countQueryOf,
   filterText,
@@ -117,4 +118,19 @@ test.each([
   ['|= anywhere "ü"', String.raw`\\u00fc`],
 ])('%s highlights %s', (text, written) => {
   expect(`<${written}>`.split(markOf(text)!)).toEqual(['<', written, '>']);
+});
+
+test.each([
+  ['', 'any', '{topic="a\\"$&"}'],
+  ['{app="{"} |= `{}` # {', 'any', '{topic="a\\"$&", app="{"} |= `{}` # {'],
+  ['| json # why', 'above', 'sum(count_over_time({topic="a\\"$&"}| json # why\n | drop __error__ [5m])) > 3'],
+  [
+    'rate({}[1m]) or rate({a="b"}[1m])',
+    'above',
+    '(rate({topic="a\\"$&"}[1m]) or rate({topic="a\\"$&", a="b"}[1m])) > 3',
+  ],
+] as const)('a rule on %j has the topic in every selector', (text, type, expected) => {
+  const expression = expressionOf({ text, filters: [], topic: 'a"$&' }, { type, threshold: 3, window: '5m' });
+  expect(expression).toBe(expected);
+  expect(() => parseQuery(expression)).not.toThrow();
 });

@@ -1,0 +1,126 @@
+/** The rules, with their health. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { counted, formatAgo, formatDuration } from '../lib/format.js';
+import { hrefOf } from '../lib/router.js';
+import { useAction } from '../lib/use-action.js';
+import { Button, Dialog } from '../ui/controls.js';
+import { Badge, Card } from '../ui/layout.js';
+import { ErrorNotice } from '../ui/states.js';
+import { none, Table, type Column } from '../ui/table.js';
+import { Text } from '../ui/text.js';
+import { deleteRule, stateTones, type GroupStatus, type RuleStatus } from './alerts.js';
+
+interface Item extends RuleStatus {
+  readonly of: GroupStatus;
+}
+
+const healths = {
+  ok: <Badge tone="good">ok</Badge>,
+  err: <Badge tone="bad">failing</Badge>,
+  unknown: <Badge>not run yet</Badge>,
+};
+
+const urgencyOf = ({ health, state }: Item): number =>
+  (health === 'err' ? 3 : 0) + { inactive: 0, pending: 1, firing: 2 }[state];
+
+const columns: Column<Item>[] = [
+  {
+    title: 'Rule',
+    class: 'rule',
+    cell: ({ rule, last_error: error }) => (
+      <>
+        <a href={hrefOf(['explore'], { q: rule.expr })} title="Run its query">
+          <Text value={rule.alert} />
+        </a>
+        {(rule.for_ms ?? 0) > 0 && <span class="muted"> for {formatDuration(rule.for_ms ?? 0)}</span>}
+        <small class="mono">
+          <Text value={rule.expr} max={300} />
+        </small>
+        {error !== '' && (
+          <small class="bad">
+            <Text value={error} />
+          </small>
+        )}
+      </>
+    ),
+  },
+  {
+    title: 'Group',
+    class: 'wide-only',
+    cell: ({ of }) => <Text value={`${of.namespace} / ${of.group.name}`} max={100} />,
+  },
+  { title: 'State', class: 'wide-only', cell: ({ state }) => <Badge tone={stateTones[state]}>{state}</Badge> },
+  { title: 'Health', cell: ({ health }) => healths[health] },
+  {
+    title: 'Evaluated',
+    class: 'number wide-only',
+    cell: ({ last_evaluation_unix_ms: timeMs }) => (timeMs === 0 ? none : formatAgo(timeMs)),
+  },
+];
+
+interface RulesProps {
+  readonly groups: readonly GroupStatus[];
+  readonly onChange: () => void;
+}
+
+export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
+  const [doomed, setDoomed] = useState<Item>();
+  const items = groups
+    .flatMap((of) => of.rules.map((status) => ({ ...status, of })))
+    .sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  const deleting: Column<Item> = {
+    title: 'Action',
+    class: 'number',
+    cell: (item) => (
+      <Button small onClick={() => setDoomed(item)}>
+        Delete
+      </Button>
+    ),
+  };
+  const close = (): void => {
+    setDoomed(undefined);
+    onChange();
+  };
+  return (
+    <>
+      <Card title="Rules" flush>
+        <Table label="Rules" items={items} columns={[...columns, deleting]} empty="The groups have no rules." />
+      </Card>
+      {doomed !== undefined && <DeleteDialog item={doomed} onClose={close} />}
+    </>
+  );
+}
+
+function DeleteDialog({ item, onClose }: { readonly item: Item; readonly onClose: () => void }): JSX.Element {
+  const { isRunning, error, run } = useAction();
+  const { rule, of } = item;
+  const others = of.rules.length - 1;
+  const remove = (): void =>
+    run(async (signal) => {
+      await deleteRule(of.namespace, of.group.name, rule, signal);
+      onClose();
+    });
+  return (
+    <Dialog title="Delete the rule?" onClose={onClose}>
+      <p class="rule">
+        <strong>
+          <Text value={rule.alert} />
+        </strong>{' '}
+        is deleted for good, and its alerts resolve.
+      </p>
+      {others > 0 && (
+        <p class="muted">
+          Its group is stored again with {counted(others, 'other rule')}, and from then on reads what you may read.
+        </p>
+      )}
+      {error !== undefined && <ErrorNotice error={error} />}
+      <div class="row">
+        <Button kind="primary" disabled={isRunning} onClick={remove}>
+          Delete the rule
+        </Button>
+        <Button onClick={onClose}>Keep it</Button>
+      </div>
+    </Dialog>
+  );
+}

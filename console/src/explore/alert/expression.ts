@@ -1,0 +1,36 @@
+/** From a search to the expression of a rule, which has no topic or time range beside it. */
+import { logQueryOf, modeOf, type Search } from '../logql.js';
+
+export interface Condition {
+  /** Any matching line, or more than `threshold`: of lines in `window`, or as the value of a metric query. */
+  readonly type: 'any' | 'above';
+  readonly threshold: number;
+  /** Such as `5m`. */
+  readonly window: string;
+}
+
+/** Strings and comments, which may have braces of their own; and the starts of selectors. */
+const tokens = /"(?:[^"\\]|\\[^])*"|`[^`]*`|#.*|\{(\s*\})?/g;
+
+/** In the selectors, where it also decides who may see the rule. */
+function inTopic(query: string, topic: string): string {
+  if (topic === '') return query;
+  const matcher = `{topic=${JSON.stringify(topic)}`;
+  return query.replace(tokens, (token, empty: string | undefined) =>
+    token.startsWith('{') ? matcher + (empty === undefined ? ', ' : '}') : token,
+  );
+}
+
+/** A comment reaches to the end of its line. */
+const closed = (query: string): string => (query.includes('#') ? `${query}\n` : query);
+
+export function expressionOf(search: Search & { readonly topic: string }, condition: Condition): string {
+  const { type, threshold, window } = condition;
+  const mode = modeOf(search.text);
+  const query = inTopic(mode === 'metric' ? search.text : logQueryOf(search), search.topic).trim();
+  if (type === 'any') return query;
+  if (mode === 'metric') return `(${closed(query)}) > ${threshold}`;
+  // The list has the records that a stage failed on, so they are counted too.
+  const tolerant = mode === 'logql' ? ' | drop __error__' : '';
+  return `sum(count_over_time(${closed(query)}${tolerant} [${window}])) > ${threshold}`;
+}
