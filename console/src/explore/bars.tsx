@@ -8,12 +8,13 @@ import type { Span } from './time-range.js';
 
 interface BarsProps {
   readonly histogram: Histogram;
+  readonly marked?: Span | undefined;
   /** Called with the time that the user has dragged over. */
   readonly onSelect: (span: Span) => void;
 }
 
 /** Records over time, by level. */
-export function Bars({ histogram, onSelect }: BarsProps): JSX.Element {
+export function Bars({ histogram, marked, onSelect }: BarsProps): JSX.Element {
   const { xs, stepMs, fromMs, toMs } = histogram;
   const series = useMemo(
     () => histogram.levels.map(({ level, values }) => ({ label: level || 'none', values, color: colorOfLevel(level) })),
@@ -22,5 +23,7 @@ export function Bars({ histogram, onSelect }: BarsProps): JSX.Element {
   const select = (first: number, last: number): void =>
     onSelect({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) });
   const label = `Records by level, ${formatDuration(stepMs)} per bar`;
-  return <Chart kind="bars" height={124} hasLegend={false} onSelect={select} {...{ label, xs, series, stepMs }} />;
+  return (
+    <Chart kind="bars" height={124} hasLegend={false} onSelect={select} {...{ label, xs, series, stepMs, marked }} />
+  );
 }

@@ -29,6 +29,8 @@ export interface ChartProps {
   readonly height?: number;
   readonly format?: (value: number) => string;
   readonly hasLegend?: boolean;
+  /** A time to highlight. */
+  readonly marked?: { readonly fromMs: number; readonly toMs: number } | undefined;
   /** Called with the first and last index that the user has dragged over, or clicked. */
   readonly onSelect?: (first: number, last: number) => void;
 }
@@ -66,7 +68,7 @@ export function Chart(props: ChartProps): JSX.Element {
       made.destroy();
     };
   }, [shape]);
-  useLayoutEffect(() => plot.current?.setData(dataOf(props)), [xs, series]);
+  useLayoutEffect(() => plot.current?.setData(dataOf(props)), [xs, series, props.marked?.fromMs, props.marked?.toMs]);
 
   const indexAt = ({ clientX }: PointerEvent): number =>
     plot.current?.posToIdx(clientX - plot.current.over.getBoundingClientRect().left) ?? 0;
@@ -198,6 +200,18 @@ const timeTicks = [
 /** Without uPlot's 2.5, which no count has. */
 const valueSteps = Array.from({ length: 30 }, (_, at) => [1, 2, 5].map((digit) => Number(`${digit}e${at - 9}`))).flat();
 
+function drawMark(plot: uPlot, { marked }: ChartProps): void {
+  if (marked === undefined) return;
+  const { ctx, bbox } = plot;
+  const left = Math.max(bbox.left, plot.valToPos(marked.fromMs, 'x', true));
+  const right = Math.min(bbox.left + bbox.width, plot.valToPos(marked.toMs, 'x', true));
+  ctx.save();
+  ctx.globalAlpha = 0.22;
+  ctx.fillStyle = colorOf('--accent');
+  ctx.fillRect(left, 0, Math.max(0, right - left), bbox.top + bbox.height);
+  ctx.restore();
+}
+
 function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'height'> {
   const { xs, series, kind } = current();
   const axis = {
@@ -228,6 +242,7 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
     padding: [8, 12, 0, 0],
     cursor: { show: false },
     legend: { show: false },
+    hooks: { drawClear: [(plot) => drawMark(plot, current())] },
     scales: {
       x: {
         time: !areNames(xs),

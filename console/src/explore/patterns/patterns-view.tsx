@@ -45,7 +45,7 @@ export function PatternsView({ view }: { readonly view: View }): JSX.Element {
           )}
         </div>
         <div class="histogram">
-          {histogram.data && <Bars histogram={histogram.data} onSelect={compare} />}
+          {histogram.data && <Bars histogram={histogram.data} marked={spike} onSelect={compare} />}
           {histogram.isLoading && <Spinner label="Counting" />}
         </div>
       </div>
