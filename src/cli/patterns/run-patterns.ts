@@ -1,6 +1,9 @@
 /** What `logboom patterns` does. */
+import type { PatternList } from '../../client/index.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { shapeOf } from '../../lib/patterns/mask.js';
 import { OrderedMiner } from '../../lib/patterns/ordered-miner.js';
+import type { CommandContext } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -19,6 +22,7 @@ export interface PatternsOptions extends SearchOptions {
 }
 
 const linesOfWrite = 1000;
+const sampleLimits = ['query.patternRecords', 'query.resultBytes'];
 
 export async function runPatterns(
   io: CommandIo,
@@ -47,9 +51,21 @@ export async function runPatterns(
   });
 }
 
-/** The lines are mined here, since the server would take a sample of many. A pattern is known only after the last line. */
 async function printEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
-  const { context } = run;
+  const answer = await run.awaited(
+    run.client.search.patterns(query, { ...run.request, topics, each: true }).catch((error: unknown) => {
+      if (isLogboomError(error, 'QUERY_LIMIT_EXCEEDED') && sampleLimits.includes(String(error.facts['limit'])))
+        return undefined;
+      throw error;
+    }),
+  );
+  if (answer === undefined) return mineEach(run, query, topics);
+  run.count(answer.stats);
+  await printRecords(run.context, answer.records);
+}
+
+/** For more lines than the node mines. It takes several times as long. A pattern is known only after the last line. */
+async function mineEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
   const miner = new OrderedMiner();
   const pages: { topics: string[]; shards: Uint16Array; seqs: Float64Array; shapes: Uint32Array }[] = [];
   const names = new Map<string, string>();
@@ -68,13 +84,26 @@ async function printEach(run: QueryRun, query: string, topics: readonly string[]
   await run.awaited(read());
   const { patterns, patternOfShape } = miner.finish();
   for (const page of pages) {
-    const lines = page.topics.map((topic, at) => {
-      const [shard, seq] = [page.shards[at], page.seqs[at]];
-      const pattern = patterns[patternOfShape[page.shapes[at] as number] as number];
-      if (context.format === 'json') return jsonLine(context, { topic, shard, seq, pattern });
-      return `${escapeControls(`${topic}#${shard}:${seq}:${pattern}`)}\n`;
-    });
-    for (let at = 0; at < lines.length; at += linesOfWrite)
-      await context.output.write(lines.slice(at, at + linesOfWrite).join(''));
+    const records = page.topics.map((topic, at) => ({
+      topic,
+      shard: page.shards[at] as number,
+      seq: page.seqs[at] as number,
+      pattern: patterns[patternOfShape[page.shapes[at] as number] as number] as string,
+    }));
+    await printRecords(run.context, records);
   }
+}
+
+async function printRecords(context: CommandContext, records: PatternList['records']): Promise<void> {
+  const lineOf = ({ topic, shard, seq, pattern }: PatternList['records'][number]): string =>
+    context.format === 'json'
+      ? jsonLine(context, { topic, shard, seq, pattern })
+      : `${escapeControls(`${topic}#${shard}:${seq}:${pattern}`)}\n`;
+  for (let at = 0; at < records.length; at += linesOfWrite)
+    await context.output.write(
+      records
+        .slice(at, at + linesOfWrite)
+        .map(lineOf)
+        .join(''),
+    );
 }

@@ -110,6 +110,8 @@ export type Pattern = wire.Pattern;
 export interface PatternList extends Answer {
   /** The most frequent first; in a comparison, the likeliest cause. */
   readonly patterns: readonly Pattern[];
+  /** With `each`: by topic, shard and seq. */
+  readonly records: readonly wire.PatternRecord[];
   readonly summary: wire.PatternSummary;
 }
 

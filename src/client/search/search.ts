@@ -65,6 +65,8 @@ export interface PatternOptions extends QueryOptions {
   readonly compareMs?: number | undefined;
   /** A pattern comes once for each level that its lines have. */
   readonly byLevel?: boolean | undefined;
+  /** Answers `records` in place of `patterns`. It fails with QUERY_LIMIT_EXCEEDED where it would have to sample. */
+  readonly each?: boolean | undefined;
 }
 
 export interface QueryTailOptions extends Omit<ResumeOptions, 'deadlineMs'>, GapOptions {
@@ -167,15 +169,22 @@ export class Search {
 
   /** Folds the hits of a log query into patterns. Of very many hits the server takes a sample, and says so in the summary. */
   async patterns(query: string, options: PatternOptions = {}): Promise<PatternList> {
-    const { stepMs, compareMs, byLevel } = options;
-    const request = { query, stepMs, compareMs, byLevel, ...scopeOf(options) };
+    const { stepMs, compareMs, byLevel, each } = options;
+    const request = { query, stepMs, compareMs, byLevel, each, ...scopeOf(options) };
     const parts = await wholeAnswer(this.#connection, methods.FindPatterns, request, options, (answers) =>
       untilDone(answers, options),
     );
     const last = parts.at(-1) as wire.FindPatternsResponse;
     reportGaps(last.gaps, options);
     const patterns = parts.flatMap((part) => part.patterns);
-    return { patterns, summary: last.summary ?? PatternSummary.create(), stats: statsOf(last), gaps: last.gaps };
+    const records = parts.flatMap((part) => part.records);
+    return {
+      patterns,
+      records,
+      summary: last.summary ?? PatternSummary.create(),
+      stats: statsOf(last),
+      gaps: last.gaps,
+    };
   }
 
   /**
