@@ -643,10 +643,11 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [groups, receivers]
+                required: [groups, receivers, hidden_receivers]
                 properties:
                   groups: { type: array, items: { $ref: '#/components/schemas/RuleGroupStatus' } }
                   receivers: { type: array, items: { $ref: '#/components/schemas/ReceiverStatus' } }
+                  hidden_receivers: { type: integer, description: Those that the token may not see. }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
     post:

@@ -71,7 +71,7 @@ test('a rule of the same name is replaced only when the user says so', async () 
   const page = await openDialog();
   await page.getByLabel('Fire on').selectOption('above');
   await page.getByLabel('More than').fill('2');
-  await page.getByText('It would have fired 1 time').waitFor();
+  await page.getByText('It would have fired once').waitFor();
   await button(page, 'Save the rule').click();
   await button(page, 'Replace it').waitFor();
   expect(await storedRules()).toEqual(before);

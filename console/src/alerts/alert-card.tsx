@@ -31,7 +31,7 @@ export function AlertCard({ alert, kind }: AlertProps): JSX.Element {
         <h3>
           <Text value={alertname} max={256} />
         </h3>
-        <span class="muted grow" title={formatAgo(sinceMs)}>
+        <span class="muted grow since" title={formatAgo(sinceMs)}>
           {kind !== undefined && `${valueText(alert, kind)} · `}since {formatTime(sinceMs)}
         </span>
         {href !== undefined && (

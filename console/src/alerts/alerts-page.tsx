@@ -4,9 +4,9 @@ import { useState } from 'preact/hooks';
 import { api } from '../lib/api.js';
 import { counted, formatCount } from '../lib/format.js';
 import { hrefOf } from '../lib/router.js';
+import { session } from '../lib/session.js';
 import { useLoad } from '../lib/use-load.js';
 import { Button, CodeBlock } from '../ui/controls.js';
-import { Denied } from '../ui/denied.js';
 import { Card, Page } from '../ui/layout.js';
 import { Await, Empty, Notice } from '../ui/states.js';
 import { Text } from '../ui/text.js';
@@ -22,13 +22,12 @@ const loadAll = (signal: AbortSignal): Promise<[Rules, Alerts]> =>
 
 export function AlertsPage(): JSX.Element {
   const loaded = useLoad(loadAll, [], { refreshMs });
-  if (loaded.error?.status === 403) return <Denied title="This token may not see alerts" error={loaded.error} />;
   return (
     <Page title="Alerts">
       <Await loaded={loaded}>
         {([rules, alerts]) => (
           <>
-            <Receivers receivers={rules.receivers} />
+            <Receivers {...rules} />
             {rules.groups.length === 0 ? (
               <NoRules />
             ) : (
@@ -44,8 +43,8 @@ export function AlertsPage(): JSX.Element {
   );
 }
 
-function Receivers({ receivers }: Pick<Rules, 'receivers'>): JSX.Element {
-  if (receivers.length === 0)
+function Receivers({ receivers, hidden_receivers: hidden }: Rules): JSX.Element {
+  if (receivers.length + hidden === 0)
     return (
       <Notice tone="info">
         No receiver is configured, so alerts show here and nobody is notified. Set <code>alerts.alertmanagerUrls</code>{' '}
@@ -67,7 +66,10 @@ function Receivers({ receivers }: Pick<Rules, 'receivers'>): JSX.Element {
 function NoRules(): JSX.Element {
   return (
     <div class="card">
-      <Empty icon="bell" title="No rules yet">
+      <Empty
+        icon="bell"
+        title={session.value.token === undefined ? 'No rules yet' : 'There are no rules that your token may see'}
+      >
         <p>
           Search for the lines that mean trouble, and click the bell beside the search. Or apply a rule file in Loki’s
           format:

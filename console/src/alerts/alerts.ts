@@ -59,6 +59,7 @@ export interface GroupStatus {
 export interface Rules {
   readonly groups: readonly GroupStatus[];
   readonly receivers: readonly { readonly name: string; readonly waiting: number; readonly last_error: string }[];
+  readonly hidden_receivers: number;
 }
 
 export interface Alerts {

@@ -45,7 +45,7 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
   expect(await statusesOf(as('viewer'))).toMatchObject(
     rules.map(() => ({ state: 'firing', alerts: [], hiddenAlerts: 1 })),
   );
-  expect(await as('stranger')('ListRuleGroups', {})).toEqual({ groups: [], receivers: [] });
+  expect(await as('stranger')('ListRuleGroups', {})).toEqual({ groups: [], receivers: [], hiddenReceivers: 0 });
 
   const errors = async (): Promise<string[]> => (await statusesOf(owner)).map(({ lastError }) => lastError);
   await setTokens({ ...others, author: reading('author', ['elsewhere'], 'alerts') });

@@ -41,7 +41,11 @@ export function PastFirings({ expr }: { readonly expr: string }): JSX.Element {
       <div class="row wrap">
         {isLoading && <Spinner label="Looking for past firings" />}
         {data !== undefined && (
-          <h3>{data.total === 0 ? 'It would not have fired' : `It would have fired ${counted(data.total, 'time')}`}</h3>
+          <h3>
+            {data.total === 0
+              ? 'It would not have fired'
+              : `It would have fired ${data.total === 1 ? 'once' : counted(data.total, 'time')}`}
+          </h3>
         )}
         <select
           aria-label="Time to test"

@@ -116,6 +116,7 @@ export async function listRuleGroups(
       intervalMs: stored.group.intervalMs || defaultIntervalMs,
       rules: rulesOf(stored).map((rule, index) => statusOf(rule, stored.group.rules[index])),
     })),
+    hiddenReceivers: maySeeAny(caller) ? 0 : term.senders.length,
     receivers: (maySeeAny(caller) ? term.senders : []).map((sender) => ({
       name: sender.receiver.name,
       waiting: sender.waiting(entries),

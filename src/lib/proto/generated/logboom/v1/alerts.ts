@@ -173,6 +173,8 @@ export interface ListRuleGroupsResponse {
   readonly groups: readonly RuleGroupStatus[];
   /** Those in the configuration of the node that evaluates. */
   readonly receivers: readonly ReceiverStatus[];
+  /** Those that are left out, because the caller has no right to look at the cluster or its alerts. */
+  readonly hiddenReceivers: number;
 }
 
 export interface DeleteRuleGroupsRequest {
@@ -1825,7 +1827,7 @@ export const ListRuleGroupsRequest: MessageFns<ListRuleGroupsRequest> = {
 };
 
 function createBaseListRuleGroupsResponse(): ListRuleGroupsResponse {
-  return { groups: [], receivers: [] };
+  return { groups: [], receivers: [], hiddenReceivers: 0 };
 }
 
 export const ListRuleGroupsResponse: MessageFns<ListRuleGroupsResponse> = {
@@ -1835,6 +1837,9 @@ export const ListRuleGroupsResponse: MessageFns<ListRuleGroupsResponse> = {
     }
     for (const v of message.receivers) {
       ReceiverStatus.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.hiddenReceivers !== 0) {
+      writer.uint32(24).uint32(message.hiddenReceivers);
     }
     return writer;
   },
@@ -1868,6 +1873,14 @@ export const ListRuleGroupsResponse: MessageFns<ListRuleGroupsResponse> = {
             message.receivers.push(ReceiverStatus.decode(reader, reader.uint32()));
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hiddenReceivers = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1887,6 +1900,7 @@ export const ListRuleGroupsResponse: MessageFns<ListRuleGroupsResponse> = {
     const message = createBaseListRuleGroupsResponse() as any;
     message.groups = object.groups?.map((e) => RuleGroupStatus.fromPartial(e)) || [];
     message.receivers = object.receivers?.map((e) => ReceiverStatus.fromPartial(e)) || [];
+    message.hiddenReceivers = object.hiddenReceivers ?? 0;
     return message;
   },
 };
