@@ -12,8 +12,8 @@ datasources:
       maxLines: 1000
       # A little more than query.timeoutMs, so that a slow query ends with Logboom's explanation.
       timeout: 70
-      # Logboom has no ruler. Alert rules that Grafana manages work all the same.
-      manageAlerts: false
+      # Shows Logboom's own rules. To edit them, the token needs the cluster permission `alerts`.
+      manageAlerts: true
       httpHeaderName1: Authorization
       # To search one topic only:
       # httpHeaderName2: X-Scope-OrgID

@@ -1,4 +1,5 @@
 /** The real world of alerts: search and templates in the query pool, and receivers over HTTP. */
+import { hostname } from 'node:os';
 import type { Workers } from '../lib/platform/worker-pool.js';
 import type { Configuration } from '../server/config/index.js';
 import type { AlertPorts } from '../services/alerts/alerts.js';
@@ -15,11 +16,16 @@ export function alertPortsOf(
 ): AlertPorts {
   const surroundings = (): Surroundings => ({
     externalLabels: alerts.externalLabels,
-    externalUrl: (alerts.externalUrl || apiUrl() || 'http://localhost').replace(/\/+$/, ''),
+    externalUrl: (alerts.externalUrl || reachable(apiUrl() ?? 'http://localhost')).replace(/\/+$/, ''),
   });
   return {
     language: ruleLanguage(workers, surroundings),
     receivers: configuredReceivers(alerts, surroundings),
     queries: (parts) => nodeQueries({ ...parts, workers }),
   };
+}
+
+/** A link cannot lead to "all addresses". */
+function reachable(url: string): string {
+  return url.replace(/(?<=\/\/)(0\.0\.0\.0|\[::\])(?=:)/, hostname());
 }

@@ -34,19 +34,37 @@ const ruleHints = {
   description: 'it belongs under "annotations"',
 };
 
+export interface Namespaces {
+  /** In place of those in the file. */
+  readonly namespace?: string | undefined;
+  /** Of documents that name none. By default the file's name without its extension, as for lokitool. */
+  readonly fallback?: string | undefined;
+}
+
 /**
  * Each document has a list under `groups`, or is one group.
  *
- * @param file for messages. Without its extension, it is the namespace of documents that name none.
- * @param namespace in place of the file's
- * @throws LogboomError CONFIGURATION_INVALID, which names the line, the group and the rule
+ * @param file for messages
+ * @throws LogboomError RULE_INVALID, which names the line, the group and the rule
  */
-export function readRuleFile(file: string, bytes: Uint8Array, namespace?: string): WrittenGroup[] {
+export function readRuleFile(file: string, bytes: Uint8Array, namespaces: Namespaces = {}): WrittenGroup[] {
+  let groups: WrittenGroup[];
+  try {
+    groups = readGroups(file, bytes, namespaces);
+  } catch (error) {
+    if (!isLogboomError(error, 'CONFIGURATION_INVALID')) throw error;
+    throw new LogboomError('RULE_INVALID', error.message, { facts: error.facts });
+  }
+  if (groups.length > 0) return groups;
+  throw new LogboomError('RULE_INVALID', `${file} has no rules: write a list under "groups"`);
+}
+
+function readGroups(file: string, bytes: Uint8Array, { namespace, fallback }: Namespaces): WrittenGroup[] {
   const seen = new Set<string>();
-  const groups = readYamlDocuments(file, bytes, 'rule', (root) => {
+  return readYamlDocuments(file, bytes, 'rule', (root) => {
     const isGroup = root.isMap && !hasKey(root, 'groups') && (hasKey(root, 'rules') || hasKey(root, 'name'));
     const top = isGroup ? { groups: root } : givenFields(root, ['namespace', 'groups'], fileHints);
-    const itsNamespace = namespace ?? top.namespace?.line() ?? path.parse(file).name;
+    const itsNamespace = namespace ?? top.namespace?.line() ?? fallback ?? path.parse(file).name;
     return (top.groups?.items() ?? []).map((field) =>
       naming('group', field, 'name', () => {
         const group = readGroup(field, itsNamespace);
@@ -57,8 +75,6 @@ export function readRuleFile(file: string, bytes: Uint8Array, namespace?: string
       }),
     );
   }).flat();
-  if (groups.length > 0) return groups;
-  throw new LogboomError('CONFIGURATION_INVALID', `${file} has no rules: write a list under "groups"`);
 }
 
 function readGroup(field: Field, namespace: string): WrittenGroup {

@@ -4,6 +4,7 @@ import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
 import { compileAlertTemplate, fieldProblem, type Surroundings } from './templates.js';
+import type { WrittenGroup } from './written.js';
 
 export interface Expansion extends Surroundings {
   readonly templates: RuleTexts;
@@ -35,7 +36,23 @@ export const expandTask: Task<Expansion, RuleTexts[]> = {
   },
 };
 
-export const ruleTasks = [checkRulesTask, expandTask];
+/** @throws LogboomError RULE_INVALID */
+export const readRulesTask: Task<{ readonly body: Uint8Array; readonly namespace: string }, WrittenGroup[]> = {
+  name: 'read-rules',
+  // Loaded late, here and below: most processes only search.
+  run: async ({ body, namespace }) => (await import('./rule-file.js')).readRuleFile('request', body, { namespace }),
+};
+
+/** One group as itself, or a list of them by namespace. */
+export const writeRulesTask: Task<WrittenGroup | WrittenGroup[], string> = {
+  name: 'write-rules',
+  async run(groups) {
+    const { groupText, namespacesText } = await import('./written.js');
+    return Array.isArray(groups) ? namespacesText(groups) : groupText(groups);
+  },
+};
+
+export const ruleTasks = [checkRulesTask, expandTask, readRulesTask, writeRulesTask];
 
 function check(facts: Readonly<Record<string, string>>, kind: string, fields: LabelSet): void {
   for (const [name, source] of Object.entries(fields)) {

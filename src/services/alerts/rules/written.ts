@@ -1,6 +1,6 @@
 /** Rules as their files have them, and the way back to YAML. */
 import { stringify } from 'yaml';
-import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { RuleGroup, RuleGroupStatus } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 
 /** A number is 0 where the file has none. */
 export interface WrittenGroup extends RuleGroup {
@@ -9,14 +9,20 @@ export interface WrittenGroup extends RuleGroup {
 
 const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 });
 
+export function writtenGroups(stored: readonly RuleGroupStatus[]): WrittenGroup[] {
+  return stored.flatMap(({ namespace, group }) => (group === undefined ? [] : [{ ...group, namespace }]));
+}
+
 /** A document for each namespace, as `readRuleFile` and lokitool read them. */
 export function ruleFileText(groups: readonly WrittenGroup[]): string {
-  return [...byNamespace(groups)].map(([namespace, own]) => yamlOf({ namespace, groups: own })).join('---\n');
+  return [...byNamespace(groups)]
+    .map(([namespace, own]) => yamlOf({ namespace, groups: own.map(plainGroup) }))
+    .join('---\n');
 }
 
 /** The map from namespaces to groups that Loki's ruler answers. */
 export function namespacesText(groups: readonly WrittenGroup[]): string {
-  return yamlOf(byNamespace(groups));
+  return yamlOf(new Map([...byNamespace(groups)].map(([namespace, own]) => [namespace, own.map(plainGroup)])));
 }
 
 export function groupText(group: RuleGroup): string {
@@ -32,11 +38,11 @@ export function durationText(ms: number): string {
   return parts.flatMap(([amount, unit]) => (amount === 0 ? [] : [`${amount}${unit}`])).join('') || '0s';
 }
 
-function byNamespace(groups: readonly WrittenGroup[]): Map<string, object[]> {
-  const namespaces = new Map<string, object[]>();
+export function byNamespace(groups: readonly WrittenGroup[]): Map<string, WrittenGroup[]> {
+  const namespaces = new Map<string, WrittenGroup[]>();
   for (const group of groups) {
     const own = namespaces.get(group.namespace) ?? [];
-    own.push(plainGroup(group));
+    own.push(group);
     namespaces.set(group.namespace, own);
   }
   return namespaces;

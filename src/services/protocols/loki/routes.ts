@@ -1,4 +1,4 @@
-/** Loki's API: push, and the routes of search/. */
+/** Loki's API: push, and the routes of search/ and ruler/. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import type { ListenerParts } from '../common/listener.js';
@@ -6,6 +6,7 @@ import type { Body } from '../http/server/errors.js';
 import type { Exchange, Route } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
 import { lokiProtobuf } from './protobuf-format.js';
+import { rulerRoutes } from './ruler/ruler-routes.js';
 import { lokiSearchRoutes } from './search/search-routes.js';
 
 const protocol = 'loki';
@@ -33,7 +34,7 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
   return [
     { method: 'POST', path: '/loki/api/v1/push', protocol, handle: push, errorBody },
     { method: 'GET', path: '/ready', isPublic: true, handle: ready, errorBody },
-    ...lokiSearchRoutes(parts).map((route) => ({ ...route, errorBody })),
+    ...[...lokiSearchRoutes(parts), ...rulerRoutes(parts)].map((route) => ({ ...route, errorBody })),
   ];
 }
 

@@ -300,7 +300,7 @@ it("reads Loki's times and steps, and has its defaults", async () => {
   expect(data.result[0]?.values).toHaveLength(100);
 });
 
-it('refuses in plain text, and has no ruler', async () => {
+it('refuses in plain text, and has no buildinfo', async () => {
   for (const [path, parameters, message] of [
     ['query_range', { query: '{app="web"} |= ' }, /^QUERY_INVALID: Line 1, column/],
     ['query_range', {}, /query is needed/],
@@ -320,14 +320,8 @@ it('refuses in plain text, and has no ruler', async () => {
     expect(await response.text()).toMatch(message);
     expect([response.status, response.headers.get('content-type')]).toEqual([400, 'text/plain; charset=utf-8']);
   }
-  const probes = [
-    'api/v1/status/buildinfo',
-    'loki/api/v1/status/buildinfo',
-    'prometheus/api/v1/rules',
-    'api/prom/rules',
-  ];
-  for (const path of [...probes, 'loki/api/v1/rules'])
-    expect((await fetch(`${served.node.addresses.api}/${path}`)).status, path).toBe(404);
+  const probes = ['api/v1/status/buildinfo', 'loki/api/v1/status/buildinfo'];
+  for (const path of probes) expect((await fetch(`${served.node.addresses.api}/${path}`)).status, path).toBe(404);
 });
 
 describe('live tail', () => {
@@ -375,7 +369,7 @@ it('shows a token only what it may read, with the settings of the provisioning f
         { url: string; jsonData: { httpHeaderName1: string }; secureJsonData: { httpHeaderValue1: string } },
       ];
     };
-    expect(datasources).toMatchObject([{ type: 'loki', access: 'proxy', jsonData: { manageAlerts: false } }]);
+    expect(datasources).toMatchObject([{ type: 'loki', access: 'proxy', jsonData: { manageAlerts: true } }]);
     const [{ jsonData, secureJsonData, ...source }] = datasources;
     return new Grafana(source.url, { [jsonData.httpHeaderName1]: secureJsonData.httpHeaderValue1 });
   };

@@ -1,4 +1,4 @@
-/** The routes of Loki that Grafana and logcli read with. Those of its ruler and `buildinfo` are 404, which tells Grafana so. */
+/** The routes of Loki that Grafana and logcli read with. `buildinfo` is 404. */
 import type { ListenerParts } from '../../common/listener.js';
 import { Searches } from '../../http/search/searches.js';
 import type { Route } from '../../http/server/exchange.js';
