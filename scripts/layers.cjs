@@ -307,7 +307,19 @@ const rooms = {
     'central',
     'status',
   ],
-  cli: ['common', 'input', 'output', 'search', 'patterns', 'sql', 'agent', 'demo', 'local-cluster', 'commands'],
+  cli: [
+    'common',
+    'input',
+    'output',
+    'search',
+    'patterns',
+    'sql',
+    'alerts',
+    'agent',
+    'demo',
+    'local-cluster',
+    'commands',
+  ],
 };
 
 /**

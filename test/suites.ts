@@ -13,7 +13,7 @@ export const projects = {
   engines: 'integration/third-party/kafka-engines',
   jdbc: 'integration/third-party/postgres-jdbc',
   exports: 'integration/{exports/*.long,third-party/export-spark}',
-  'third-party': '{integration/third-party,kubernetes}/*',
+  'third-party': '{integration/third-party,integration/third-party/alerts,kubernetes}/*',
   steps: 'integration/snapshots/snapshot-steps.long',
   agent: 'integration/agent/agent-faults.long',
   upgrade: 'released/**/*.long',
@@ -46,7 +46,7 @@ export const quickExamples = [
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
-  'cli/{agent,append-and-read,commands-and-processes,demo,export,groups,search/commands,search/patterns,sql/sql}',
+  'cli/{agent,alerts/alert,append-and-read,commands-and-processes,demo,export,groups,search/commands,search/patterns,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/{shrink,simulation}',
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
@@ -74,7 +74,7 @@ export const slow = [
   'services/ingest/{groups,sink}',
   'services/protocols/kafka/{access,administration,groups/membership,leader-epochs,records/fetch,records/produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
-  'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,otlp/server}',
+  'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
   'services/query/{in-repository,index/remote}',

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { addAlertCommands } from './alerts/commands.js';
 import { addAgentCommands } from './commands/agent.js';
 import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
@@ -44,6 +45,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addSearchCommands(program, io);
   addSqlCommand(program, io);
   addExportCommands(program, io);
+  addAlertCommands(program, io);
   addPipelineCommands(program, io);
   addOperatorCommand(program, io);
   addStatusCommand(program, io);

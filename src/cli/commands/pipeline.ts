@@ -5,8 +5,8 @@ import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } 
 import { asData, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { setHint } from '../common/failure.js';
+import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
-import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 
 interface PipelineOptions extends CommonOptions {
@@ -104,12 +104,11 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
 
 const apply: Action<string, { group?: string[] }> = async (client, context, file, { group, dryRun }) => {
   // Loaded late: a help text needs no YAML.
-  const { readSmallFile } = await import('../../server/pipelines/small-file.js');
   const { parseCentralFile } = await import('../../server/pipelines/central-file.js');
   const { io, signal } = context;
   try {
-    const bytes = await (file === '-' ? readInput(io) : readSmallFile(expandHome(file, io.env)));
-    const definitions = parseCentralFile(file === '-' ? 'standard input' : file, bytes, group) as PipelineDefinition[];
+    const { name, bytes } = await readFileArgument(file, io);
+    const definitions = parseCentralFile(name, bytes, group) as PipelineDefinition[];
     for (const change of await client.pipelines.apply(definitions, { dryRun, signal }))
       await print(context, change, changeText(change, dryRun === true));
   } catch (error) {
@@ -118,17 +117,6 @@ const apply: Action<string, { group?: string[] }> = async (client, context, file
     throw error;
   }
 };
-
-async function readInput({ stdin }: CommandIo): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of stdin as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
-    bytes += chunk.length;
-    if (bytes > 2 ** 20) throw new LogboomError('CONFIGURATION_INVALID', 'standard input is larger than 1MiB');
-  }
-  return Buffer.concat(chunks);
-}
 
 const list: Action<undefined, { group?: string }> = async (client, context, _, { group }) => {
   const pipelines = await client.pipelines.list({ group, signal: context.signal });

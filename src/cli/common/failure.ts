@@ -40,7 +40,14 @@ export const searchExitCode = { noMatch: 1, failed: 2 } as const;
 
 /** What the user wrote is wrong, whoever found that out. */
 export function isWrongUsage(error: unknown): boolean {
-  const reasons = ['CONFIGURATION_INVALID', 'QUERY_INVALID', 'QUERY_NOT_SUPPORTED', 'SQL_INVALID', 'SQL_NOT_ALLOWED'];
+  const reasons = [
+    'CONFIGURATION_INVALID',
+    'QUERY_INVALID',
+    'QUERY_NOT_SUPPORTED',
+    'SQL_INVALID',
+    'SQL_NOT_ALLOWED',
+    'RULE_INVALID',
+  ];
   return error instanceof UsageError || (isLogboomError(error) && reasons.includes(error.reason));
 }
 
@@ -85,6 +92,9 @@ const hints: Readonly<Record<string, string>> = {
   EXPORT_LOCATION_UNUSABLE:
     'Choose an empty location that all nodes can access, or give --adopt to continue the files of an earlier export.',
   EXPORT_FAILED: 'See `logboom export describe NAME`. The export retries automatically unless it is paused.',
+  RULE_INVALID: 'See docs/read/alerts.md and `logboom alert apply --help`.',
+  RULE_GROUP_NOT_FOUND: 'See `logboom alert list`.',
+  RULE_LIMIT_REACHED: 'Apply fewer groups at a time, or delete some: see `logboom alert list`.',
   ARCHIVE_INCOMPLETE: 'See `logboom export describe NAME` for its gaps, and continue after the gap with --from.',
   SQL_UNAVAILABLE: 'Install Logboom on the node with its optional dependencies; see docs/read/sql.md.',
   NODE_NOT_FOUND: 'See `logboom cluster status` for the members, and for nodes that are waiting to join.',

@@ -23,6 +23,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   'stream list': ['streams', 'topics'],
   'group list': ['groups', 'consumers', 'lag'],
   'export list': ['exports', 'archives'],
+  'alert list': ['alerts', 'rules'],
   consume: ['subscribe'],
   '--version': ['version'],
 };

@@ -1,4 +1,4 @@
-/** Templates and what they expand to. test/integration/third-party/alertmanager.test.ts holds the same against Prometheus. */
+/** Templates and what they expand to. test/integration/third-party/alerts/alertmanager.test.ts holds the same against Prometheus. */
 export const templateData = {
   labels: { app: 'shop', instance: 'db-1.eu.example.com:5432' },
   value: 1234567.5,

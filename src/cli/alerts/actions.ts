@@ -1,0 +1,148 @@
+/** What the commands of `logboom alert` do. */
+import type { Alert, LogboomClient, RuleGroupList } from '../../client/index.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { byNamespace, ruleFileText, writtenGroups } from '../../services/alerts/rules/written.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { escapeControls, plural } from '../common/format.js';
+import { readRuleFiles } from './files.js';
+import { print, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
+
+export interface AlertOptions extends CommonOptions {
+  readonly namespace?: string;
+  readonly group?: string;
+  readonly rule?: string;
+  readonly prune?: boolean;
+  readonly dryRun?: boolean;
+  readonly firing?: boolean;
+  readonly yaml?: boolean;
+  readonly since?: number;
+  readonly until?: number;
+}
+
+export type Action = (
+  client: LogboomClient,
+  context: CommandContext,
+  args: readonly string[],
+  options: AlertOptions,
+) => Promise<void>;
+
+const dayMs = 86_400_000;
+
+export const apply: Action = async ({ alerts }, context, files, { namespace, prune: replace, dryRun = false }) => {
+  const { signal } = context;
+  const namespaces = byNamespace(await readRuleFiles(files, context.io, namespace));
+  // One call is for one namespace, and a refusal of the last must not leave the first applied.
+  if (namespaces.size > 1 && !dryRun)
+    for (const [name, groups] of namespaces) await alerts.apply(name, groups, { replace, dryRun: true, signal });
+  for (const [namespace, groups] of namespaces)
+    for (const { name, change } of await alerts.apply(namespace, groups, { replace, dryRun, signal }))
+      await printChange(context, { namespace, group: name, change, dryRun });
+};
+
+export const remove: Action = async ({ alerts }, context, [namespace = '', group], { dryRun = false }) => {
+  // To the server, an empty name stands for all. In a script it is a variable that was not set.
+  if (namespace === '' || group === '') throw new UsageError('a name is empty');
+  const { signal } = context;
+  const wouldDelete = async (): Promise<string[]> => {
+    const { groups } = await alerts.rules({ namespace, group, withoutAlerts: true, signal });
+    if (groups.length === 0) throw notFound({ namespace, group });
+    return groups.map((each) => each.group?.name ?? '');
+  };
+  for (const name of await (dryRun ? wouldDelete() : alerts.delete(namespace, { group, signal })))
+    await printChange(context, { namespace, group: name, change: 'deleted', dryRun });
+};
+
+export const list: Action = async ({ alerts }, context, _, { namespace, group, firing }) => {
+  const found = await alerts.rules({ namespace, group, signal: context.signal });
+  const rules = viewsOf(found).filter(({ state }) => !firing || state === 'firing');
+  if (context.format === 'json') for (const rule of rules) await print(context, rule, []);
+  else if (rules.length > 0) await context.output.write(ruleTable(rules, context.columns));
+  else context.note(found.groups.length > 0 && firing ? 'no rule fires' : 'no rules; see `logboom alert apply --help`');
+  for (const { name, lastError } of rules) if (lastError !== '') context.note(escapeControls(`${name}: ${lastError}`));
+  noteReceivers(context, found);
+};
+
+export const show: Action = async ({ alerts }, context, [rule], { namespace, group, yaml }) => {
+  const filter = { namespace, group, rule };
+  const { signal } = context;
+  const found = await alerts.rules({ ...filter, withoutAlerts: yaml, signal });
+  if (found.groups.length === 0) throw notFound(filter);
+  if (yaml) return context.output.write(ruleFileText(writtenGroups(found.groups)));
+  const listed = (await alerts.list({ ...filter, withLines: true, signal })).alerts;
+  const rules = viewsOf(found).filter(({ name }) => rule === undefined || name === rule);
+  for (const [index, view] of withLines(rules, listed).entries())
+    await print(context, view, [...(index === 0 ? [] : ['']), ...ruleLines(view)]);
+  noteReceivers(context, found);
+};
+
+export const test: Action = async ({ alerts }, context, files, { since, until, rule: only }) => {
+  const endUnixMs = until ?? Date.now();
+  const startUnixMs = since ?? endUnixMs - dayMs;
+  if (startUnixMs >= endUnixMs) throw new UsageError('--since must be before --until, and in the past');
+  const groups = await readRuleFiles(files, context.io);
+  const rules = groups.flatMap((group) => group.rules.map((rule) => ({ group, rule })));
+  const chosen = rules.filter(({ rule }) => only === undefined || rule.alert === only);
+  if (chosen.length === 0)
+    throw new CommandError('RULE_INVALID', `there is no rule ${only ?? 'to test'} in ${files.join(', ')}`);
+  for (const { group, rule } of chosen) {
+    const result = await alerts.test(
+      { ...group, rules: [rule] },
+      { startUnixMs, endUnixMs: until, signal: context.signal },
+    );
+    const names = { namespace: group.namespace, group: group.name, name: rule.alert };
+    await print(context, { ...names, ...result }, testLines(rule.alert, result));
+  }
+};
+
+function printChange(
+  context: CommandContext,
+  told: { namespace: string; group: string; change: string; dryRun: boolean },
+): Promise<void> {
+  const { namespace, group, change, dryRun } = told;
+  return print(context, told, [
+    `${namespace} ${group}: ${dryRun && change !== 'unchanged' ? 'would be ' : ''}${change}`,
+  ]);
+}
+
+function notFound(filter: Readonly<Record<string, string | undefined>>): LogboomError {
+  const given = Object.entries(filter).flatMap(([kind, name]) => (name === undefined ? [] : [`${kind} "${name}"`]));
+  const message = given.length === 0 ? 'there are no rules' : `there is no ${given.reverse().join(' in ')}`;
+  return new LogboomError('RULE_GROUP_NOT_FOUND', message);
+}
+
+function viewsOf({ groups }: RuleGroupList): RuleView[] {
+  return groups.flatMap(({ namespace, group, rules, intervalMs, author }) =>
+    rules.map((status) => ({
+      namespace,
+      group: group?.name ?? '',
+      name: status.rule?.alert ?? '',
+      intervalMs,
+      author,
+      ...status,
+    })),
+  );
+}
+
+/** The list has the text of the samples, and also the alerts that the server raises about a rule. */
+function withLines(rules: readonly RuleView[], listed: readonly Alert[]): RuleView[] {
+  const keyOf = ({ namespace, group, fingerprint }: Alert): string => JSON.stringify([namespace, group, fingerprint]);
+  const byKey = new Map(listed.map((alert) => [keyOf(alert), alert]));
+  const known = new Set(rules.flatMap(({ alerts }) => alerts.map(keyOf)));
+  const others = listed.filter((alert) => !known.has(keyOf(alert)));
+  return rules.map((view) => ({
+    ...view,
+    alerts: [
+      ...view.alerts.map((alert) => byKey.get(keyOf(alert)) ?? alert),
+      ...others.filter(
+        ({ namespace, group, rule }) => namespace === view.namespace && group === view.group && rule === view.name,
+      ),
+    ],
+  }));
+}
+
+function noteReceivers(context: CommandContext, { receivers }: RuleGroupList): void {
+  for (const { name, waiting, lastError } of receivers)
+    if (lastError !== '')
+      context.note(escapeControls(`${name} has not taken ${plural(waiting, 'alert')}: ${lastError}`));
+}

@@ -1,0 +1,85 @@
+/** `logboom alert`: the commands and their help. */
+import { Option, type Command } from 'commander';
+import { makeContext, timeArgument, withClient, withCommonOptions } from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import type * as actions from './actions.js';
+
+const examples = (...lines: string[]): string =>
+  `\nExamples:\n${lines.map((line) => `  logboom alert ${line}\n`).join('')}`;
+
+const overview = `
+A rule is a LogQL query that the cluster watches. Its alerts carry sample lines,
+and go to the Alertmanagers and webhooks in the server's configuration.
+${examples('test rules.yaml --since 7d', 'apply rules.yaml', 'list', 'show Panic')}`;
+
+const applyHelp = `
+The files are Loki's rule files. A group replaces the one of its name in its
+namespace, which is the file's "namespace", or else its name without extension.
+Nothing is stored unless all files are valid.
+
+  groups:
+    - name: shop
+      rules:
+        - alert: Panic
+          expr: '{topic="shop"} |= "panic"'
+        - alert: ManyErrors
+          expr: sum by (host) (count_over_time({topic="shop"} |= "error" [5m])) > 50
+          for: 10m
+          annotations:
+            summary: '{{ $value }} errors on {{ $labels.host }}'
+${examples('apply rules.yaml', 'apply rules/*.yaml --prune --dry-run', 'apply - --namespace shop < rules.yaml')}`;
+
+export function addAlertCommands(program: Command, io: CommandIo): void {
+  const parent = program
+    .command('alert')
+    .description('apply, test, list, show and delete alerting rules')
+    .addHelpText('after', overview);
+  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action(async () => {
+        const options = command.opts<CommonOptions>();
+        // Loaded late: a help text needs neither YAML nor LogQL.
+        const action = (await import('./actions.js'))[name];
+        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
+      });
+  const filtered = (command: Command): Command =>
+    command.option('--namespace <name>', 'only this namespace').option('--group <name>', 'only groups of this name');
+  const aboutFiles = 'YAML or JSON; - for standard input';
+
+  const applying = parent
+    .command('apply')
+    .description('create or change the groups of rule files')
+    .argument('<file...>', aboutFiles)
+    .option('--namespace <name>', 'put all groups into this namespace')
+    .option('--prune', 'delete the other groups of these namespaces')
+    .option('--dry-run', 'only check them, and report what would change');
+  finish(applying, 'apply', applyHelp);
+
+  const testing = parent
+    .command('test')
+    .description('say when the rules of files would have fired; it stores and sends nothing')
+    .argument('<file...>', aboutFiles)
+    .option('--since <time>', 'from this time, or so long ago (default: 24h)', timeArgument)
+    .option('--until <time>', 'up to this time (default: now)', timeArgument)
+    .option('--rule <name>', 'only rules of this name');
+  finish(testing, 'test', examples('test rules.yaml --since 7d', 'test rules.yaml --rule Panic -o json'));
+
+  const listing = filtered(parent.command('list').alias('ls').description('list rules with their state and health'));
+  listing.option('--firing', 'only rules that fire');
+  finish(listing, 'list', examples('list', 'list --firing', 'list --namespace shop -o json'));
+
+  const showing = filtered(parent.command('show').description('show rules with their alerts and sample lines'))
+    .argument('[rule]', 'name of the rule (default: all)')
+    .addOption(new Option('--yaml', 'print their whole groups in the form that apply takes'));
+  finish(showing, 'show', examples('show Panic', 'show --group shop -o json', 'show --yaml > all-rules.yaml'));
+
+  const deleting = parent
+    .command('delete')
+    .description('delete a group of rules, or all groups of a namespace; their alerts resolve')
+    .argument('<namespace>', 'as `logboom alert list` shows it')
+    .argument('[group]', 'name of the group (default: all)')
+    .option('--dry-run', 'only report what would be deleted');
+  finish(deleting, 'remove', examples('delete rules shop', 'delete rules --dry-run'));
+}

@@ -1,0 +1,110 @@
+/** Rules and alerts for people. Lines, labels and annotations come from logs, so all of it passes `print` or `ruleTable`. */
+import type { Alert, RuleStatus, RuleTest } from '../../client/index.js';
+import { durationText } from '../../services/alerts/rules/written.js';
+import { asData, toJsonLine, type CommandContext } from '../common/context.js';
+import {
+  escapeControls,
+  escapeQuotedControls,
+  formatFields,
+  formatTable,
+  formatTime,
+  plural,
+} from '../common/format.js';
+
+export interface RuleView extends RuleStatus {
+  readonly namespace: string;
+  readonly group: string;
+  readonly name: string;
+  readonly intervalMs: number;
+  readonly author: string;
+}
+
+/** As many as a test gives samples for. */
+const firingsShown = 20;
+
+export function print({ format, output }: CommandContext, value: object, lines: readonly string[]): Promise<void> {
+  if (format !== 'json') return output.write(lines.map((line) => `${escapeControls(line)}\n`).join(''));
+  markLabels(value);
+  return output.write(`${escapeQuotedControls(toJsonLine(value).trimEnd())}\n`);
+}
+
+/** The names of labels and annotations stay as they are in JSON. */
+function markLabels(value: unknown): void {
+  if (typeof value !== 'object' || value === null) return;
+  for (const [key, inner] of Object.entries(value))
+    if (key === 'labels' || key === 'annotations') asData(inner as object);
+    else markLabels(inner);
+}
+
+export function ruleTable(rules: readonly RuleView[], columns: number | undefined): string {
+  const rows = rules.map(({ name, namespace, group, state, alerts, hiddenAlerts, health }) => [
+    ...[name, namespace, group].map(escapeControls),
+    state,
+    alerts.length + hiddenAlerts,
+    health,
+  ]);
+  return formatTable(['RULE', 'NAMESPACE', 'GROUP', 'STATE', 'ALERTS', 'HEALTH'], rows, columns);
+}
+
+export function ruleLines(view: RuleView): string[] {
+  const { rule, kind, hiddenAlerts, lastEvaluationUnixMs } = view;
+  const duration = (ms = 0): string => (ms === 0 ? '' : durationText(ms));
+  const fields = [
+    ['rule', view.name],
+    ['namespace', view.namespace],
+    ['group', view.group],
+    ...(rule?.expr.trim().split('\n') ?? []).map((line, index) => [index === 0 ? 'query' : '', line]),
+    ['every', kind === 'log' ? '' : duration(view.intervalMs)],
+    ['for', duration(rule?.forMs)],
+    ['keep firing for', duration(rule?.keepFiringForMs)],
+    ['applied by', view.author],
+    ['state', view.state],
+    ['health', view.lastError === '' ? view.health : `${view.health}: ${view.lastError}`],
+    ['evaluated', lastEvaluationUnixMs === 0 ? '' : formatTime(lastEvaluationUnixMs)],
+    [
+      'not shown',
+      hiddenAlerts === 0 ? '' : `${plural(hiddenAlerts, 'alert')}: of topics that you may not read, or too many`,
+    ],
+  ];
+  return [
+    ...formatFields(
+      fields.filter(([, value]) => value !== ''),
+      17,
+    ),
+    ...view.alerts.flatMap((alert) => ['', ...alertLines(alert, kind)]),
+  ];
+}
+
+export function testLines(name: string, { firings, total, kind, stepMs, warnings }: RuleTest): string[] {
+  const shown = firings.slice(-firingsShown);
+  const outcome = total === 0 ? 'would not have fired' : `would have fired ${plural(total, 'time')}`;
+  const rest = total > shown.length ? `; the last ${shown.length} follow, and -o json has more` : '';
+  return [
+    `${name}: ${outcome} (in steps of ${durationText(stepMs)})${rest}`,
+    ...[...warnings.map((warning) => `warning: ${warning}`), ...shown.flatMap((alert) => alertLines(alert, kind))].map(
+      indented,
+    ),
+  ];
+}
+
+function alertLines(alert: Alert, kind: string): string[] {
+  const { state, value, resolvedUnixMs, link } = alert;
+  const start = formatTime(alert.firedUnixMs || alert.activeUnixMs);
+  const period =
+    resolvedUnixMs === 0 ? `${state} since ${start}` : `fired from ${start} to ${formatTime(resolvedUnixMs)}`;
+  const labels = Object.entries(alert.labels)
+    .filter(([name, its]) => name !== 'alertname' || its !== alert.rule)
+    .map(([name, its]) => `${name}=${JSON.stringify(its)}`);
+  const details = [
+    ...(labels.length === 0 ? [] : [`{${labels.sort().join(', ')}}`]),
+    ...Object.entries(alert.annotations).map(([name, text]) => `${name}: ${text.trimEnd()}`),
+    ...alert.samples.map(
+      ({ timeUnixMs, topic, shard, seq, line }) =>
+        `> ${formatTime(timeUnixMs)} ${line || `(${topic}, shard ${shard}, seq ${seq})`}`,
+    ),
+    ...(link === '' ? [] : [`in the console: ${link}`]),
+  ];
+  return [`${period}, ${kind === 'log' ? plural(value, 'line') : `value ${value}`}`, ...details.map(indented)];
+}
+
+const indented = (line: string): string => `  ${line}`;

@@ -1,0 +1,90 @@
+/** `logboom alert` against a node. */
+import { expect, test } from 'vitest';
+import { eventually } from '../../support/patience.js';
+import { ServedCommands } from '../served-commands.js';
+
+const served = new ServedCommands(['--partitions=2']);
+const { run, file } = served;
+const alert = (line: string, stdin = ''): ReturnType<typeof run> => run(['alert', ...line.split(' ')], { stdin });
+const textOf = async (line: string, stdin = ''): Promise<string> => {
+  const { code, errors, text } = await alert(line, stdin);
+  expect(code, errors).toBe(0);
+  return text;
+};
+
+const groupOf = (name: string, topic = 'web'): string => `  - name: ${name}
+    rules:
+      - alert: ${name}Panic
+        expr: '{topic="${topic}"} |= "panic"'
+        labels: { onCall: ops }
+        annotations:
+          summary: '{{ $value | humanize }} on {{ $labels.topic }}'
+`;
+const rules = (...names: string[]): string => `groups:\n${names.map((name) => groupOf(name)).join('')}`;
+
+test('groups are applied, listed, printed, pruned and deleted', async () => {
+  const [one, two] = [await file('one.yaml', rules('A', 'B')), await file('two.yml', rules('A'))];
+  expect(await textOf(`apply ${one} --dry-run`)).toBe('one A: would be created\none B: would be created\n');
+  expect(await textOf('list')).toBe('');
+  expect(await textOf(`apply ${one} ${two}`)).toBe('one A: created\none B: created\ntwo A: created\n');
+  expect(await textOf('list --group A')).toMatch(
+    /^RULE +NAMESPACE +GROUP +STATE +ALERTS +HEALTH\nAPanic +one +A +inactive +0 .*\nAPanic +two /,
+  );
+  expect(await textOf('list --firing')).toBe('');
+  expect(await textOf('apply -', await textOf('show --yaml'))).toBe(
+    'one A: unchanged\none B: unchanged\ntwo A: unchanged\n',
+  );
+
+  expect(await textOf('apply - --namespace one --prune', rules('B'))).toBe('one B: unchanged\none A: deleted\n');
+  expect(await textOf('delete one --dry-run')).toBe('one B: would be deleted\n');
+  expect((await run(['alert', 'delete', 'one', ''])).code).toBe(2);
+  expect(JSON.parse(await textOf('delete one B -o json'))).toEqual({
+    namespace: 'one',
+    group: 'B',
+    change: 'deleted',
+    dry_run: false,
+  });
+  expect(await textOf('delete two')).toBe('two A: deleted\n');
+  for (const line of ['delete two', 'delete two --dry-run', 'show APanic'])
+    expect((await alert(line)).errors).toMatch(/\(RULE_GROUP_NOT_FOUND\)\nSee `logboom alert list`/);
+});
+
+test('nothing is stored unless all files are valid', async () => {
+  const good = await file('good.yaml', rules('A'));
+  const recording = await file('recording.yaml', rules('A').replace('alert:', 'record:'));
+  const { code, errors } = await alert(`apply ${good} ${recording}`);
+  expect(code).toBe(2);
+  expect(errors).toContain(`${recording}:4: group "A", rule "APanic": record: recording rules are not supported`);
+  // Only the server knows this limit.
+  const long = await file('long.yaml', rules('x'.repeat(300)));
+  expect((await alert(`apply ${good} ${long}`)).errors).toContain('RULE_INVALID');
+  expect((await alert(`apply ${good} ${await file('good.yml', rules('A'))}`)).errors).toContain(`is in ${good} too`);
+  expect(await textOf('list --namespace good')).toBe('');
+});
+
+test('an alert is shown and tested with its lines, which do nothing to a terminal', async () => {
+  const path = await file('shop.yaml', `groups:\n${groupOf('Shop', 'shop')}`);
+  await run(['append', 'shop'], { stdin: 'starting\n' });
+  expect(await textOf(`test ${path} --since 1h`)).toContain('ShopPanic: would not have fired');
+  await textOf(`apply ${path}`);
+  const line = 'panic: \u001b[2J\u009b{{ $value }}';
+  await run(['append', 'shop'], { stdin: `${line}\n` });
+  // On a busy machine an answer comes without the lines and annotations that take too long.
+  await eventually(async () => {
+    const shown = await textOf('show ShopPanic');
+    expect(shown).toMatch(/\nfiring since 20.*, 1 line\n {2}\{onCall="ops"\}\n {2}summary: 1 on shop\n/);
+    expect(shown).toContain(' panic: \\x1b[2J\\x9b{{ $value }}\n');
+    const json = await textOf('show ShopPanic -o json');
+    expect(JSON.parse(json)).toMatchObject({
+      name: 'ShopPanic',
+      alerts: [{ labels: { onCall: 'ops' }, samples: [{ line }] }],
+    });
+    const tested = await textOf(`test ${path} --since 1h`);
+    expect(tested).toMatch(/^ShopPanic: would have fired 1 time [^]* panic: \\x1b/);
+    expect((shown + json + tested).replaceAll('\n', '')).not.toMatch(/\p{Cc}/u);
+  });
+  expect(await textOf('list --firing')).toMatch(/ShopPanic +shop +Shop +firing +1 /);
+  expect(JSON.parse(await textOf(`test ${path} -o json`))).toMatchObject({ name: 'ShopPanic', total: 1 });
+  expect((await alert(`test ${path} --rule Other`)).errors).toContain('there is no rule Other');
+  await textOf('delete shop');
+});
