@@ -52,3 +52,15 @@ export function cutText(text: string | Uint8Array, bytesMax: number): string {
   const bytes = typeof text === 'string' ? Buffer.from(text) : text;
   return new TextDecoder().decode(bytes.subarray(0, bytesMax), { stream: bytes.length > bytesMax });
 }
+
+/** Short ones stay whole, and the long ones share the rest. */
+export function cutTexts(texts: LabelSet, bytesMax: number): LabelSet {
+  const shortestFirst = Object.entries(texts).sort(([, a], [, b]) => a.length - b.length);
+  let left = bytesMax;
+  const cut = shortestFirst.map(([name, text], index): [string, string] => {
+    const kept = cutText(text, Math.floor(left / (shortestFirst.length - index)));
+    left -= Buffer.byteLength(kept);
+    return [name, kept];
+  });
+  return { ...texts, ...Object.fromEntries(cut) };
+}

@@ -3,7 +3,7 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type { Alert, AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import { cutText, hasTemplates } from '../common/labels.js';
+import { cutTexts, hasTemplates } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
 import { isActive, stateOf, type SamplePlace, type StoredAlert } from '../state/entries.js';
@@ -114,7 +114,8 @@ export class Presenter {
       const expanded = await this.#parts.language.expand(templates, data, signal).catch(() => []);
       for (const [index, { labels, value }] of data.entries()) {
         const texts = expanded[index]?.annotations;
-        if (texts !== undefined) this.#annotations.set(labels, { rule, value, texts: cutAnnotations(texts) });
+        if (texts !== undefined)
+          this.#annotations.set(labels, { rule, value, texts: cutTexts(texts, alertLimits.annotationBytes) });
       }
     });
   }
@@ -141,16 +142,4 @@ function troubleTexts({ name, group, namespace }: Rule, { trouble, source, value
   if (trouble === undefined) return undefined;
   const what = trouble === 'failing' ? 'fails' : `has missed ${plural(Number(value), 'record')}`;
   return { summary: `The rule ${name} of ${namespace}/${group} ${what}.`, description: source['problem'] ?? '' };
-}
-
-/** Short ones stay whole, and the long ones share the rest. */
-function cutAnnotations(texts: LabelSet): LabelSet {
-  const shortestFirst = Object.entries(texts).sort(([, a], [, b]) => a.length - b.length);
-  let left: number = alertLimits.annotationBytes;
-  const cut = shortestFirst.map(([name, text], index): [string, string] => {
-    const kept = cutText(text, Math.floor(left / (shortestFirst.length - index)));
-    left -= Buffer.byteLength(kept);
-    return [name, kept];
-  });
-  return { ...texts, ...Object.fromEntries(cut) };
 }

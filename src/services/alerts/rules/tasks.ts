@@ -2,9 +2,13 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import { cutTexts } from '../common/labels.js';
 import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
 import { compileAlertTemplate, fieldProblem, type Surroundings } from './templates.js';
 import type { WrittenGroup } from './written.js';
+
+/** Of the labels, or the annotations, of one alert: more than it keeps. The thread that runs consensus has to read the answer. */
+const expandedBytesMax = 16 * 1024;
 
 export interface Expansion extends Surroundings {
   readonly templates: RuleTexts;
@@ -29,7 +33,11 @@ export const expandTask: Task<Expansion, RuleTexts[]> = {
   run({ templates, data, ...surroundings }) {
     const expander = (sources: LabelSet): ((item: TemplateData) => LabelSet) => {
       const compiled = Object.entries(sources).map(([name, source]) => [name, compileAlertTemplate(source)] as const);
-      return (item) => Object.fromEntries(compiled.map(([name, fill]) => [name, fill({ ...item, ...surroundings })]));
+      return (item) =>
+        cutTexts(
+          Object.fromEntries(compiled.map(([name, fill]) => [name, fill({ ...item, ...surroundings })])),
+          expandedBytesMax,
+        );
     };
     const [labels, annotations] = [expander(templates.labels), expander(templates.annotations)];
     return data.map((item) => ({ labels: labels(item), annotations: annotations(item) }));

@@ -14,8 +14,6 @@ export interface Surroundings {
 
 const functions = new Map(Object.entries(alertFunctions));
 const variables = ['.', '$', '$labels', '$value', '$externalLabels', '$externalURL'];
-/** Bounds the answer for a thousand series. It is more than an alert keeps. */
-const expandedLengthMax = 16 * 1024;
 
 /** Why a label or an annotation cannot be used; undefined when it can. */
 export function fieldProblem(name: string, source: string): string | undefined {
@@ -32,7 +30,7 @@ export function compileAlertTemplate(source: string): (data: TemplateData & Surr
   if (typeof fill === 'string') return () => failureText(fill);
   return (data) => {
     try {
-      return shortened(fill(new Budget(0), valuesOf(data)));
+      return fill(new Budget(0), valuesOf(data));
     } catch (error) {
       if (error instanceof TemplateError) return failureText(error.message);
       throw error;
@@ -41,12 +39,6 @@ export function compileAlertTemplate(source: string): (data: TemplateData & Surr
 }
 
 const failureText = (problem: string): string => `<error expanding template: ${problem}>`;
-
-function shortened(text: string): string {
-  return text.length <= expandedLengthMax
-    ? text
-    : `${text.slice(0, expandedLengthMax).replace(/[\ud800-\udbff]$/, '')}...`;
-}
 
 function compile(source: string): Fill | string {
   const compilation = compilationOf(source);

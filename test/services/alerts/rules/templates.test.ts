@@ -44,3 +44,15 @@ test.each([
   const group: RuleGroup = { name: 'web', intervalMs: 0, limit: 0, queryOffsetMs: 0, labels: {}, rules: [rule] };
   expect(() => checkRulesTask.run([group])).toThrow(`group "web", rule "Errors": annotations.summary: ${problem}`);
 });
+
+test('long expansions are cut, and short ones beside them stay whole', async () => {
+  const long = '{{ repeat 100000 "x" }}';
+  const templates = { labels: {}, annotations: { a: long, b: long, short: '{{ $value }}' } };
+  const [texts] = await expandTask.run({
+    externalLabels: {},
+    externalUrl: '',
+    templates,
+    data: [{ labels: {}, value: 10 }],
+  });
+  expect(texts?.annotations).toEqual({ a: 'x'.repeat(8191), b: 'x'.repeat(8191), short: '10' });
+});
