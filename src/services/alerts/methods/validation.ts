@@ -57,13 +57,17 @@ export async function planGroups(
 }
 
 function requireSize(groups: readonly RuleGroup[]): void {
-  const require = (limit: string, used: number, max: number): void => {
+  const requireAtMost = (limit: string, used: number, max: number): void => {
     if (used <= max) return;
     const message = `The request has ${used} ${limit}, and ${max} are allowed. Split it into several namespaces.`;
     throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit, used, max } });
   };
-  require('rules', groups.reduce((sum, { rules }) => sum + Math.max(1, rules.length), 0), alertLimits.rules);
-  require('bytes', Buffer.byteLength(JSON.stringify(groups)), alertLimits.applyBytes);
+  requireAtMost(
+    'rules',
+    groups.reduce((sum, { rules }) => sum + Math.max(1, rules.length), 0),
+    alertLimits.rules,
+  );
+  requireAtMost('bytes', Buffer.byteLength(JSON.stringify(groups)), alertLimits.applyBytes);
 }
 
 function checkGroup(group: RuleGroup): void {
