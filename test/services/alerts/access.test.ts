@@ -6,7 +6,7 @@ import { startSecuredNode, type TestToken } from '../../support/secured-node.js'
 import { startTestNode } from '../../support/test-node.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { checkedFetch } from '../protocols/http/openapi.js';
-import { alertsOf, append, apply, linesOf, statusesOf } from './support.js';
+import { alertsOf, append, apply, linesOf, search, statusesOf } from './support.js';
 
 const reading = (token: string, streams: string[], ...cluster: string[]): TestToken => ({
   token,
@@ -65,6 +65,47 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
     expect((await alertsOf(owner, 'Named')).map(linesOf)).toEqual([['boom web', 'boom meanwhile']]),
   );
   expect((await alertsOf(owner)).flatMap(linesOf)).not.toContain('boom secret');
+});
+
+test('a rule that could not read reports deleted records, and begins a topic that was created again', async () => {
+  const owner = {
+    token: 'owner',
+    grants: [{ streams: '*', rights: ['read', 'append', 'admin'] }],
+    cluster: ['admin'],
+  } as const;
+  const author = reading('author', ['*'], 'alerts');
+  const { node, setTokens } = await startSecuredNode({ owner, author });
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  const call = as('owner');
+  for (const name of ['cut', 'again']) await call('CreateTopic', { name });
+  await append(call, 'again', ['old', 'old', 'old']);
+  await apply(
+    as('author'),
+    { alert: 'Any', expr: '{} |= "boom"' },
+    { alert: 'Echo', expr: '{topic="logboom.alerts"}' },
+  );
+  await setTokens({ owner });
+  await eventually(async () => expect(await statusesOf(call)).toMatchObject([{ health: 'err' }, { health: 'err' }]));
+  for (const line of ['boom 0', 'boom 1', 'boom 2']) await append(call, 'cut', [line]);
+  await call('UpdateStream', { name: 'cut', deleteBeforeSeq: 2 });
+  await call('DeleteTopic', { name: 'again' });
+  await call('CreateTopic', { name: 'again' });
+  await append(call, 'again', ['boom new']);
+  await setTokens({ owner, author });
+  await eventually(async () => {
+    const alerts = (await alertsOf(call)).filter(({ labels }) => labels['alertname'] !== 'LogboomRuleFailing');
+    const told = alerts
+      .map((alert) => `${alert.labels['alertname']} ${alert.value} ${linesOf(alert).sort().join()}`)
+      .sort();
+    expect(told).toEqual(['Any 2 boom 2,boom new', expect.stringMatching(/^Echo /), 'LogboomRuleMissedRecords 2 ']);
+  });
+  // Echo's own change would have been recorded before this one.
+  await call('DeleteRuleGroups', { namespace: 'ops' });
+  await eventually(async () => {
+    const changes = await search(node.api, '{topic="logboom.alerts"}', { authorization: 'Bearer owner' });
+    expect(changes.join()).toContain('Any is resolved');
+    expect(changes.join()).not.toContain('Echo');
+  });
 });
 
 test('the HTTP API and the client library have the methods', async () => {

@@ -100,6 +100,18 @@ describe('a metric query', () => {
     expect(world.receivers[0].story).toEqual(['M firing', 'M resolved']);
   });
 
+  test('is not held up by slow ones, which are reported as late', async () => {
+    const world = new AlertWorld();
+    const slow = ['A', 'B', 'C', 'D'].map((alert) => ({ alert, expr: 'count_over_time({topic="slow"}[1m])' }));
+    await world.apply([...slow, { alert: 'M', expr }]);
+    await world.pass(120);
+    expect(world.findings()).toEqual(['ALERT_RULES_LATE']);
+    const startMs = world.clock.nowMs;
+    world.seriesAt = (timeMs) => (timeMs > startMs ? present() : []);
+    await world.pass(11);
+    expect(await world.alerts()).toContain('M x firing 1');
+  });
+
   test('has its own ticks among many, and stores many alerts in parts', async () => {
     const world = new AlertWorld();
     world.table.changeBytesMax = 64 * 1024;

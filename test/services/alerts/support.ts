@@ -11,7 +11,7 @@ export async function append(call: Call, stream: string, lines: readonly string[
     const record = Buffer.from(new ProtobufWriter().string(1, line).finish());
     records.bytes(1, timeMs === undefined ? record : Buffer.concat([record, timestampField(timeMs)]));
   }
-  await call('Append', { stream, batch: { records: records.finish() } });
+  await call('Append', { stream, batch: { records: Buffer.from(records.finish()) } });
 }
 
 function timestampField(timeMs: number): Buffer {

@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import { shardIndexOf, topicOfStream } from '../../../src/lib/base/shards.js';
@@ -87,7 +88,7 @@ export class AlertWorld {
   readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
   readonly changes: StateChange[] = [];
   readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean }>();
-  /** The result of every metric query. */
+  /** The result of every metric query. One with the word `slow` takes 20 seconds. */
   seriesAt: (timeMs: number) => readonly LabelSet[] = () => [];
   /** A scan with this rule ends its worker. */
   poison = '';
@@ -195,7 +196,8 @@ export class AlertWorld {
         };
       },
       line: async (_query, { topic, seq }) => this.shards.get(topic)?.lines[seq] ?? '',
-      evaluate: async ({ atMs }) => {
+      evaluate: async ({ expr, atMs }) => {
+        if (expr.includes('slow')) await sleep(this.clock, 20_000);
         this.evaluatedMs.push(atMs);
         return { series: this.seriesAt(atMs).map((labels) => ({ labels, value: 1 })), topics: [] };
       },

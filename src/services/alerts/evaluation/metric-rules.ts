@@ -19,6 +19,10 @@ import { findSamples } from './samples.js';
 
 /** Users' queries have the other turns of `query.concurrent`. */
 const evaluationsAtOnce = 2;
+/** Rules that took longer the last time share one further turn, so that a few of them cannot hold up all others. */
+const slowMs = 3000;
+/** A rule is late when it has been due for longer than this and than its interval. */
+const lateMs = 30_000;
 /** A failed evaluation is tried again before its next tick, which may be a day away. */
 const retry = { minMs: 2000, maxMs: 60_000 };
 /** For the samples of one evaluation. Further alerts get theirs with the next. */
@@ -29,7 +33,9 @@ interface Schedule {
   rule: Rule;
   /** 0 for at once. */
   dueMs: number;
-  isRunning: boolean;
+  /** When it began to wait for its turn; undefined once it has run. */
+  beganMs: number | undefined;
+  isSlow: boolean;
   failures: number;
   /** This node has evaluated every tick since then. */
   watchedSinceMs: number;
@@ -56,12 +62,21 @@ export class MetricRules {
   readonly #health: Health;
   readonly #presenter: Presenter;
   readonly #turns = new Semaphore(evaluationsAtOnce);
+  readonly #slowTurns = new Semaphore(1);
   readonly #schedules = new Map<number, Schedule>();
 
   constructor(parts: TermParts, health: Health, presenter: Presenter) {
     this.#parts = parts;
     this.#health = health;
     this.#presenter = presenter;
+  }
+
+  /** The rules that miss ticks because evaluations take too long. */
+  get late(): Rule[] {
+    const nowMs = this.#parts.environment.clock.monotonicMs();
+    return [...this.#schedules.values()]
+      .filter(({ rule, beganMs = nowMs }) => nowMs - beganMs > Math.max(lateMs, rule.intervalMs))
+      .map(({ rule }) => rule);
   }
 
   /** Begins the evaluations that are due. */
@@ -74,10 +89,10 @@ export class MetricRules {
     }
     for (const rule of rules.values()) {
       if (rule.plan.kind !== 'metric') continue;
-      const fresh = { rule, dueMs: 0, isRunning: false, failures: 0, watchedSinceMs: 0, lastMs: 0 };
+      const fresh = { rule, dueMs: 0, beganMs: undefined, isSlow: false, failures: 0, watchedSinceMs: 0, lastMs: 0 };
       const schedule = this.#schedules.get(rule.id) ?? fresh;
       this.#schedules.set(rule.id, schedule);
-      if (schedule.isRunning) continue;
+      if (schedule.beganMs !== undefined) continue;
       // The rule has changed, or the clock has gone back.
       if (schedule.rule !== rule || schedule.dueMs > nowMs + rule.intervalMs)
         Object.assign(schedule, { rule, dueMs: 0 });
@@ -86,14 +101,14 @@ export class MetricRules {
   }
 
   async #runInTurn(schedule: Schedule): Promise<void> {
-    schedule.isRunning = true;
+    schedule.beganMs = this.#parts.environment.clock.monotonicMs();
     // Without the signal, to which thousands would listen: after the term, each turn ends at once.
-    const release = await this.#turns.acquire(1);
+    const release = await (schedule.isSlow ? this.#slowTurns : this.#turns).acquire(1);
     try {
       if (!this.#parts.signal.aborted) await this.#run(schedule);
     } finally {
       release();
-      schedule.isRunning = false;
+      schedule.beganMs = undefined;
     }
   }
 
@@ -109,6 +124,7 @@ export class MetricRules {
     const problem = await this.#evaluate(rule, atMs, schedule.watchedSinceMs).then(() => undefined, problemOf);
     if (signal.aborted) return;
     const tookMs = environment.clock.monotonicMs() - startedMs;
+    schedule.isSlow = tookMs > slowMs;
     this.#health.note(rule.id, { atMs: nowMs, tookMs, problem });
     metrics.evaluations.add(1, { outcome: problem === undefined ? 'ok' : 'failed' });
     metrics.evaluationSeconds.observe(tookMs / 1000);

@@ -21,6 +21,7 @@ export class Term {
   readonly parts: TermParts;
   readonly health = new Health();
   readonly presenter: Presenter;
+  readonly metricRules: MetricRules;
   readonly senders: readonly Sender[];
   readonly #ended = new AbortController();
   readonly #logRate = new LogRate(10_000);
@@ -29,13 +30,14 @@ export class Term {
     setMaxListeners(0, this.#ended.signal);
     this.parts = { ...engine, signal: this.#ended.signal };
     this.presenter = new Presenter(engine);
+    this.metricRules = new MetricRules(this.parts, this.health, this.presenter);
     this.senders = engine.receivers.map((receiver) => new Sender(this.parts, this.presenter, receiver));
   }
 
   /** Resolves after `end`. */
   async run(): Promise<void> {
-    const { parts, health, presenter } = this;
-    const [metricRules, logRules] = [new MetricRules(parts, health, presenter), new LogRules(parts, health, presenter)];
+    const { parts, health, presenter, metricRules } = this;
+    const logRules = new LogRules(parts, health, presenter);
     await Promise.all([
       this.#repeat(tickMs, (entries) => metricRules.round(entries)),
       this.#repeat(

@@ -3,40 +3,38 @@ import { plural } from '../../../lib/base/format.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import type { Term } from '../evaluation/term.js';
 import { isActive, type AlertEntries } from '../state/entries.js';
+import type { Rule } from '../state/rule.js';
 
 const namedMax = 3;
 
+function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'code' | 'what' | 'action'>): Finding[] {
+  if (rules.length === 0) return [];
+  const names = [...rules.slice(0, namedMax).map(({ name }) => name), ...(rules.length > namedMax ? ['...'] : [])];
+  const text = `${what} ${plural(rules.length, 'alerting rule')}: ${names.join(', ')}`;
+  return [finding({ code, severity: 'degraded', what: text, action, details: { rules: String(rules.length) } })];
+}
+
 export function findingsOf(term: Term, entries: AlertEntries): Finding[] {
-  const troubled = (code: Finding['code'], trouble: 'failing' | 'missed', what: string, action: string): Finding[] => {
-    const alerts = [...entries.alerts.values()].filter((alert) => alert.trouble === trouble && isActive(alert));
-    const names = alerts.flatMap(({ ruleId }) => entries.rules.get(ruleId)?.name ?? []);
-    if (names.length === 0) return [];
-    const some = `${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ' ...' : ''}`;
-    const details = { rules: String(names.length) };
-    return [
-      finding({
-        code,
-        severity: 'degraded',
-        what: `${what} ${plural(names.length, 'alerting rule')}: ${some}`,
-        action,
-        details,
-      }),
-    ];
-  };
-  const show = '`logboom alert list` shows the cause.';
+  const troubled = (trouble: 'failing' | 'missed'): Rule[] =>
+    [...entries.alerts.values()]
+      .filter((alert) => alert.trouble === trouble && isActive(alert))
+      .flatMap(({ ruleId }) => entries.rules.get(ruleId) ?? []);
   return [
-    ...troubled(
-      'ALERT_RULE_FAILING',
-      'failing',
-      'evaluation fails for',
-      `${show} Such a rule neither fires nor resolves.`,
-    ),
-    ...troubled(
-      'ALERT_RECORDS_MISSED',
-      'missed',
-      'retention deleted unread records of',
-      `${show} Raise the topic's retention.`,
-    ),
+    ...about(troubled('failing'), {
+      code: 'ALERT_RULE_FAILING',
+      what: 'evaluation fails for',
+      action: '`logboom alert list` shows the cause. Until it is fixed, alerts may be missing, and none resolves.',
+    }),
+    ...about(troubled('missed'), {
+      code: 'ALERT_RECORDS_MISSED',
+      what: 'retention deleted unread records of',
+      action: '`logboom alert list` names the topic. Raise its retention.',
+    }),
+    ...about(term.metricRules.late, {
+      code: 'ALERT_RULES_LATE',
+      what: 'evaluation is more than an interval late for',
+      action: 'Lengthen the intervals, narrow the slowest queries, or raise query.threads.',
+    }),
     ...term.senders.flatMap((sender) => {
       const { lastError, receiver } = sender;
       if (lastError === '') return [];
