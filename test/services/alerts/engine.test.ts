@@ -15,6 +15,22 @@ test('a fingerprint is the FNV-1a hash of the sorted labels, and templates tell 
   expect(namesIn({ a: 'x.y {{ $labels.app }}.z{{ index .Labels "host" }}', b: 'plain.text' })).toEqual(['app', 'host']);
 });
 
+test('alerts that went quiet while the clock was a year ahead resolve after it is set right', async () => {
+  const world = new AlertWorld();
+  await world.apply([logRule, { alert: 'M', expr, keepFiringForMs: 30_000 }]);
+  world.seriesAt = present;
+  world.clock.leapMs = 365 * 86_400_000;
+  await world.pass(11);
+  world.append('t', 'boom');
+  world.seriesAt = () => [];
+  await world.pass(11);
+  world.clock.leapMs = 0;
+  await world.pass(15);
+  expect(await world.alerts()).toEqual(['L firing 1', 'M x firing 1']);
+  await world.pass(30);
+  expect(await world.alerts()).toEqual([]);
+});
+
 describe('a metric query', () => {
   test('is pending for `for`, fires, is sent again, is kept firing, and writes only its changes', async () => {
     const world = new AlertWorld();

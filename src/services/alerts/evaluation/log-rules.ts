@@ -159,16 +159,23 @@ export class LogRules {
 
   /** A time is quiet only once its records have been read. So neither a failover nor a failure resolves an alert. */
   async #endQuiet(entries: AlertEntries, readUpTo: ReadonlyMap<number, number>): Promise<void> {
-    const isOver = (rule: Rule, alert: StoredAlert | undefined): alert is StoredAlert =>
-      alert !== undefined && isActive(alert) && quietUntilMs(rule, alert) <= (readUpTo.get(rule.id) ?? 0);
-    const over = this.#rules.flatMap((rule) =>
-      [...entries.alertsOf(rule.id)].filter(([, alert]) => isOver(rule, alert)).map(([key]) => ({ rule, key })),
+    const isOver = (rule: Rule, alert: StoredAlert): boolean =>
+      isActive(alert) && quietUntilMs(rule, alert) <= (readUpTo.get(rule.id) ?? 0);
+    // A time from a clock that was ahead would keep the alert firing until it comes.
+    const isAhead = (alert: StoredAlert): boolean =>
+      isActive(alert) && (alert.quietSinceMs ?? 0) > nowMsOf(this.#parts);
+    const due = this.#rules.flatMap((rule) =>
+      [...entries.alertsOf(rule.id)]
+        .filter(([, alert]) => isOver(rule, alert) || isAhead(alert))
+        .map(([key]) => ({ rule, key })),
     );
-    if (over.length === 0) return;
+    if (due.length === 0) return;
     await change(this.#parts, (draft) => {
-      for (const { rule, key } of over.slice(0, alertsPerChange(this.#parts))) {
+      for (const { rule, key } of due.slice(0, alertsPerChange(this.#parts))) {
         const alert = draft.entries.alerts.get(key);
-        if (isOver(rule, alert)) draft.end(rule, alert);
+        if (alert === undefined) continue;
+        if (isAhead(alert)) draft.update(rule, { ...alert, quietSinceMs: draft.nowMs });
+        else if (isOver(rule, alert)) draft.end(rule, alert);
       }
     });
   }

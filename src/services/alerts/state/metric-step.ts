@@ -69,11 +69,11 @@ function stepPresent(draft: Draft, rule: Rule, { fingerprint, alert, seen }: Pre
 }
 
 function stepAbsent(draft: Draft, rule: Rule, alert: StoredAlert, { atMs, lastValues }: Evaluation): boolean {
-  const { quietSinceMs = atMs } = alert;
+  // A time from a clock that was ahead would keep the alert firing until it comes.
+  const quietSinceMs = Math.min(alert.quietSinceMs ?? atMs, atMs);
   const last = { ...alert, quietSinceMs, value: String(lastValues.get(alert.fingerprint) ?? alert.value) };
-  if (alert.firedMs === undefined || Math.max(0, atMs - quietSinceMs) >= rule.keepFiringForMs)
-    draft.end(rule, last, atMs);
-  else if (alert.quietSinceMs === undefined) draft.update(rule, last);
+  if (alert.firedMs === undefined || atMs - quietSinceMs >= rule.keepFiringForMs) draft.end(rule, last, atMs);
+  else if (alert.quietSinceMs !== quietSinceMs) draft.update(rule, last);
   else return false;
   return true;
 }
