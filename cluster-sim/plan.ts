@@ -12,8 +12,8 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
- * `groups` is `swarm` with a consumer group in place of most other clients, and `exports` with an export. `sealing` is `swarm` with tiny
- * segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
+ * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
+ * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  */
 export const profiles = [
   'swarm',
@@ -27,6 +27,7 @@ export const profiles = [
   'quiet',
   'groups',
   'exports',
+  'alerts',
   'sealing',
   'tiering',
 ] as const;
@@ -279,6 +280,23 @@ export interface ExportPlan {
   readonly outageChance: number;
 }
 
+/** Two log rules, a metric rule and two receivers. */
+export interface AlertPlan {
+  /** No clock is skewed, drifts or jumps. */
+  readonly hasTrueClocks: boolean;
+  /** Of a new topic. */
+  readonly shards: number;
+  /** Of each record. */
+  readonly matchChance: number;
+  /** `keep_firing_for` of the log rules. */
+  readonly quietMs: number;
+  readonly intervalMs: number;
+  readonly forMs: number;
+  /** Of each notification: that it fails or hangs, and that its receiver goes away for seconds or minutes. */
+  readonly faultChance: number;
+  readonly outageChance: number;
+}
+
 /** One consumer group on one topic. */
 export interface GroupPlan {
   /** At the start. */
@@ -376,6 +394,7 @@ export interface Plan {
   readonly clients: ClientPlan;
   readonly group?: GroupPlan;
   readonly export?: ExportPlan;
+  readonly alerts?: AlertPlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
   /** Undefined: no stream has local limits. */

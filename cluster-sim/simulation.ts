@@ -1,4 +1,5 @@
 /** One run: a cluster, clients, what is done to them, and what was found out. */
+import { AlertWorkload } from './alerts/alert-workload.js';
 import { FenceBook } from './checkers/fence-book.js';
 import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';
@@ -169,10 +170,7 @@ class Simulation {
       working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
     const { group } = this.#plan;
     if (group !== undefined) working.push(new GroupWorkload(cluster, this.#books, group, () => this.#clientsRun));
-    if (this.#plan.export !== undefined && cluster.exports !== undefined) {
-      const place = { cluster, id: 1, isRunning: () => this.#clientsRun };
-      working.push(new ExportWorkload(place, this.#plan.export, cluster.exports.book));
-    }
+    working.push(...this.#operatorsOfServices());
     const left = new Set(working);
     const done = Promise.all(working.map((client) => client.run().then(() => left.delete(client))));
     for (const client of clients) if (client instanceof ElectionProbe) void client.run();
@@ -197,6 +195,13 @@ class Simulation {
       return { type: 'no-liveness', missing: `${missing}\n${describeReplicas(cluster)}`, atMs: this.#world.nowMs };
     checkHistory(cluster, this.#history);
     return failure() ?? { type: 'passed' };
+  }
+
+  #operatorsOfServices(): (ExportWorkload | AlertWorkload)[] {
+    const { plan, exports, alerts } = this.#cluster;
+    const place = { cluster: this.#cluster, id: 1, isRunning: () => this.#clientsRun };
+    if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports.book)];
+    return plan.alerts && alerts ? [new AlertWorkload(place, plan.alerts, alerts)] : [];
   }
 
   #clients(): Client[] {

@@ -1,5 +1,9 @@
 /** The invariants that the simulator checks, by name. docs/internals/simulator.md has the same list. */
 export const invariants = {
+  'alerts-outlast-failovers':
+    'The alert of a series neither resolves nor begins its `for` again while the series lasts. Every receiver hears that it fired, and then that it resolved.',
+  'matching-records-raise-alerts':
+    'Every receiver gets alerts that count each matching record once, and then their resolution. A record from before its rule raises none.',
   'archived-is-restorable':
     "An archived snapshot is complete and intact in the repository, and matches the replicas' state and records at its LSN. Such a snapshot covers every trim.",
   'applied-never-regresses':

@@ -1,6 +1,7 @@
 /** `mutants`: proof that the checkers find bugs. Each deliberate bug runs, seed after seed, until it is caught. */
 import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
+import { alertMutants } from '../mutants/alert-mutants.js';
 import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
 import { tieringMutants } from '../mutants/tiering-mutants.js';
@@ -36,6 +37,7 @@ export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescripti
 const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
+  ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
   'conf-change-before-current-term-commit': 'churn',
@@ -78,7 +80,10 @@ const profileOf: Readonly<Record<string, Profile>> = {
 /** What has to catch a bug whose consequences others may stumble over as well; of the rest, any check will do. */
 const provenBy: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    Object.entries({ ...sealingMutants, ...tieringMutants }).map(([name, mutant]) => [name, mutant.provenBy]),
+    Object.entries({ ...alertMutants, ...sealingMutants, ...tieringMutants }).map(([name, mutant]) => [
+      name,
+      mutant.provenBy,
+    ]),
   ),
   'accept-append-below-snapshot': 'commit-never-regresses',
   'collect-without-grace': 'needed-chunks-stay',

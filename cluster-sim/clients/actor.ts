@@ -1,4 +1,4 @@
-/** What the processes around a consumer group or an export have in common. */
+/** What the processes around a consumer group, an export or alerts have in common. */
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { Credentials } from '../../src/client/common/credentials.js';

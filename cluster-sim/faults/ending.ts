@@ -61,6 +61,7 @@ export class Ending {
       this.#service(healed, 'a healed quorum') ??
       this.#converge(healed) ??
       this.#healRest(healed) ??
+      this.#alerts() ??
       this.#converge() ??
       this.#equalStates() ??
       this.#placement() ??
@@ -70,6 +71,11 @@ export class Ending {
       this.#nothingLeft() ??
       this.#loss()
     );
+  }
+
+  #alerts(): undefined {
+    this.#parts.cluster.alerts?.awaitDelivery((limitMs, isSo) => this.#until(limitMs, 'all alerts delivered', isSo));
+    return undefined;
   }
 
   /** What operators have begun comes to its end, and then placement to rest. */
@@ -190,7 +196,11 @@ export class Ending {
   #loss(): string | undefined {
     const { cluster, history, books } = this.#parts;
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
-    if (cluster.plan.profile === 'calm' || (cluster.plan.group ?? cluster.plan.export) !== undefined) return undefined;
+    if (
+      cluster.plan.profile === 'calm' ||
+      (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts) !== undefined
+    )
+      return undefined;
     return loseForGood({
       cluster,
       history,

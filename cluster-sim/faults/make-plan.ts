@@ -1,4 +1,5 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
+import { withAlerts } from '../alerts/draw-alerts.js';
 import { RandomStream } from '../engine/random.js';
 import { fairWeather } from '../network/network.js';
 import { isAboutSegments, type ClientPlan, type DiskWeather, type Plan, type Profile } from '../plan.js';
@@ -42,6 +43,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return withSealing(withGroup(swarmPlan(seed, durationMs, profile)));
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
+    case 'alerts':
+      return withSealing(withAlerts(withFewClients(swarmPlan(seed, durationMs, profile))));
     case 'swarm':
     case 'sealing':
       return withSealing(swarmPlan(seed, durationMs, profile));
@@ -140,7 +143,9 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = ['swarm', 'groups', 'exports', 'sealing', 'tiering'].includes(profile) ? ofWholeServer(wired) : wired;
+  const base = ['swarm', 'groups', 'exports', 'alerts', 'sealing', 'tiering'].includes(profile)
+    ? ofWholeServer(wired)
+    : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
@@ -157,7 +162,7 @@ function quietPlan(seed: number, durationMs: number): Plan {
   };
 }
 
-/** The processor's time goes to the group or the export. */
+/** The processor's time goes to the group, the export or the alerts. */
 function withFewClients(plan: Plan): Plan {
   return {
     ...plan,

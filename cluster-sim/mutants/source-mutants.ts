@@ -1,4 +1,5 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
+import { alertMutants } from './alert-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { tieringMutants } from './tiering-mutants.js';
@@ -297,6 +298,7 @@ export const sourceMutants = {
     description: 'retention does not wait for exports',
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
+  ...alertMutants,
   ...sealingMutants,
   ...tieringMutants,
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;

@@ -12,6 +12,7 @@ import { Verdict } from '../checkers/verdict.js';
 import { AppliedCommands, ObservedMachine } from '../clients/observed-machine.js';
 import { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
+import { AlertWorld } from '../alerts/alert-world.js';
 import { ExportWorld } from '../exports/export-world.js';
 import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
@@ -60,6 +61,7 @@ export class Cluster implements Surroundings {
   readonly checker: ClusterChecker;
   readonly objects: SharedObjects;
   readonly exports: ExportWorld | undefined;
+  readonly alerts: AlertWorld | undefined;
   readonly fabric: LinkFabric;
   readonly sockets: Sockets;
   readonly tables: TableChecker;
@@ -110,6 +112,7 @@ export class Cluster implements Surroundings {
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
     this.exports = plan.export && new ExportWorld(this, plan.export);
+    this.alerts = plan.alerts && new AlertWorld(this, plan.alerts);
     this.segments = plan.sealing && new SegmentChecker(this);
     this.archives = new ArchiveChecker({
       verdict: this.verdict,

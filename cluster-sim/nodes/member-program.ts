@@ -124,6 +124,7 @@ export class MemberProgram implements ServerProgram {
       makeGrpcClient: grpcClientsOf(grpcMachine),
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
+      alertPorts: this.#cluster.alerts?.portsOf(environment.clock),
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId) =>

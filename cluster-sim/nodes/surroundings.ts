@@ -23,6 +23,7 @@ import type { NodeSettings, OperationCrash, Plan } from '../plan.js';
 import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import type { NodeClock } from './node-clock.js';
+import type { AlertWorld } from '../alerts/alert-world.js';
 import type { ExportWorld } from '../exports/export-world.js';
 import type { OutagePeriod } from './object-outages.js';
 import type { SharedObjects } from './shared-objects.js';
@@ -83,6 +84,7 @@ export interface Surroundings {
   readonly objects: SharedObjects;
   /** Undefined in a run without an export. */
   readonly exports: ExportWorld | undefined;
+  readonly alerts: AlertWorld | undefined;
   /** For everybody; the last one, over or not. */
   readonly objectsOutage: OutagePeriod | undefined;
   /** One stream a subsystem: asking for it again goes on with it. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { tieringMutants } from '../../../cluster-sim/mutants/tiering-mutants.js';
@@ -44,7 +45,7 @@ const uncaught = [
 ] as const;
 type SoupMutant = Exclude<
   SourceMutant,
-  (typeof uncaught)[number] | keyof typeof sealingMutants | keyof typeof tieringMutants
+  (typeof uncaught)[number] | keyof typeof alertMutants | keyof typeof sealingMutants | keyof typeof tieringMutants
 >;
 
 /** The first seed from 1 that catches each, so that this test is quick. A change of the soup moves them: search again. */
@@ -87,7 +88,7 @@ describe('consensus under random schedules', () => {
 
   it('has a seed for every mutant that it can catch', () => {
     expect(
-      [...Object.keys(caughtAt), ...uncaught, ...Object.keys({ ...sealingMutants, ...tieringMutants })].toSorted(),
+      [...Object.keys(caughtAt), ...uncaught, ...Object.keys({ ...alertMutants, ...sealingMutants, ...tieringMutants })].toSorted(),
     ).toEqual(Object.keys(sourceMutants).toSorted());
   });
 

@@ -1,0 +1,112 @@
+/** What the engine of alerts has around it: receivers with faults of their own, and stand-ins for search and templates. */
+import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
+import type { AlertPorts } from '../../src/services/alerts/alerts.js';
+import type { Notice, Receiver, RuleLanguage } from '../../src/services/alerts/common/ports.js';
+import type { RandomStream } from '../engine/random.js';
+import type { ExportSurroundings } from '../exports/export-world.js';
+import type { AlertPlan } from '../plan.js';
+import { MatchBook } from './match-book.js';
+import { simulatedQueries } from './queries.js';
+import { logRules, metricRule } from './rules.js';
+import { SeriesBook } from './series-book.js';
+
+/** By name, how often each gets a firing alert again. */
+const receivers = { forgetful: 5000, webhook: 4 * 3_600_000 };
+const sendTimeoutMs = 10_000;
+/** A resolution may be held for two minutes, and a failed evaluation is tried again within one. */
+const deliveryMsMax = 240_000;
+
+/** The only template is that of the label `kind`. */
+const language: RuleLanguage = {
+  check: () => Promise.resolve(),
+  expand: (_templates, data) => Promise.resolve(data.map(({ labels }) => ({ labels, annotations: {} }))),
+};
+
+export class AlertWorld {
+  readonly matches: MatchBook;
+  readonly series: SeriesBook;
+  readonly #cluster: ExportSurroundings;
+  readonly #plan: AlertPlan;
+  readonly #random: RandomStream;
+  readonly #awayUntilMs = new Map<string, number>();
+  readonly #seenSinceMs = new Map<string, number>();
+  /** By series, the process that evaluated it last. */
+  readonly #evaluators = new Map<string, Clock>();
+
+  constructor(cluster: ExportSurroundings, plan: AlertPlan) {
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.#random = cluster.random('alert receivers');
+    this.matches = new MatchBook(cluster.verdict, (name) => cluster.count(name));
+    this.series = new SeriesBook(cluster.verdict, plan.hasTrueClocks ? plan.forMs : undefined);
+  }
+
+  /** For one process. */
+  portsOf(clock: Clock): AlertPorts {
+    return {
+      language,
+      receivers: Object.entries(receivers).map(([name, resendMs]): Receiver => ({
+        name,
+        resendMs,
+        send: (notices, signal) => this.#send(clock, name, notices, signal),
+      })),
+      queries: (parts) =>
+        simulatedQueries(parts, {
+          read: (rule, record) => this.matches.concerns(rule, record),
+          seen: (series, atMs) => this.#seen(clock, series, atMs),
+        }),
+    };
+  }
+
+  /** After the faults, every receiver must come to know everything. @param until runs the world until something is so */
+  awaitDelivery(until: (limitMs: number, isSo: () => boolean) => void): void {
+    const missing = (book: MatchBook | SeriesBook): string | undefined =>
+      Object.keys(receivers)
+        .map((name) => book.missing(name))
+        .find((what) => what !== undefined);
+    until(deliveryMsMax, () => (missing(this.matches) ?? missing(this.series)) === undefined);
+    const [matches, series] = [missing(this.matches), missing(this.series)];
+    if (matches !== undefined) this.#cluster.verdict.broken('matching-records-raise-alerts', matches);
+    else if (series !== undefined) this.#cluster.verdict.broken('alerts-outlast-failovers', series);
+    else this.#cluster.count('runs ended with all alerts delivered');
+  }
+
+  #seen(evaluator: Clock, series: string, atMs: number): number {
+    if ((this.#evaluators.get(series) ?? evaluator) !== evaluator) this.#cluster.count('series that met a failover');
+    this.#evaluators.set(series, evaluator);
+    const sinceMs = Math.min(atMs, this.#seenSinceMs.get(series) ?? atMs);
+    this.#seenSinceMs.set(series, sinceMs);
+    return sinceMs;
+  }
+
+  async #send(clock: Clock, name: string, notices: readonly Notice[], signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const fault = this.#faultOf(name);
+    if (fault !== undefined) this.#cluster.count(`notifications that ${fault}`);
+    const latencyMs = this.#random.between(1, 100);
+    // A request arrives even if its sender has died meanwhile.
+    if (fault === undefined || fault === 'lost their answer')
+      this.#cluster.world.after(latencyMs, () => notices.forEach((notice) => this.#hear(name, notice)));
+    await sleep(clock, fault === 'hung' ? sendTimeoutMs : 2 * latencyMs, signal);
+    signal.throwIfAborted();
+    if (fault !== undefined) throw new Error(`this is one of the notifications that ${fault}`);
+  }
+
+  #faultOf(name: string): 'found nobody' | 'were refused' | 'hung' | 'lost their answer' | undefined {
+    const { faultsOn, world } = this.#cluster;
+    const random = this.#random;
+    if (!faultsOn) return undefined;
+    if (world.nowMs < (this.#awayUntilMs.get(name) ?? 0)) return 'found nobody';
+    if (random.chance(this.#plan.outageChance))
+      this.#awayUntilMs.set(name, world.nowMs + random.pick([3000, 20_000, 180_000]));
+    if (!random.chance(this.#plan.faultChance)) return undefined;
+    return random.pick(['were refused', 'hung', 'lost their answer'] as const);
+  }
+
+  #hear(receiver: string, notice: Notice): void {
+    const { alertname = '' } = notice.labels;
+    if (alertname in logRules) this.matches.heard(receiver, notice);
+    else if (alertname === metricRule.alert) this.series.heard(receiver, notice);
+    else this.#cluster.count('notifications about failing rules');
+  }
+}

@@ -1,0 +1,115 @@
+/** A stand-in for search that knows the profile's rules. It reads through the node's API, and scans with the server's own code. */
+import { isLogboomError } from '../../src/lib/base/errors.js';
+import { shardIndexOf, shardName } from '../../src/lib/base/shards.js';
+import type { Stream } from '../../src/lib/proto/generated/logboom/v1/streams.js';
+import type { AlertPorts } from '../../src/services/alerts/alerts.js';
+import type { AlertQueries, Matches, Position, RulePlan, ShardEnds } from '../../src/services/alerts/common/queries.js';
+import { pageScanner, readLine, type Match, type MatchInput } from '../../src/services/alerts/search/pages.js';
+import { replaySeries } from '../../src/services/alerts/search/replay.js';
+import { valuesOf } from '../clients/records.js';
+import type { MatchingRecord } from './match-book.js';
+import { kindOf, levelTopic, logRules, logTopics, metricRule, seriesName, type LogRule } from './rules.js';
+
+export interface QueryWatcher {
+  read(rule: LogRule, record: MatchingRecord): void;
+  /** Answers the earliest time at which any node has seen the series, which stands for the time of its records. */
+  seen(series: string, atMs: number): number;
+}
+
+type Parts = Parameters<AlertPorts['queries']>[0];
+
+/** As search gives up a leader that hangs. */
+const answerWithinMs = 4000;
+/** A scan ends early, like one that has used up its turn in a worker. */
+const batchesMax = 8;
+
+export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQueries {
+  const match: Match = (input) => Promise.resolve(matchBatches(input, watcher));
+  const seriesOf = async (signal: AbortSignal): Promise<string[]> => {
+    const { ends, gaps } = await listShards(parts, [levelTopic], signal);
+    if (gaps[0] !== undefined) throw gaps[0].error;
+    return [...ends].flatMap(([stream, { seq }]) => (seq % 2 === 1 ? seriesName(shardIndexOf(stream), seq) : []));
+  };
+  return {
+    plan: (exprs) => Promise.resolve(exprs.map(planOf)),
+    narrow: (exprs, topics) => Promise.resolve(exprs.map(() => [...topics])),
+    listShards: (topics, signal) => listShards(parts, topics ?? logTopics, signal),
+    scan: pageScanner(parts, match),
+    line: (query, sample, signal) =>
+      readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
+    async evaluate({ atMs }, { signal }) {
+      const names = await seriesOf(signal);
+      for (const name of names) watcher.seen(name, atMs);
+      return { topics: [levelTopic], series: names.map((series) => ({ labels: { series }, value: 1 })) };
+    },
+    async replay(request, { signal }) {
+      const { fromMs, toMs, stepMs } = request;
+      const steps = Array.from({ length: 1 + (toMs - fromMs) / stepMs }, (_, index) => fromMs + index * stepMs);
+      const series = (await seriesOf(signal)).map((value) => {
+        const sinceMs = watcher.seen(value, toMs);
+        const timesUnixMs = steps.filter((timeMs) => timeMs >= sinceMs);
+        return { labels: [{ key: 'series', value }], timesUnixMs, values: timesUnixMs.map(() => 1) };
+      });
+      return replaySeries(series, request);
+    },
+    samples: () => Promise.resolve([]),
+  };
+}
+
+function planOf(expr: string): RulePlan {
+  const topic = /topic="(\w+)"/.exec(expr)?.[1];
+  return {
+    kind: expr === metricRule.expr ? 'metric' : 'log',
+    topics: topic === undefined ? [] : [topic],
+    isOpen: topic === undefined,
+    leaves: [{ query: expr, rangeMs: 0, offsetMs: 0 }],
+    madeLabels: [],
+  };
+}
+
+async function listShards(parts: Parts, topics: readonly string[], signal: AbortSignal): Promise<ShardEnds> {
+  const ends = new Map<string, Position>();
+  const gaps: ShardEnds['gaps'][number][] = [];
+  const get = async (topic: string, index: number): Promise<Stream | undefined> => {
+    const context = { signal, deadlineUnixMs: parts.environment.clock.wallMs() + answerWithinMs };
+    try {
+      const { stream } = await parts.api.call('GetStream', { name: shardName(topic, index) }, context);
+      if (stream !== undefined) ends.set(stream.name, { epoch: stream.epoch, seq: stream.nextSeq });
+      return stream;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND')) gaps.push({ topic, error: error as Error });
+      return undefined;
+    }
+  };
+  await Promise.all(
+    topics.map(async (topic) => {
+      const { shardCount = 1 } = (await get(topic, 0)) ?? {};
+      await Promise.all(Array.from({ length: shardCount - 1 }, (_, index) => get(topic, index + 1)));
+    }),
+  );
+  return { ends, gaps };
+}
+
+function matchBatches(input: MatchInput, watcher: QueryWatcher): Awaited<ReturnType<Match>> {
+  const { topic, shard, batches, range, rules } = input;
+  const records = batches
+    .slice(0, batchesMax)
+    .flatMap((batch) =>
+      valuesOf(batch).map((line, index) => ({
+        ...{ topic, shard, line },
+        ...{ seq: batch.firstSeq + index, timeUnixMs: batch.appendTimeMs },
+      })),
+    )
+    .filter(({ seq }) => range.fromSeq <= seq && seq < range.toSeq);
+  const results = rules.map(({ expr }) =>
+    records.flatMap((sample): Matches[] => {
+      const { seq, line, timeUnixMs } = sample;
+      const kind = kindOf(line);
+      if (kind === undefined) return [];
+      watcher.read(expr === logRules.Named ? 'Named' : 'Open', { stream: shardName(topic, shard), seq, kind });
+      return [{ labels: { kind }, count: 1, fromMs: timeUnixMs, toMs: timeUnixMs, samples: [sample] }];
+    }),
+  );
+  return { nextSeq: range.fromSeq + records.length, results };
+}

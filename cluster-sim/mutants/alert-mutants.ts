@@ -1,0 +1,42 @@
+/** The source mutants of the engine of alerts. They run in the profile `alerts`. */
+import { before, replace } from './patches.js';
+import type { ProvenMutant } from './sealing-mutants.js';
+
+const follower = 'src/services/alerts/evaluation/shard-follower.ts';
+const metricRules = 'src/services/alerts/evaluation/metric-rules.ts';
+
+export const alertMutants = {
+  'positions-advance-before-the-alert': {
+    description: 'the positions of log rules are stored first, and the alerts of the records in a second change',
+    provenBy: 'matching-records-raise-alerts',
+    patches: [before(follower, 'await this.#store(positions, (draft) =>', 'await this.#store(positions, () => {});')],
+  },
+  'rule-skips-to-the-end-of-a-new-shard': {
+    description: 'a log rule begins a shard that is newer than itself at the end, and not at the first record',
+    provenBy: 'matching-records-raise-alerts',
+    patches: [replace(follower, '?? { epoch: end.epoch, seq: 0 }', '?? end')],
+  },
+  'failed-notification-counts-as-taken': {
+    description: 'an alert is not sent again after a receiver has failed to take it',
+    provenBy: 'matching-records-raise-alerts',
+    patches: [
+      replace('src/services/alerts/evaluation/sender.ts', '(await this.#send(due))', '(await this.#send(due), true)'),
+    ],
+  },
+  'failover-resolves-alerts': {
+    description: "a node ends a metric rule's alerts before it evaluates the rule for the first time",
+    provenBy: 'alerts-outlast-failovers',
+    patches: [
+      before(
+        metricRules,
+        'const problem = await this.#evaluate(',
+        'if (schedule.dueMs === 0) await this.#clear(rule, atMs).catch(() => {});',
+      ),
+    ],
+  },
+  'failover-starts-for-again': {
+    description: 'only the time that the evaluating node has watched counts toward `for`',
+    provenBy: 'alerts-outlast-failovers',
+    patches: [replace(metricRules, 'sinceOf.get(fingerprintOf(each.source)) ?? span.fromMs', 'watchedSinceMs')],
+  },
+} satisfies Record<string, ProvenMutant>;
