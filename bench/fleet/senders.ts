@@ -16,9 +16,9 @@ export interface Progress {
   readonly acknowledged: Tally;
 }
 
-export interface Load {
+export interface Load<Target = System> {
   readonly fleet: Fleet;
-  readonly system: System;
+  readonly system: Target;
   readonly progress: Progress;
   readonly linesPerSecond: number;
 }
@@ -26,7 +26,7 @@ export interface Load {
 /** Agents that store nothing for so long have lost lines. */
 const stallMs = 120_000;
 
-async function* paced({ fleet, progress: { sent }, linesPerSecond }: Load): AsyncGenerator<Burst> {
+async function* paced({ fleet, progress: { sent }, linesPerSecond }: Load<unknown>): AsyncGenerator<Burst> {
   const startedMs = performance.now();
   for (const burst of fleet.bursts()) {
     const earlyMs = startedMs + (1000 * (sent.get('lines') ?? 0)) / linesPerSecond - performance.now();
@@ -40,7 +40,7 @@ export const pushBodyOf = ({ pod, entries }: Burst): string =>
   JSON.stringify({ streams: [{ stream: { ...pod.labels, container: 'main' }, values: entries }] });
 
 /** Sends each burst as one push of Loki's protocol, over so many connections. Resolves with the time that each took. */
-export async function push(load: Load, connections: number): Promise<number[]> {
+export async function push(load: Load<Pick<System, 'pushUrl'>>, connections: number): Promise<number[]> {
   const bursts = paced(load);
   const timesMs: number[] = [];
   const sendSome = async (): Promise<void> => {

@@ -118,6 +118,7 @@ export class MetricRules {
     const [nowMs, startedMs] = [nowMsOf(this.#parts), environment.clock.monotonicMs()];
     const isTick = schedule.dueMs > 0 && schedule.failures === 0;
     const atMs = isTick ? tickOf(rule, nowMs) : nowMs;
+    if (isTick) metrics.delaySeconds.observe(Math.max(0, nowMs - schedule.dueMs) / 1000);
     if (isTick && atMs > schedule.dueMs)
       metrics.evaluations.add(Math.round((atMs - schedule.dueMs) / rule.intervalMs), { outcome: 'skipped' });
     if (atMs - schedule.lastMs > rule.intervalMs) schedule.watchedSinceMs = atMs;

@@ -13,6 +13,7 @@ export interface AlertMetrics {
   readonly waiting: Gauge;
   readonly evaluations: Counter;
   readonly evaluationSeconds: Histogram;
+  readonly delaySeconds: Histogram;
   readonly notifications: Counter;
   readonly missedRecords: Counter;
   readonly dropped: Counter;
@@ -40,6 +41,11 @@ export function alertMetrics(metrics: Metrics): AlertMetrics {
       'logboom_alert_evaluation_duration_seconds',
       'Duration of the evaluations of rules with a metric query.',
       latencyBoundsSeconds,
+    ),
+    delaySeconds: metrics.histogram(
+      'logboom_alert_evaluation_delay_seconds',
+      'How long after it was due the evaluation of a rule with a metric query began.',
+      [0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300],
     ),
     notifications: metrics.counter(
       'logboom_alert_notifications_total',
