@@ -709,6 +709,7 @@ paths:
               description: The message TestRuleRequest of alerts.proto. The group has one rule.
               required: [group, start_unix_ms]
               properties:
+                namespace: { type: string }
                 group: { $ref: '#/components/schemas/RuleGroup' }
                 start_unix_ms: { type: integer, format: int64 }
                 end_unix_ms: { type: integer, format: int64 }

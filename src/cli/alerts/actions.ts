@@ -88,7 +88,7 @@ export const test: Action = async ({ alerts }, context, files, { since, until, r
   for (const { group, rule } of chosen) {
     const result = await alerts.test(
       { ...group, rules: [rule] },
-      { startUnixMs, endUnixMs: until, signal: context.signal },
+      { namespace: group.namespace, startUnixMs, endUnixMs: until, signal: context.signal },
     );
     const names = { namespace: group.namespace, group: group.name, name: rule.alert };
     await print(context, { ...names, ...result }, testLines(rule.alert, result));

@@ -32,6 +32,8 @@ export interface TestRuleOptions extends CallOptions {
   readonly startUnixMs: number;
   /** By default the present. */
   readonly endUnixMs?: number | undefined;
+  /** Where it would be applied, which matters if that names a tenant. */
+  readonly namespace?: string | undefined;
 }
 
 export class Alerts {
@@ -73,7 +75,8 @@ export class Alerts {
 
   /** When the group's one rule would have fired. Like a query, it has no default deadline. */
   async test(group: RuleGroup, options: TestRuleOptions): Promise<RuleTest> {
-    const request = { group, startUnixMs: options.startUnixMs, endUnixMs: options.endUnixMs };
+    const { namespace, startUnixMs, endUnixMs } = options;
+    const request = { namespace, group, startUnixMs, endUnixMs };
     return wholeAnswer(this.#connection, methods.TestRule, request, options, async (answers) => {
       let test: RuleTest = { firings: [], total: 0, stepMs: 0, kind: '', warnings: [] };
       for await (const answer of answers) test = answer;

@@ -17,7 +17,7 @@ export async function applyRuleGroups(
 ): Promise<messages.ApplyRuleGroupsResponse> {
   const { signal, caller } = context;
   requireNamespace(namespace);
-  const groups = await planGroups(parts, given, context);
+  const groups = await planGroups(parts, { namespace, groups: given }, context);
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
   const trial = new Draft(await parts.table.read(signal), nowMsOf(parts), []);
   const changes = applyGroups(trial, application);

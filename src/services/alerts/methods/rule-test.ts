@@ -22,7 +22,7 @@ const invalid = (message: string): LogboomError => new LogboomError('INVALID_ARG
 
 export async function testRule(
   parts: EngineParts,
-  { group, startUnixMs, endUnixMs }: messages.TestRuleRequest,
+  { namespace, group, startUnixMs, endUnixMs }: messages.TestRuleRequest,
   context: CallContext,
 ): Promise<messages.TestRuleResponse> {
   const [definition, ...others] = group?.rules ?? [];
@@ -32,10 +32,10 @@ export async function testRule(
   if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
     throw invalid('The test needs a start that is before its end.');
   const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
-  const rules = (await planGroups(parts, [named], context)).flatMap(({ plans }) =>
+  const rules = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap(({ plans }) =>
     plans.map((plan) => ({ id: 0, plan })),
   );
-  const rule = rulesOf({ namespace: '', group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
+  const rule = rulesOf({ namespace, group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
   const { signal, authorization } = context;
   const reader = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
   const request = replayOf(rule, startUnixMs, endMs);

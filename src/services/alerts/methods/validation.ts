@@ -7,6 +7,7 @@ import { bytesOfLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { RulePlan } from '../common/queries.js';
 import type { EngineParts } from '../evaluation/parts.js';
+import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
 
 const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
@@ -32,10 +33,12 @@ export function requireNamespace(namespace: string): void {
 /** @throws LogboomError RULE_INVALID, RULE_LIMIT_REACHED; PERMISSION_DENIED if the caller may not read a topic that a rule names */
 export async function planGroups(
   { queries, language }: Pick<EngineParts, 'queries' | 'language'>,
-  groups: readonly RuleGroup[],
+  { namespace, groups }: { readonly namespace: string; readonly groups: readonly RuleGroup[] },
   { signal, caller }: CallContext,
 ): Promise<PlannedGroup[]> {
   requireSize(groups);
+  const tenant = tenantOf(namespace);
+  for (const topic of tenant ?? []) validateTopicName(topic, 1);
   const names = new Set<string>();
   for (const group of groups) {
     if (names.has(group.name)) throw invalid(group, undefined, 'another group has the same name.');
@@ -48,9 +51,11 @@ export async function planGroups(
     signal,
   );
   return groups.map((group) => {
-    const plans = all
-      .splice(0, group.rules.length)
-      .map((plan, index) => checkPlan(group, group.rules[index] as AlertRule, plan));
+    const plans = all.splice(0, group.rules.length).map((given, index) => {
+      const rule = group.rules[index] as AlertRule;
+      const plan = checkPlan(group, rule, given);
+      return tenant === undefined ? plan : confined(group, rule, plan, tenant);
+    });
     for (const topic of plans.flatMap(({ topics }) => topics)) caller.require({ on: 'stream', anyOf: ['read'] }, topic);
     return { group, plans };
   });
@@ -91,6 +96,22 @@ function checkGroup(group: RuleGroup): void {
     if (shared + bytesOfLabels(rule.labels) + bytesOfLabels(rule.annotations) > templateBytes)
       refuse(`its labels and annotations have more than ${templateBytes} bytes.`, rule);
   }
+}
+
+/** The leaves name the topics too, so that the link of an alert leads to the tenant's records. */
+function confined(group: RuleGroup, rule: AlertRule, plan: RulePlan, tenant: readonly string[]): RulePlan {
+  const foreign = plan.topics.find((topic) => !tenant.includes(topic));
+  if (foreign !== undefined) {
+    const advice = 'Use that topic as the tenant (X-Scope-OrgID), or no tenant.';
+    throw invalid(group, rule, `the tenant ${tenant.join('|')} cannot read the topic ${foreign}. ${advice}`);
+  }
+  if (!plan.isOpen) return plan;
+  const matcher = tenant.length === 1 ? `topic="${tenant[0]}"` : `topic=~"${tenant.join('|').replaceAll('.', '[.]')}"`;
+  const leaves = plan.leaves.map(({ query, ...leaf }) => ({
+    ...leaf,
+    query: `{${matcher}${query.startsWith('{}') ? '' : ', '}${query.slice(1)}`,
+  }));
+  return { ...plan, topics: tenant, isOpen: false, leaves };
 }
 
 function checkPlan(group: RuleGroup, rule: AlertRule, plan: RulePlan | { readonly problem: string }): RulePlan {

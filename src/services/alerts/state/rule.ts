@@ -4,6 +4,7 @@ import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/
 import { alertLimits, defaultIntervalMs, defaultQuietMs } from '../common/limits.js';
 import type { RuleTexts } from '../common/ports.js';
 import type { RulePlan } from '../common/queries.js';
+import { tenantOf } from '../rules/tenants.js';
 
 export interface StoredRule {
   /** Later rules have higher ones. */
@@ -48,10 +49,12 @@ export function rulesOf(stored: StoredGroup): readonly Rule[] {
 
 function ruleOf({ namespace, group, author }: StoredGroup, stored: StoredRule, index: number): Rule {
   const { alert, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
+  // A receiver tells alerts apart by their labels alone, and tenants often have the same rules.
+  const tenant = tenantOf(namespace)?.join('|');
   return {
     ...stored,
     ...{ namespace, group: group.name, name: alert, author, expr, forMs, annotations },
-    labels: { ...group.labels, ...labels },
+    labels: { ...(tenant && { rule_tenant: tenant }), ...group.labels, ...labels },
     keepFiringForMs: keepFiringForMs || (stored.plan.kind === 'log' ? defaultQuietMs : 0),
     intervalMs: group.intervalMs || defaultIntervalMs,
     queryOffsetMs: group.queryOffsetMs,

@@ -38,7 +38,12 @@ const apply = z.strictObject({
   dry_run: z.boolean().optional(),
 });
 
-const test = z.strictObject({ group, start_unix_ms: z.int().min(0), end_unix_ms: count });
+const test = z.strictObject({
+  namespace: z.string().optional(),
+  group,
+  start_unix_ms: z.int().min(0),
+  end_unix_ms: count,
+});
 
 function groupOf(given: z.infer<typeof group>): Init<RuleGroup> {
   const { interval_ms: intervalMs, query_offset_ms: queryOffsetMs, rules, ...same } = given;
@@ -77,7 +82,8 @@ export function alertRoutes(api: Api): Route[] {
     ]),
     route('POST', '/v1/rules/test', [], async (exchange) => {
       const body = await bodyOf(exchange, test);
-      const request = { group: groupOf(body.group), startUnixMs: body.start_unix_ms, endUnixMs: body.end_unix_ms };
+      const { namespace, start_unix_ms: startUnixMs, end_unix_ms: endUnixMs } = body;
+      const request = { namespace, group: groupOf(body.group), startUnixMs, endUnixMs };
       return [200, await api.call('TestRule', request, exchange.context)];
     }),
     route('GET', '/v1/alerts', ['namespace', 'group', 'rule', 'fingerprint', 'with_lines'], async (exchange, query) => {

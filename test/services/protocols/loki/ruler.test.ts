@@ -125,3 +125,56 @@ test('a rule fires: its state is told as Prometheus tells it, and a webhook gets
   expect(sent.annotations['log_lines']).toMatch(/^panic \{\{ \.Value }}$/m);
   expect(sent.generatorURL).toContain(`${api}/#/explore?`);
 });
+
+test('tenants have their own namespaces, and their rules read only their topics', async () => {
+  const { call, api } = await startRuler();
+  const as = async (tenant: string, method: string, path: string, body?: object): Promise<[number, unknown]> => {
+    const headers = { authorization: 'Bearer editor', 'x-scope-orgid': tenant };
+    const response = await fetch(api + path, { method, headers, body: body === undefined ? null : stringify(body) });
+    const text = await response.text();
+    return [response.status, response.ok ? parse(text) : text];
+  };
+  const shop = '/loki/api/v1/rules/shop';
+  const count = { alert: 'Count', expr: 'sum(count_over_time({} |= "error" [1h]))' };
+  const both = { name: 'g', interval: '1s', rules: [count, { alert: 'Line', expr: '{topic!="x"} |= "error"' }] };
+  for (const tenant of ['web', 'a.b', 'web|a.b']) expect((await as(tenant, 'POST', shop, both))[0]).toBe(202);
+  const startUnixMs = Date.now() - 1000;
+  for (const [name, lines] of Object.entries({ web: 1, 'a.b': 2, axb: 4 })) {
+    await call('POST', '/v1/topics', JSON.stringify({ name }));
+    await call('POST', `/v1/topics/${name}/records`, 'error\n'.repeat(lines));
+  }
+
+  for (const [tenant, lines] of Object.entries({ web: 1, 'a.b': 2, 'a.b|web': 3 })) {
+    const alert = { labels: { rule_tenant: tenant }, value: `${lines}e+00` };
+    await eventually(async () =>
+      expect(await as(tenant, 'GET', '/prometheus/api/v1/alerts')).toMatchObject([
+        200,
+        { data: { alerts: [alert, alert] } },
+      ]),
+    );
+    expect(await as(tenant, 'GET', '/loki/api/v1/rules')).toEqual([200, { shop: [both] }]);
+    for (const filter of ['', '?file=shop'])
+      expect(await as(tenant, 'GET', `/prometheus/api/v1/rules${filter}`)).toMatchObject([
+        200,
+        { data: { groups: [{ file: 'shop' }] } },
+      ]);
+  }
+  const { alerts } = JSON.parse((await call('GET', '/v1/alerts')).text) as { alerts: { link: string }[] };
+  expect(alerts.map(({ link }) => new URLSearchParams(link.split('?')[1]).get('q'))).toEqual(
+    expect.arrayContaining(['{topic="web"} |= "error"', '{topic=~"a[.]b|web", topic!="x"} |= "error"']),
+  );
+  const tested = { namespace: 'shop@tenant=a.b', group: { rules: [count] }, start_unix_ms: startUnixMs };
+  expect(JSON.parse((await call('POST', '/v1/rules/test', JSON.stringify(tested))).text)).toMatchObject({
+    firings: [{ value: 2 }],
+  });
+
+  const foreign = { name: 'g', rules: [{ alert: 'Line', expr: '{topic="axb"}' }] };
+  expect(await as('web', 'POST', shop, foreign)).toEqual([400, expect.stringContaining('cannot read the topic axb')]);
+  expect((await as('x@tenant=web', 'DELETE', shop))[0]).toBe(400);
+  expect((await as('axb', 'DELETE', shop))[0]).toBe(404);
+  expect((await as('a.b', 'DELETE', shop))[0]).toBe(202);
+  expect(parse((await call('GET', '/loki/api/v1/rules')).text)).toEqual({
+    'shop@tenant=a.b|web': [both],
+    'shop@tenant=web': [both],
+  });
+});

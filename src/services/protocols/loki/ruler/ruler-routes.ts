@@ -6,6 +6,7 @@ import { writtenGroups } from '../../../alerts/rules/written.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, Route } from '../../http/server/exchange.js';
 import { alertsState, rulesState } from './state.js';
+import { Tenant } from './tenant.js';
 
 const readRulesTask: TaskName<typeof tasks.readRulesTask> = { name: 'read-rules' };
 const writeRulesTask: TaskName<typeof tasks.writeRulesTask> = { name: 'write-rules' };
@@ -37,9 +38,8 @@ export function rulerRoutes(parts: ListenerParts): Route[] {
 
 async function read({ api, queryWorkers }: ListenerParts, exchange: Exchange): Promise<void> {
   const names = namesOf(exchange);
-  const groups = writtenGroups(
-    (await api.call('ListRuleGroups', { ...names, withoutAlerts: true }, exchange.context)).groups,
-  );
+  const listed = await api.call('ListRuleGroups', { ...names, withoutAlerts: true }, exchange.context);
+  const groups = writtenGroups(new Tenant(exchange).own(listed.groups));
   const [first] = groups;
   if (first === undefined) throw notFound(names);
   const content = await queryWorkers.run(
@@ -75,10 +75,12 @@ interface Names {
 }
 
 /** To the API, an empty name stands for all. The router ignores a last slash, which would turn a group's path into its namespace's. */
-function namesOf({ params: { namespace, group }, path, request }: Exchange): Names {
+function namesOf(exchange: Exchange): Names {
+  const { params, path, request } = exchange;
+  const { namespace, group } = params;
   if (namespace === '' || group === '' || (request.method === 'DELETE' && path.endsWith('/')))
     throw new LogboomError('INVALID_ARGUMENT', 'the path has an empty name: write a / in a name as %2F');
-  return { namespace, group };
+  return { namespace: new Tenant(exchange).stored(namespace), group };
 }
 
 /** Grafana looks for these words. After any other 404 it takes the ruler for absent, and lets nobody edit rules. */

@@ -4,6 +4,7 @@ import { exponential, textOf } from '../../../query/pipeline/templates/values.js
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
 import { badParameter } from '../../http/server/query.js';
+import { Tenant } from './tenant.js';
 
 export async function rulesState({ api }: ListenerParts, exchange: Exchange): Promise<void> {
   const { query, context } = exchange;
@@ -14,8 +15,15 @@ export async function rulesState({ api }: ListenerParts, exchange: Exchange): Pr
   const only = (names: string[]): string | undefined => (names.length === 1 ? names[0] : undefined);
   const isAmong = (names: string[], name = ''): boolean => names.length === 0 || names.includes(name);
   const withoutAlerts = query.get('exclude_alerts') === 'true';
-  const request = { namespace: only(namespaces), group: only(groupNames), rule: only(ruleNames), withoutAlerts };
-  const groups = (await api.call('ListRuleGroups', request, context)).groups
+  const tenant = new Tenant(exchange);
+  const request = {
+    namespace: tenant.stored(only(namespaces)),
+    group: only(groupNames),
+    rule: only(ruleNames),
+    withoutAlerts,
+  };
+  const groups = tenant
+    .own((await api.call('ListRuleGroups', request, context)).groups)
     .filter(({ namespace, group }) => isAmong(namespaces, namespace) && isAmong(groupNames, group?.name))
     .map((group) => ({ ...group, rules: group.rules.filter(({ rule }) => isAmong(ruleNames, rule?.alert)) }))
     .filter(({ rules }) => type === 'alert' && (rules.length > 0 || ruleNames.length === 0));
@@ -24,7 +32,7 @@ export async function rulesState({ api }: ListenerParts, exchange: Exchange): Pr
 
 export async function alertsState({ api }: ListenerParts, exchange: Exchange): Promise<void> {
   const { alerts } = await api.call('ListAlerts', {}, exchange.context);
-  exchange.json(200, { status: 'success', data: { alerts: alerts.map(alertState) } });
+  exchange.json(200, { status: 'success', data: { alerts: new Tenant(exchange).own(alerts).map(alertState) } });
 }
 
 function groupState({ namespace, group, rules, intervalMs }: RuleGroupStatus): object {

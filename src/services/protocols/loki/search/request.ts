@@ -16,6 +16,12 @@ export function rangeFields({ startNanos, endNanos }: Range): { startUnixNanos: 
   return { startUnixNanos: asField(startNanos), endUnixNanos: asField(endNanos) };
 }
 
+/** Empty without a tenant. */
+export function tenantTopics(exchange: Exchange): string[] {
+  const named = exchange.header('x-logboom-topic') ?? exchange.header('x-scope-orgid');
+  return [...new Set(named?.split('|').map((name) => name.trim()))];
+}
+
 /** Every method throws LogboomError INVALID_ARGUMENT. */
 export class LokiRequest {
   readonly exchange: Exchange;
@@ -32,8 +38,7 @@ export class LokiRequest {
 
   /** The topics of the tenants, as fields of a request. Without a tenant, all that the caller may read. */
   get tenants(): { readonly topics: string[]; readonly allowMissingTopics: true } {
-    const named = this.exchange.header('x-logboom-topic') ?? this.exchange.header('x-scope-orgid');
-    return { topics: [...new Set(named?.split('|').map((name) => name.trim()))], allowMissingTopics: true };
+    return { topics: tenantTopics(this.exchange), allowMissingTopics: true };
   }
 
   /** Whether labels, structured metadata and parsed labels are to be told apart. */

@@ -139,7 +139,7 @@ export interface ReceiverStatus {
 }
 
 export interface ApplyRuleGroupsRequest {
-  /** 1 to 256 bytes without control characters, as the names of groups and rules. */
+  /** 1 to 256 bytes without control characters, as the names of groups and rules. The rules of "NAME@tenant=TOPIC" read only that topic. */
   readonly namespace: string;
   readonly groups: readonly RuleGroup[];
   /** Deletes the namespace's other groups. */
@@ -211,6 +211,8 @@ export interface TestRuleRequest {
   readonly startUnixMs: number;
   /** 0 is the present. */
   readonly endUnixMs: number;
+  /** Optional: where it would be applied, which matters if that names a tenant. */
+  readonly namespace: string;
 }
 
 export interface TestRuleResponse {
@@ -2198,7 +2200,7 @@ export const ListAlertsResponse: MessageFns<ListAlertsResponse> = {
 };
 
 function createBaseTestRuleRequest(): TestRuleRequest {
-  return { group: undefined, startUnixMs: 0, endUnixMs: 0 };
+  return { group: undefined, startUnixMs: 0, endUnixMs: 0, namespace: "" };
 }
 
 export const TestRuleRequest: MessageFns<TestRuleRequest> = {
@@ -2211,6 +2213,9 @@ export const TestRuleRequest: MessageFns<TestRuleRequest> = {
     }
     if (message.endUnixMs !== 0) {
       writer.uint32(24).int64(message.endUnixMs);
+    }
+    if (message.namespace !== "") {
+      writer.uint32(34).string(message.namespace);
     }
     return writer;
   },
@@ -2252,6 +2257,14 @@ export const TestRuleRequest: MessageFns<TestRuleRequest> = {
             message.endUnixMs = longToNumber(reader.int64());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2274,6 +2287,7 @@ export const TestRuleRequest: MessageFns<TestRuleRequest> = {
       : undefined;
     message.startUnixMs = object.startUnixMs ?? 0;
     message.endUnixMs = object.endUnixMs ?? 0;
+    message.namespace = object.namespace ?? "";
     return message;
   },
 };
