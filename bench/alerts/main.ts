@@ -110,6 +110,7 @@ async function measure(client: LogboomClient, forSeconds: number, work: () => Pr
     'evaluations over 1 s late': ticks - grown(`${delayMetric}_bucket`, 'le="1"'),
     'evaluations over 10 s late': ticks - grown(`${delayMetric}_bucket`, 'le="10"'),
     'rules that fail at the end': after.sum('logboom_alert_rules', '"err"'),
+    'rules not yet evaluated at the end': after.sum('logboom_alert_rules', '"unknown"'),
     'alerts at the end': after.sum('logboom_alert_active'),
   };
 }
@@ -120,10 +121,10 @@ try {
   await client.cluster.setSetting('leader-return-delay-ms', '3600000');
   await client.topics.create(topic, { shards: cluster.nodes.length, ifNotExists: true });
   await client.alerts.apply('probe', [probeGroup]);
-  // The first lines start the threads.
-  await Promise.all([probe.measure(client, 1), sendFleet(1)]);
-  await delay(1000);
   const briefly = seconds / 6;
+  // The first lines start the threads and the compiler.
+  await Promise.all([probe.measure(client, briefly / 2), sendFleet(briefly / 2)]);
+  await delay(1000);
   const withRules = async (): Promise<number> => {
     const groups = fleetRules(fleetFor(1).pods, ruleCount, 1000 * intervalSeconds);
     return (await Promise.all([sendFleet(seconds), client.alerts.apply('fleet', groups)]))[0];

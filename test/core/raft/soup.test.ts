@@ -88,7 +88,11 @@ describe('consensus under random schedules', () => {
 
   it('has a seed for every mutant that it can catch', () => {
     expect(
-      [...Object.keys(caughtAt), ...uncaught, ...Object.keys({ ...alertMutants, ...sealingMutants, ...tieringMutants })].toSorted(),
+      [
+        ...Object.keys(caughtAt),
+        ...uncaught,
+        ...Object.keys({ ...alertMutants, ...sealingMutants, ...tieringMutants }),
+      ].toSorted(),
     ).toEqual(Object.keys(sourceMutants).toSorted());
   });
 
