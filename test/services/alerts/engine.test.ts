@@ -208,6 +208,34 @@ describe('a log query', () => {
     expect(await world.alerts()).toEqual(['L firing 1', 'P firing 1']);
   });
 
+  test('that waits for old records holds up none that is further on', async () => {
+    const world = new AlertWorld();
+    world.readableFromSeq = 1;
+    await world.apply([logRule, { ...logRule, alert: 'M' }]);
+    world.append('t', 'boom');
+    await world.apply([{ ...logRule, alert: 'Later' }], { name: 'later' });
+    world.append('t', 'boom');
+    await world.pass(3);
+    const waiting = { lastError: 'Shard 0 of topic t cannot be read: The repository is away.' };
+    expect(await world.statuses()).toMatchObject([waiting, waiting, { state: 'firing', health: 'ok' }]);
+    world.readableFromSeq = 0;
+    await world.pass(10);
+    expect(await world.alerts()).toEqual(['L firing 2', 'Later firing 1', 'M firing 2']);
+  });
+
+  test('neither fails for a topic that it may not read, nor names it', async () => {
+    const world = new AlertWorld();
+    world.mayRead = (author) => author === 'owner';
+    for (const author of ['owner', 'stranger']) {
+      world.author = author;
+      await world.apply([{ alert: author, expr: '{} |= "boom"' }], { name: author });
+    }
+    world.append('secret', 'boom');
+    world.table.changeBytesMax = 10;
+    await world.pass(3);
+    expect(await world.statuses()).toMatchObject([{ health: 'err' }, { health: 'ok' }]);
+  });
+
   test('reports what retention took first', async () => {
     const world = new AlertWorld();
     await world.apply([logRule]);

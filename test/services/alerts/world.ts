@@ -92,6 +92,10 @@ export class AlertWorld {
   seriesAt: (timeMs: number) => readonly LabelSet[] = () => [];
   /** A scan with this rule ends its worker. */
   poison = '';
+  /** Records before this seq cannot be read. */
+  readableFromSeq = 0;
+  mayRead: (author: string, topic: string) => boolean = () => true;
+  author = '';
   readonly evaluatedMs: number[] = [];
   scans = 0;
   readonly #parts: EngineParts;
@@ -109,7 +113,7 @@ export class AlertWorld {
         check: async (groups) => checkRulesTask.run(groups),
         expand: async (templates, data) => expandTask.run({ templates, data, ...surroundings }),
       },
-      rightsOf: () => () => true,
+      rightsOf: (author) => (topic) => this.mayRead(author, topic),
       record: async (changes) => void this.changes.push(...changes),
     };
     this.#term = this.#lead();
@@ -140,7 +144,9 @@ export class AlertWorld {
   async apply(rules: Init<AlertRule>[], group: Init<RuleGroup> = {}): Promise<void> {
     const { request } = methods.ApplyRuleGroups;
     const groups = [{ name: 'g', intervalMs: 10_000, ...group, rules }];
-    await applyRuleGroups(this.#parts, request.decode(request.encode({ namespace: 'ops', groups })), context);
+    const caller = Object.create(context.caller, { name: { value: this.author } }) as CallContext['caller'];
+    const message = request.decode(request.encode({ namespace: 'ops', groups }));
+    await applyRuleGroups(this.#parts, message, { ...context, caller });
   }
 
   /** Each as its name, its other labels, its state and its value. */
@@ -186,6 +192,7 @@ export class AlertWorld {
         this.scans += 1;
         const { firstSeq } = this.shards.get(stream)!;
         if (rules.some(({ expr }) => expr === this.poison)) throw new LogboomError('WORKER_FAILED', 'out of memory');
+        if (from.seq < this.readableFromSeq) throw new Error('The repository is away.');
         if (from.seq < firstSeq)
           return { position: { epoch: 1, seq: firstSeq }, missed: firstSeq - from.seq, results: [] };
         const seq = Math.min(end.seq, from.seq + 100);

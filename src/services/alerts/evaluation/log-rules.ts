@@ -119,7 +119,10 @@ export class LogRules {
     if (this.#listed === undefined) return readUpTo;
     const { atMs, tookMs, gaps } = this.#listed;
     const problems = new Map<number, string>();
-    const lagging = new Map<readonly Rule[], { upToMs: number; problem: string | undefined }>();
+    const lagging = new Map<
+      readonly Rule[],
+      { upToMs: number; problem: string | undefined; follower: ShardFollower }
+    >();
     for (const [stream, follower] of this.#followers) {
       const { readUpToMs, sinceMs, failure, ruleFailures, target } = follower;
       for (const [id, { problem }] of ruleFailures) problems.set(id, problem);
@@ -128,10 +131,10 @@ export class LogRules {
       const before = lagging.get(target.rules);
       const far = `It is over a minute behind the records of ${stream}. Narrow the rules, or raise query.threads.`;
       const problem = before?.problem ?? failure?.problem ?? (isFar ? far : undefined);
-      lagging.set(target.rules, { upToMs: Math.min(readUpToMs, before?.upToMs ?? Infinity), problem });
+      lagging.set(target.rules, { upToMs: Math.min(readUpToMs, before?.upToMs ?? Infinity), problem, follower });
     }
-    for (const [rules, { upToMs, problem }] of lagging) {
-      for (const { id } of rules) {
+    for (const [rules, { upToMs, problem, follower }] of lagging) {
+      for (const { id } of problem === undefined ? rules : rules.filter((rule) => follower.concerns(rule))) {
         readUpTo.set(id, Math.min(upToMs, readUpTo.get(id) ?? atMs));
         if (problem !== undefined) problems.set(id, problem);
       }

@@ -113,11 +113,20 @@ export class ShardFollower {
       this.#reached = isBehind ? undefined : target;
       if (!isBehind) this.readUpToMs = target.listedMs;
     } catch (error) {
-      const where = `Shard ${shardIndexOf(this.#stream)} of topic ${topicOfStream(this.#stream)}`;
       const count = (this.failure?.count ?? 0) + 1;
       const retryMs = clock.monotonicMs() + backoffMs(shardRetry, count);
-      this.failure = { problem: `${where} cannot be read: ${problemOf(error)}`, count, retryMs };
+      this.failure = { problem: this.#unreadable(error), count, retryMs };
     }
+  }
+
+  /** A rule that may not read the topic misses nothing in it, and its author must not learn its name from an error. */
+  concerns(rule: Rule): boolean {
+    return this.#mayRead(rule, topicOfStream(this.#stream)) !== false;
+  }
+
+  #unreadable(error: unknown): string {
+    const where = `Shard ${shardIndexOf(this.#stream)} of topic ${topicOfStream(this.#stream)}`;
+    return `${where} cannot be read: ${problemOf(error)}`;
   }
 
   #load(entries: AlertEntries, { rules, end }: ShardTarget): void {
@@ -169,7 +178,12 @@ export class ShardFollower {
     try {
       scan = await queries.scan({ stream: this.#stream, from, end, rules: rules.map(scannedOf) }, signal);
     } catch (error) {
-      if (!isLogboomError(error, 'WORKER_FAILED') && !isLogboomError(error, 'QUERY_LIMIT_EXCEEDED')) throw error;
+      if (!isLogboomError(error, 'WORKER_FAILED') && !isLogboomError(error, 'QUERY_LIMIT_EXCEEDED')) {
+        // Old records may be out of reach, as in a repository that is away, while the rules that are further on can read.
+        if (![...this.#positions.values()].some(({ epoch, seq }) => epoch === from.epoch && seq > from.seq))
+          throw error;
+        return rules.forEach((rule) => this.#fail(rule, this.#unreadable(error)));
+      }
       // A rule that is too much for a worker must not hold up the others.
       if (rules.length === 1) return this.#fail(rules[0] as Rule, error.message);
       for (const half of halves(rules)) await this.#scan(half, from, end);

@@ -46,7 +46,8 @@ async function startsOf(
   const plans = groups.flatMap((group) => group.plans).filter(({ kind }) => kind === 'log');
   const { ends, gaps } = await queries.listShards(topicsToList(plans.map((plan) => ({ plan }))), signal);
   const [isOpen, named] = [plans.some((plan) => plan.isOpen), new Set(plans.flatMap(({ topics }) => topics))];
-  const gap = gaps.find(({ topic }) => isOpen || topic === '' || named.has(topic));
+  // The last stands for a whole partition, and so names no topic that the caller may not read.
+  const gap = gaps.findLast(({ topic }) => isOpen || topic === '' || named.has(topic));
   if (gap !== undefined) throw gap.error;
   return Object.fromEntries(
     [...ends].filter(([stream, { seq }]) => seq > 0 && (isOpen || named.has(topicOfStream(stream)))),
