@@ -178,3 +178,22 @@ test('a test over a week says when a rule would have fired', async () => {
   ]);
   expect((await call('ListRuleGroups', {})).groups).toEqual([]);
 });
+
+test('a test bounds its work and its answer', async () => {
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  await append(
+    call,
+    'web',
+    Array.from({ length: 500 }, (_, index) => `app=${index}`),
+  );
+  const tested = (annotations: Record<string, string>): ReturnType<typeof call<'TestRule'>> => {
+    const rules = [{ expr: 'sum by (app) (count_over_time({topic="web"} | logfmt [1h]))', annotations }];
+    return call('TestRule', { group: { rules }, startUnixMs: Date.now() - 1000 });
+  };
+  const many = Object.fromEntries(Array.from({ length: 101 }, (_, index) => [`a${index}`, 'x']));
+  await expect(tested(many)).rejects.toThrow('more than 100 labels and annotations');
+  const { firings, total, warnings } = await tested({ long: 'x'.repeat(16_000) });
+  expect([total, warnings]).toEqual([500, [`Only ${firings.length} of 500 firings are shown.`]]);
+});

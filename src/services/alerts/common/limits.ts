@@ -11,6 +11,8 @@ export const alertLimits = {
   exprBytes: 16 * 1024,
   /** Of one rule: its labels and annotations together. */
   templateBytes: 16 * 1024,
+  /** Their number. The thread that runs consensus goes through them for each alert. */
+  templates: 100,
   /** Of the groups of one request, as JSON. */
   applyBytes: 1024 * 1024,
   /** Pending and firing. */

@@ -21,6 +21,14 @@ const patienceMs = 5000;
 /** Then a line is read again, so that one that has been deleted is not shown for long. */
 const lineKeptMs = 10 * 60_000;
 const atOnce = 4;
+/** An answer is encoded on the thread that runs consensus. */
+const answerBytesMax = 3 * 1024 * 1024;
+
+/** The first ones, as many as an answer has room for. */
+export function fitting(alerts: readonly Alert[]): Alert[] {
+  let bytes = 0;
+  return alerts.filter((alert) => bytes <= answerBytesMax && (bytes += JSON.stringify(alert).length) <= answerBytesMax);
+}
 
 export class Presenter {
   /** By rule and fingerprint, the values of the last evaluation. */

@@ -2,14 +2,13 @@
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
-import type { RuleAlert } from '../evaluation/presenter.js';
+import { fitting, type RuleAlert } from '../evaluation/presenter.js';
 import type { Term } from '../evaluation/term.js';
 import { defaultIntervalMs } from '../common/limits.js';
 import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { rulesOf, type Rule, type StoredGroup } from '../state/rule.js';
 
-/** An answer is encoded on the thread that runs consensus, and must fit a client's largest message. */
-const shownMax = { alerts: 2000, bytes: 3 * 1024 * 1024 };
+const shownMax = 2000;
 const withLinesMax = 100;
 
 const mayRead = (caller: Caller, topics: readonly string[]): boolean =>
@@ -55,11 +54,9 @@ async function present(
   withLines: number,
   signal: AbortSignal,
 ): Promise<[RuleAlert, messages.Alert][]> {
-  const newest = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs).slice(0, shownMax.alerts);
-  let bytes = 0;
-  return (await term.presenter.present(newest, withLines, signal))
-    .filter((alert) => bytes <= shownMax.bytes && (bytes += JSON.stringify(alert).length) <= shownMax.bytes)
-    .map((alert, index) => [newest[index] as RuleAlert, alert]);
+  const newest = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs).slice(0, shownMax);
+  const alerts = fitting(await term.presenter.present(newest, withLines, signal));
+  return alerts.map((alert, index) => [newest[index] as RuleAlert, alert]);
 }
 
 export async function listAlerts(

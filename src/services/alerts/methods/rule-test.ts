@@ -7,7 +7,7 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import { fingerprintOf, joinLabels, namesIn } from '../common/labels.js';
 import type { Firing, FoundSample, Reader, ReplayRequest } from '../common/queries.js';
 import { expandLabels, ifInTime, nowMsOf, type EngineParts } from '../evaluation/parts.js';
-import { Presenter, type RuleAlert } from '../evaluation/presenter.js';
+import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
 import { placeOf } from '../state/log-step.js';
 import { alertsMaxOf, reaches, rulesOf, type Rule } from '../state/rule.js';
@@ -41,20 +41,15 @@ export async function testRule(
   const request = replayOf(rule, startUnixMs, endMs);
   const { firings, total, stepsOverLimit } = await parts.queries.replay(request, reader);
   const { stepMs } = request;
+  const shown = fitting((await present(parts, { rule, stepMs, endMs, reader }, firings)).reverse()).reverse();
   const warnings = [
     stepMs > rule.intervalMs &&
       `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
     stepsOverLimit > 0 &&
       `It would have had more than its ${request.limit} alerts at ${plural(stepsOverLimit, 'evaluation')}.`,
-    total > firings.length && `Only ${firings.length} of ${total} firings are shown.`,
+    total > shown.length && `Only ${shown.length} of ${total} firings are shown.`,
   ].filter((warning) => warning !== false);
-  return {
-    firings: await present(parts, { rule, stepMs, endMs, reader }, firings),
-    total,
-    stepMs,
-    kind: rule.plan.kind,
-    warnings,
-  };
+  return { firings: shown, total, stepMs, kind: rule.plan.kind, warnings };
 }
 
 /** The last step is at the end. A log query becomes the count of its records in each step. */

@@ -76,7 +76,7 @@ function requireSize(groups: readonly RuleGroup[]): void {
 }
 
 function checkGroup(group: RuleGroup): void {
-  const { intervalMs: interval, durationMs, rulesPerGroup, exprBytes, templateBytes } = alertLimits;
+  const { intervalMs: interval, durationMs, rulesPerGroup, exprBytes, templateBytes, templates } = alertLimits;
   const refuse = (problem: string, rule?: AlertRule): never => {
     throw invalid(group, rule, problem);
   };
@@ -95,6 +95,8 @@ function checkGroup(group: RuleGroup): void {
       refuse('for and keep_firing_for must be at most 365d.', rule);
     if (shared + bytesOfLabels(rule.labels) + bytesOfLabels(rule.annotations) > templateBytes)
       refuse(`its labels and annotations have more than ${templateBytes} bytes.`, rule);
+    if ([group.labels, rule.labels, rule.annotations].flatMap(Object.keys).length > templates)
+      refuse(`it has more than ${templates} labels and annotations.`, rule);
   }
 }
 
