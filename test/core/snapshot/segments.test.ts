@@ -40,6 +40,19 @@ describe('a snapshot of sealed history', () => {
     expect([history.requests('put'), history.requests('get')]).toEqual([5, 5]);
   });
 
+  test('uploads no segment again when the confirmation of the newest snapshot is lost', async () => {
+    const history = await History.of(1);
+    const { repository, store } = history;
+    await history.write(await repository.archive());
+    await history.seal(1);
+    const archive = await repository.archive(2);
+    const { name } = await history.write(archive);
+    expect(store.objects.delete(`${archive.prefixes.confirmations}${name}`)).toBe(true);
+    await history.seal(0);
+    await history.write(await repository.archive(3));
+    expect(history.objects).toHaveLength(2);
+  });
+
   test('takes as many requests after a long history as after a short one', async () => {
     const requestsAfter = async (segments: number): Promise<number> => {
       const history = await History.of(segments);

@@ -56,7 +56,8 @@ export async function findObjects(
   const confirmedLsn = Math.max(newestLsn(confirmed), earlier?.manifest.lsn ?? 0);
   let newest = earlier?.manifest;
   for (const name of [...confirmed].slice(0, manifestsMax)) {
-    if (name === earlier?.name) break;
+    // Names sort newest first. The earlier manifest may have lost its confirmation, and an older one knows fewer segments.
+    if (earlier !== undefined && name >= earlier.name) break;
     try {
       newest = await archive.read(name, { signal });
       break;
