@@ -1,5 +1,6 @@
 /** The states of alerts, their delivery and their failovers, in simulated time. */
 import { describe, expect, test } from 'vitest';
+import { postedAlert } from '../../../src/services/alerts/delivery/bodies.js';
 import { fingerprintOf, namesIn } from '../../../src/services/alerts/common/labels.js';
 import { AlertWorld } from './world.js';
 
@@ -29,6 +30,13 @@ test('alerts that went quiet while the clock was a year ahead resolve after it i
   expect(await world.alerts()).toEqual(['L firing 1', 'M x firing 1']);
   await world.pass(30);
   expect(await world.alerts()).toEqual([]);
+  const ends = world.receivers[0].taken.filter(({ state }) => state === 'resolved');
+  expect(ends).toHaveLength(2);
+  for (const notice of ends) {
+    const { startsAt, endsAt } = postedAlert(notice, { externalLabels: {}, externalUrl: 'http://logs.example.com' });
+    expect(Date.parse(startsAt)).toBeLessThanOrEqual(Date.parse(endsAt));
+    expect(Date.parse(endsAt)).toBeLessThanOrEqual(world.clock.wallMs());
+  }
 });
 
 describe('a metric query', () => {

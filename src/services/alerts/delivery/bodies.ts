@@ -15,14 +15,14 @@ export interface PostedAlert {
 
 /** Alertmanager refuses an alert with a name or times that it does not like, and that one would hold up all behind it. */
 export function postedAlert(notice: Notice, { externalLabels, externalUrl }: Surroundings): PostedAlert {
-  const startsUnixMs = notice.firedUnixMs || notice.activeUnixMs;
+  const startsUnixMs = Math.min(notice.firedUnixMs || notice.activeUnixMs, notice.endsUnixMs);
   const lines = notice.samples.map(({ line }) => line).filter((line) => line !== '');
   const own = { value: String(notice.value), ...(lines.length === 0 ? {} : { log_lines: lines.join('\n') }) };
   return {
     labels: { ...externalLabels, ...withClassicNames(notice.labels) },
     annotations: { ...own, ...withClassicNames(notice.annotations) },
     startsAt: new Date(startsUnixMs).toISOString(),
-    endsAt: new Date(Math.max(startsUnixMs, notice.endsUnixMs)).toISOString(),
+    endsAt: new Date(notice.endsUnixMs).toISOString(),
     generatorURL: new URL(externalUrl + notice.link).href,
   };
 }

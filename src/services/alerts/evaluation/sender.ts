@@ -108,7 +108,8 @@ export class Sender {
     const nowMs = nowMsOf(this.#parts);
     const notices = alerts.map((alert, index): Notice => {
       const { state, rule } = due[index] as Due;
-      if (state === 'resolved') return { ...alert, endsUnixMs: alert.resolvedUnixMs };
+      // Alertmanager would keep an alert that fired under a clock that was ahead until that time comes.
+      if (state === 'resolved') return { ...alert, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
       return { ...alert, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
     });
     try {
