@@ -48,9 +48,10 @@ const dateNames: ReadonlySet<number> = new Set(
 );
 
 const [lineFeed, escape, backslash, quote, dot] = [0x0a, 0x1b, 0x5c, 0x22, 0x2e];
+const [carriageReturn, space, colon] = [0x0d, 0x20, 0x3a];
 const out = Buffer.alloc(shapeBytesMax + scannedBytesMax + 2);
 
-/** The shape of `bytes[start, end)`: its first line, with marks. It is valid text, whatever the bytes are. */
+/** The shape of `bytes[start, end)`: its first line with a word, and what that announces, with marks. It is valid text, whatever the bytes are. */
 export function shapeOf(bytes: Uint8Array, start: number, end: number): string {
   const stop = Math.min(end, start + scannedBytesMax);
   let length = 0;
@@ -68,9 +69,9 @@ export function shapeOf(bytes: Uint8Array, start: number, end: number): string {
       if ((kinds & filler) === 0) runEnd = -1;
       continue;
     }
-    if (byte === lineFeed) {
-      at = from;
-      break;
+    if (byte === lineFeed && (seen & (letter | high)) !== 0) {
+      at = announcedLine(bytes, from, stop);
+      if (at === from) break;
     }
     if (kinds === control) {
       if (byte === escape) at = endOfColour(bytes, at, stop);
@@ -102,6 +103,17 @@ export function shapeOf(bytes: Uint8Array, start: number, end: number): string {
   }
   if (at < end) out[length++] = 0;
   return out.toString((seen & high) === 0 ? 'latin1' : 'utf8', 0, length);
+}
+
+/**
+ * A line that ends in a colon, as the head of a traceback does, leaves the news to the next one that is not indented.
+ * Answers where that begins, or else `lineEnd`.
+ */
+function announcedLine(bytes: Uint8Array, lineEnd: number, stop: number): number {
+  if (bytes[lineEnd - (bytes[lineEnd - 1] === carriageReturn ? 2 : 1)] !== colon) return lineEnd;
+  for (let at = lineEnd + 1; at < stop; at += 1)
+    if (bytes[at - 1] === lineFeed && (bytes[at] as number) > space) return at;
+  return lineEnd;
 }
 
 /** For a word without a digit. */

@@ -51,6 +51,11 @@ describe('lines that differ in their values are one pattern', () => {
     ],
     ['threads', ['[main] pool is now full', '[timer thread] pool is now full'], '[<_>] pool is now full'],
     ['stack traces', ['boom at start\n\tat A.b', 'boom at start\n\tat C.d\n\tat E.f'], 'boom at start<_>'],
+    [
+      'tracebacks',
+      ['Traceback:\n  File "a"\nKeyError: 1', 'Traceback:\r\n  File "b"\r\n    go()\r\nKeyError: 2\r\n'],
+      'Traceback:<_>KeyError: <_>',
+    ],
     ['colours', ['\u001b[31mdisk full\u001b[0m', '\u001b[1;33mdisk full\u001b[0m'], '<_>disk full<_>'],
     ['Chinese', ['用户12登录成功', '用户345登录成功'], '用户<_>登录成功'],
   ])('%s', (_, lines, pattern) => {
@@ -70,6 +75,8 @@ test.each<[string, string[]]>([
   ['methods', ['GET', 'PUT', 'POST', 'DELETE'].map((method) => `client sent "${method} /a" and got 200`)],
   ['messages', ['{"msg":"paid","n":1}', '{"msg":"refund","n":1}', '{"msg":"gift","n":1}', '{"msg":"void","n":1}']],
   ['errors', ['msg=failed error="disk full"', 'msg=failed error="no route"']],
+  ['messages after a line without a word', ['\n  disk full', '\n  out of memory', '10:00:01\nno route to the host']],
+  ['exceptions', ['KeyError: x', 'OSError: disk full'].map((last) => `Traceback:\n  File "a.py", line 1\n${last}`)],
   ['short messages', ['ready', 'idle', 'busy', 'halt'].map((word) => `Jan 1 10:00:00 box app[1]: ${word}`)],
 ])('%s tell patterns apart', (_, lines) => {
   expect(distinct(lines)).toHaveLength(lines.length);
