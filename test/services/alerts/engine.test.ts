@@ -305,6 +305,21 @@ describe('a receiver', () => {
     expect(counts(there)).toEqual(Array.from({ length: 9 }, () => 1));
   });
 
+  test('hears of no resolution while another rule has the same alert, as when a rule moves to another group', async () => {
+    const world = new AlertWorld();
+    const [receiver] = world.receivers;
+    world.seriesAt = present;
+    for (const name of ['old', 'new']) await world.apply([{ alert: 'M', expr }], { name });
+    await world.pass(15);
+    await world.apply([], { name: 'old' });
+    await world.pass(15);
+    expect(receiver.story).toEqual(['M firing']);
+    world.seriesAt = () => [];
+    await world.pass(60);
+    expect(receiver.story).toEqual(['M firing', 'M resolved']);
+    expect(world.table.state.entries.alerts.size).toBe(0);
+  });
+
   test('that refuses one alert gets the others', async () => {
     const world = new AlertWorld();
     const [receiver] = world.receivers;

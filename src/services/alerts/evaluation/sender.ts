@@ -19,6 +19,12 @@ const forgetfulMs = 5 * 60_000;
 
 interface Due extends RuleAlert {
   readonly state: 'firing' | 'resolved';
+  /** It has resolved, but another rule's alert with its labels has fired all along. For the receiver, nothing has ended. */
+  readonly isSuperseded: boolean;
+}
+
+function outlasts(other: StoredAlert, { ruleId, resolvedMs = 0 }: StoredAlert): boolean {
+  return other.ruleId !== ruleId && isActive(other) && (other.firedMs ?? Infinity) <= resolvedMs;
 }
 
 export class Sender {
@@ -58,7 +64,8 @@ export class Sender {
       if (this.#next(await table.readApplied()).length === 0) return;
       // A node that has been deposed must not send what its successor has resolved.
       const due = this.#next(await table.read(signal));
-      if (due.length > 0 && (await this.#send(due))) await this.#store(due);
+      const told = due.filter(({ isSuperseded }) => !isSuperseded);
+      if (told.length === 0 || (await this.#send(told))) await this.#store(due);
     }
   }
 
@@ -79,8 +86,9 @@ export class Sender {
       const { alert, state, atMs } = this.#firstOf(alerts);
       const rule = entries.ruleOf(alert);
       const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(!isOwed(alert, this.receiver.name));
+      const isSuperseded = state === 'resolved' && alerts.some((other) => outlasts(other, alert));
       if (atMs > nowMs) untilMs = Math.min(untilMs, atMs);
-      else if (rule !== undefined) due.push({ rule, alert, state, rank });
+      else if (rule !== undefined) due.push({ rule, alert, state, isSuperseded, rank });
     }
     if (due.length === 0) this.#idle = { revision, untilMs };
     // A receiver may refuse one alert for good. With each failure fewer go together, and those that have failed least go first.
@@ -133,7 +141,7 @@ export class Sender {
   async #store(sent: readonly Due[]): Promise<void> {
     const { name, resendMs } = this.receiver;
     const nowMs = this.#parts.environment.clock.monotonicMs();
-    for (const { alert, state } of sent) {
+    for (const { alert, state } of sent.filter(({ isSuperseded }) => !isSuperseded)) {
       this.#attempts.delete(keys.alert(alert));
       // A resolution also ends another rule's alert with the same labels, which is then sent again at once.
       this.#resendMs.set(alert.fingerprint, state === 'resolved' ? 0 : nowMs + resendMs);
