@@ -1385,6 +1385,7 @@ components:
       properties:
         name: { type: string }
         change: { type: string, enum: [created, updated, unchanged, deleted] }
+        warnings: { type: array, items: { type: string } }
     AlertSample:
       type: object
       description: The message AlertSample of alerts.proto, which explains its fields.

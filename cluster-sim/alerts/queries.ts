@@ -31,7 +31,7 @@ export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQuer
     return [...ends].flatMap(([stream, { seq }]) => (seq % 2 === 1 ? seriesName(shardIndexOf(stream), seq) : []));
   };
   return {
-    plan: (exprs) => Promise.resolve(exprs.map(planOf)),
+    plan: (exprs) => Promise.resolve(exprs.map((expr) => ({ ...planOf(expr), selectors: [], pitfall: undefined }))),
     narrow: (exprs, topics) => Promise.resolve(exprs.map(() => [...topics])),
     listShards: (topics, signal) => listShards(parts, topics ?? logTopics, signal),
     scan: pageScanner(parts, match),

@@ -36,8 +36,10 @@ export const apply: Action = async ({ alerts }, context, files, { namespace, pru
   if (namespaces.size > 1 && !dryRun)
     for (const [name, groups] of namespaces) await alerts.apply(name, groups, { replace, dryRun: true, signal });
   for (const [namespace, groups] of namespaces)
-    for (const { name, change } of await alerts.apply(namespace, groups, { replace, dryRun, signal }))
+    for (const { name, change, warnings } of await alerts.apply(namespace, groups, { replace, dryRun, signal })) {
       await printChange(context, { namespace, group: name, change, dryRun });
+      for (const warning of warnings) context.note(escapeControls(`warning: ${warning}`));
+    }
 };
 
 export const remove: Action = async ({ alerts }, context, [namespace = '', group], { dryRun = false }) => {
@@ -141,7 +143,9 @@ function withLines(rules: readonly RuleView[], listed: readonly Alert[]): RuleVi
   }));
 }
 
-function noteReceivers(context: CommandContext, { receivers }: RuleGroupList): void {
+function noteReceivers(context: CommandContext, { groups, receivers, hiddenReceivers }: RuleGroupList): void {
+  if (groups.length > 0 && receivers.length + hiddenReceivers === 0)
+    context.note('alerts are sent nowhere: the server has neither alerts.alertmanagerUrls nor alerts.webhookUrls');
   for (const { name, waiting, lastError } of receivers)
     if (lastError !== '')
       context.note(escapeControls(`${name} has not taken ${plural(waiting, 'alert')}: ${lastError}`));

@@ -88,3 +88,20 @@ test('an alert is shown and tested with its lines, which do nothing to a termina
   expect((await alert(`test ${path} --rule Other`)).errors).toContain('there is no rule Other');
   await textOf('delete shop');
 });
+
+test('apply and test warn of rules that would stay silent, and list of alerts that go nowhere', async () => {
+  await run(['append', 'till'], { stdin: 'starting\n' });
+  const fileOf = (expr: string): string =>
+    JSON.stringify({ namespace: 'doubts', groups: [{ name: 'g', rules: [{ alert: 'R', expr }] }] });
+  const [typo, label, right] = ['{topic="tlil"}', '{topic="till", job="x"} |= "a"', '{topic="till"} |= "panic"'];
+  // A busy node leaves out a warning that takes too long.
+  await eventually(async () => {
+    expect((await alert('apply -', fileOf(typo))).errors).toContain('warning: R: There is no topic "tlil" yet.');
+    expect(await textOf('test -', fileOf(typo))).toContain('warning: There is no topic "tlil" yet.');
+    expect(await textOf('test -', fileOf(label))).toContain('No record of this time matches {topic="till", job="x"}.');
+  });
+  expect(await textOf('test -', fileOf(right))).not.toContain('warning');
+  expect((await alert('apply -', fileOf(right))).errors).toBe('');
+  expect((await alert('list')).errors).toContain('alerts are sent nowhere');
+  await textOf('delete doubts');
+});

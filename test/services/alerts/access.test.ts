@@ -118,7 +118,7 @@ test('the HTTP API and the client library have the methods', async () => {
   const rule = { alert: 'A', expr: '{} |= "boom"', keep_firing_for_ms: 600_000, labels: { myTeam: 'db' } };
   const group = { name: 'g', interval_ms: 1000, rules: [rule] };
   expect(await http('POST', 'rules', { namespace: 'a/b', groups: [group] })).toEqual({
-    changes: [{ name: 'g', change: 'created' }],
+    changes: [{ name: 'g', change: 'created', warnings: [] }],
   });
   const call = callsOf(() => node.api);
   await call('CreateTopic', { name: 'web' });
@@ -132,7 +132,7 @@ test('the HTTP API and the client library have the methods', async () => {
   expect(await client.alerts.list({ withLines: true })).toMatchObject({ alerts: [alert] });
   const [listed] = (await client.alerts.rules()).groups;
   expect(await client.alerts.test(listed!.group!, { startUnixMs })).toMatchObject({ firings: [alert] });
-  expect(await client.alerts.apply('c', [listed!.group!])).toEqual([{ name: 'g', change: 'created' }]);
+  expect(await client.alerts.apply('c', [listed!.group!])).toEqual([{ name: 'g', change: 'created', warnings: [] }]);
   expect(await client.alerts.delete('c')).toEqual(['g']);
   expect(await http('DELETE', 'rules?namespace=a/b&group=g')).toEqual({ groups: ['g'] });
   expect(await http('DELETE', 'rules?namespace=a/b')).toMatchObject({ error: { reason: 'RULE_GROUP_NOT_FOUND' } });

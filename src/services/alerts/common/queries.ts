@@ -23,6 +23,14 @@ export interface RulePlan {
   readonly madeLabels: readonly string[];
 }
 
+/** A plan, with what only the rule's author needs. */
+export interface Reading extends RulePlan {
+  /** Of its log queries, as queries of their own. */
+  readonly selectors: readonly string[];
+  /** Why it may not do what it seems to. */
+  readonly pitfall: string | undefined;
+}
+
 /** Before the record `seq` of the stream that had this epoch. */
 export interface Position {
   readonly epoch: number;
@@ -116,7 +124,7 @@ export interface FoundSample extends AlertSample {
 
 /** A query fails unless all of its shards answer. */
 export interface AlertQueries {
-  plan(exprs: readonly string[], signal: AbortSignal): Promise<(RulePlan | { readonly problem: string })[]>;
+  plan(exprs: readonly string[], signal: AbortSignal): Promise<(Reading | { readonly problem: string })[]>;
   /** For each log query, those of `topics` that it may match. */
   narrow(exprs: readonly string[], topics: readonly string[], signal: AbortSignal): Promise<string[][]>;
   /** With all records that were acknowledged before the call. @param topics undefined for all */

@@ -4,11 +4,18 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.j
 import type { CallContext } from '../../../server/api/common/context.js';
 import { topicsToList } from '../evaluation/log-rules.js';
 import { change, nowMsOf, type EngineParts } from '../evaluation/parts.js';
-import { applyGroups, deleteGroups, type PlannedGroup } from '../state/definitions.js';
+import {
+  applyGroups,
+  deleteGroups,
+  type Application,
+  type GroupChange,
+  type PlannedGroup,
+} from '../state/definitions.js';
 import { Draft } from '../state/draft.js';
 import { keys } from '../state/entries.js';
 import type { Starts } from '../state/positions.js';
 import { planGroups, requireNamespace } from './validation.js';
+import { missingTopics, warningsOf } from './warnings.js';
 
 export async function applyRuleGroups(
   parts: EngineParts,
@@ -19,9 +26,30 @@ export async function applyRuleGroups(
   requireNamespace(namespace);
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
+  const missing = await missingTopics(
+    parts,
+    groups.flatMap(({ readings }) => readings),
+    signal,
+  );
+  const warnings = groups.map(({ group, readings }) =>
+    warningsOf(group, readings, missing).flatMap((texts, index) =>
+      texts.map((text) => `${group.rules[index]?.alert}: ${text}`),
+    ),
+  );
+  const changes = await store(parts, application, dryRun, signal);
+  return { changes: changes.map((each, index) => ({ ...each, warnings: warnings[index] ?? [] })) };
+}
+
+async function store(
+  parts: EngineParts,
+  application: Application,
+  dryRun: boolean,
+  signal: AbortSignal,
+): Promise<GroupChange[]> {
+  const { groups } = application;
   const trial = new Draft(await parts.table.read(signal), nowMsOf(parts), []);
   const changes = applyGroups(trial, application);
-  if (dryRun || trial.isEmpty) return { changes };
+  if (dryRun || trial.isEmpty) return changes;
   // Rules that go on need no listing, so they can be edited while a shard is away.
   const hasStarts = (draft: Draft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
   for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
@@ -32,7 +60,7 @@ export async function applyRuleGroups(
       draft.discard();
       return undefined;
     });
-    if (stored !== undefined) return { changes: stored };
+    if (stored !== undefined) return stored;
     starts = await startsOf(parts, groups, signal);
   }
 }

@@ -5,13 +5,14 @@ import { plural } from '../../../lib/base/format.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { fingerprintOf, joinLabels, namesIn } from '../common/labels.js';
-import type { Firing, FoundSample, Reader, ReplayRequest } from '../common/queries.js';
+import type { Firing, FoundSample, Reader, Reading, ReplayRequest } from '../common/queries.js';
 import { expandLabels, ifInTime, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
 import { placeOf } from '../state/log-step.js';
 import { alertsMaxOf, reaches, rulesOf, type Rule } from '../state/rule.js';
 import { planGroups } from './validation.js';
+import { missingTopics, selectorWarnings, warningsOf } from './warnings.js';
 
 const stepsMax = 11_000;
 const sampling = { firings: 20, ms: 10_000, atOnce: 2 };
@@ -32,9 +33,8 @@ export async function testRule(
   if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
     throw invalid('The test needs a start that is before its end.');
   const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
-  const rules = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap(({ plans }) =>
-    plans.map((plan) => ({ id: 0, plan })),
-  );
+  const readings = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap((each) => each.readings);
+  const rules = readings.map((plan) => ({ id: 0, plan }));
   const rule = rulesOf({ namespace, group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
   const { signal, authorization } = context;
   const reader = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
@@ -42,7 +42,12 @@ export async function testRule(
   const { firings, total, stepsOverLimit } = await parts.queries.replay(request, reader);
   const { stepMs } = request;
   const shown = fitting((await present(parts, { rule, stepMs, endMs, reader }, firings)).reverse()).reverse();
+  const missing = await missingTopics(parts, readings, signal);
+  const isUnexplained = total === 0 && missing.size === 0;
+  const span = { fromMs: startUnixMs, toMs: endMs };
   const warnings = [
+    ...warningsOf(named, readings, missing).flat(),
+    ...(isUnexplained ? await selectorWarnings(parts, readings[0] as Reading, span, reader) : []),
     stepMs > rule.intervalMs &&
       `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
     stepsOverLimit > 0 &&

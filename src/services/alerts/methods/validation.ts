@@ -5,10 +5,15 @@ import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/
 import type { CallContext } from '../../../server/api/common/context.js';
 import { bytesOfLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
-import type { RulePlan } from '../common/queries.js';
+import type { Reading, RulePlan } from '../common/queries.js';
 import type { EngineParts } from '../evaluation/parts.js';
 import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
+
+export interface CheckedGroup extends PlannedGroup {
+  /** In the order of its rules. */
+  readonly readings: readonly Reading[];
+}
 
 const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
 
@@ -35,7 +40,7 @@ export async function planGroups(
   { queries, language }: Pick<EngineParts, 'queries' | 'language'>,
   { namespace, groups }: { readonly namespace: string; readonly groups: readonly RuleGroup[] },
   { signal, caller }: CallContext,
-): Promise<PlannedGroup[]> {
+): Promise<CheckedGroup[]> {
   requireSize(groups);
   const tenant = tenantOf(namespace);
   for (const topic of tenant ?? []) validateTopicName(topic, 1);
@@ -51,14 +56,19 @@ export async function planGroups(
     signal,
   );
   return groups.map((group) => {
-    const plans = all.splice(0, group.rules.length).map((given, index) => {
+    const readings = all.splice(0, group.rules.length).map((given, index) => {
       const rule = group.rules[index] as AlertRule;
       const plan = checkPlan(group, rule, given);
       return tenant === undefined ? plan : confined(group, rule, plan, tenant);
     });
-    for (const topic of plans.flatMap(({ topics }) => topics)) caller.require({ on: 'stream', anyOf: ['read'] }, topic);
-    return { group, plans };
+    for (const topic of readings.flatMap(({ topics }) => topics))
+      caller.require({ on: 'stream', anyOf: ['read'] }, topic);
+    return { group, readings, plans: readings.map(storedPart) };
   });
+}
+
+function storedPart({ kind, topics, isOpen, leaves, madeLabels }: Reading): RulePlan {
+  return { kind, topics, isOpen, leaves, madeLabels };
 }
 
 function requireSize(groups: readonly RuleGroup[]): void {
@@ -101,7 +111,7 @@ function checkGroup(group: RuleGroup): void {
 }
 
 /** The leaves name the topics too, so that the link of an alert leads to the tenant's records. */
-function confined(group: RuleGroup, rule: AlertRule, plan: RulePlan, tenant: readonly string[]): RulePlan {
+function confined(group: RuleGroup, rule: AlertRule, plan: Reading, tenant: readonly string[]): Reading {
   const foreign = plan.topics.find((topic) => !tenant.includes(topic));
   if (foreign !== undefined) {
     const advice = 'Use that topic as the tenant (X-Scope-OrgID), or no tenant.';
@@ -116,7 +126,7 @@ function confined(group: RuleGroup, rule: AlertRule, plan: RulePlan, tenant: rea
   return { ...plan, topics: tenant, isOpen: false, leaves };
 }
 
-function checkPlan(group: RuleGroup, rule: AlertRule, plan: RulePlan | { readonly problem: string }): RulePlan {
+function checkPlan(group: RuleGroup, rule: AlertRule, plan: Reading | { readonly problem: string }): Reading {
   if ('problem' in plan) throw invalid(group, rule, `expr: ${plan.problem}`);
   if (plan.kind === 'log' && rule.forMs > 0) {
     const advice = 'Remove `for`, or count the records: count_over_time(QUERY [5m]) > 0.';

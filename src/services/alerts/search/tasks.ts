@@ -11,9 +11,10 @@ import { planTask } from '../../query/scan/tasks.js';
 import { cutText } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { TemplateData } from '../common/ports.js';
-import type { FoundSample, Leaf, Replay, ReplayRequest, RulePlan } from '../common/queries.js';
+import type { FoundSample, Leaf, Reading, Replay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
+import { pitfallOf } from './pitfalls.js';
 import { labelsOf, replaySeries } from './replay.js';
 
 type Planned = Awaited<ReturnType<typeof planTask.run>>;
@@ -23,7 +24,7 @@ const planned = (query: string, topics: readonly string[]): Planned => planTask.
 
 const msOf = (nanos: bigint): number => Number(nanos / 1_000_000n);
 
-function planOf(expr: string): RulePlan {
+function planOf(expr: string): Reading {
   const { query } = planned(expr, []);
   const ranges = query.type === 'log' ? [] : leavesOf(query);
   const logs = query.type === 'log' ? [query] : ranges.map(({ log }) => log);
@@ -45,6 +46,8 @@ function planOf(expr: string): RulePlan {
         ? [leafOf(query)]
         : ranges.map((each) => leafOf(each.log, msOf(each.rangeNanos), msOf(each.offsetNanos))),
     madeLabels: query.type === 'log' ? [] : madeLabelsOf(query),
+    selectors: [...new Set(logs.map((log) => leafOf({ ...log, stages: [] }).query))],
+    pitfall: query.type === 'log' ? undefined : pitfallOf(query),
   };
 }
 
@@ -55,7 +58,7 @@ function madeLabelsOf(query: MetricQuery): string[] {
   return [...(query.matching?.group?.names ?? []), ...madeLabelsOf(query.left), ...madeLabelsOf(query.right)];
 }
 
-export const planRulesTask: Task<readonly string[], (RulePlan | { readonly problem: string })[]> = {
+export const planRulesTask: Task<readonly string[], (Reading | { readonly problem: string })[]> = {
   name: 'plan-rules',
   run: (exprs) =>
     exprs.map((expr) => {

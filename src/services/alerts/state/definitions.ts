@@ -24,19 +24,21 @@ export interface Application {
   readonly starts: Starts;
 }
 
+export type GroupChange = Omit<RuleGroupChange, 'warnings'>;
+
 export const groupsOf = (entries: AlertEntries, namespace: string): StoredGroup[] =>
   [...entries.groups.values()]
     .filter((stored) => stored.namespace === namespace)
     .sort((a, b) => (a.group.name < b.group.name ? -1 : 1));
 
 /** @throws LogboomError RULE_LIMIT_REACHED */
-export function applyGroups(draft: Draft, application: Application): RuleGroupChange[] {
+export function applyGroups(draft: Draft, application: Application): GroupChange[] {
   const { namespace, groups, author, replace, starts } = application;
   const { entries } = draft;
   const next = new Map(entries.groups);
   const firstId = entries.lastId + 1;
   let lastId = entries.lastId;
-  const changes = groups.map(({ group, plans }): RuleGroupChange => {
+  const changes = groups.map(({ group, plans }): GroupChange => {
     const key = keys.group(namespace, group.name);
     const before = entries.groups.get(key);
     const { name } = group;

@@ -152,6 +152,8 @@ export interface RuleGroupChange {
   readonly name: string;
   /** created, updated, unchanged or deleted. */
   readonly change: string;
+  /** What is likely a mistake in its rules, such as a topic that does not exist. Each begins with the rule's name. */
+  readonly warnings: readonly string[];
 }
 
 export interface ApplyRuleGroupsResponse {
@@ -1616,7 +1618,7 @@ export const ApplyRuleGroupsRequest: MessageFns<ApplyRuleGroupsRequest> = {
 };
 
 function createBaseRuleGroupChange(): RuleGroupChange {
-  return { name: "", change: "" };
+  return { name: "", change: "", warnings: [] };
 }
 
 export const RuleGroupChange: MessageFns<RuleGroupChange> = {
@@ -1626,6 +1628,9 @@ export const RuleGroupChange: MessageFns<RuleGroupChange> = {
     }
     if (message.change !== "") {
       writer.uint32(18).string(message.change);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -1659,6 +1664,14 @@ export const RuleGroupChange: MessageFns<RuleGroupChange> = {
             message.change = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1678,6 +1691,7 @@ export const RuleGroupChange: MessageFns<RuleGroupChange> = {
     const message = createBaseRuleGroupChange() as any;
     message.name = object.name ?? "";
     message.change = object.change ?? "";
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };

@@ -1,0 +1,69 @@
+/** What is likely a mistake in a valid rule. A rule that never fires looks like one that has nothing to report. */
+import { topicOfStream } from '../../../lib/base/shards.js';
+import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
+import type { LabelSet } from '../common/ports.js';
+import type { Reader, Reading, Span } from '../common/queries.js';
+import { ifInTime, type EngineParts } from '../evaluation/parts.js';
+
+type Parts = Pick<EngineParts, 'queries' | 'environment'>;
+
+/** A shard that is away must not hold up a change for the sake of a warning. */
+const patienceMs = 5000;
+
+/** Those of the rules' topics that surely do not exist. */
+export async function missingTopics(
+  { queries, environment }: Parts,
+  readings: readonly Reading[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const named = [...new Set(readings.flatMap(({ topics }) => topics))];
+  if (named.length === 0) return new Set();
+  const listed = await ifInTime(environment.clock, { ms: patienceMs, signal }, (limited) =>
+    queries.listShards(named, limited),
+  );
+  if (listed === undefined) return new Set();
+  const known = new Set([...[...listed.ends.keys()].map(topicOfStream), ...listed.gaps.map(({ topic }) => topic)]);
+  return new Set(known.has('') ? [] : named.filter((topic) => !known.has(topic)));
+}
+
+/** For each rule of the group. */
+export function warningsOf(group: RuleGroup, readings: readonly Reading[], missing: ReadonlySet<string>): string[][] {
+  return readings.map(({ kind, topics, pitfall }, index) => [
+    ...topics
+      .filter((topic) => missing.has(topic))
+      .map((topic) => `There is no topic "${topic}" yet. Compare the name with \`logboom topic list\`.`),
+    ...(pitfall === undefined ? [] : [pitfall]),
+    ...(kind === 'metric' ? labelsWithValue({ ...group.labels, ...group.rules[index]?.labels }) : []).map(
+      (name) => `The label ${name} has the value, so each change of it starts another alert. Make it an annotation.`,
+    ),
+  ]);
+}
+
+/** A value that only a condition looks at, as for a severity, makes few alerts. */
+function labelsWithValue(labels: LabelSet): string[] {
+  const printsValue = (action: string): boolean =>
+    /(\$value|\.Value)\b/.test(action) && !/^[-\s]*(if|else)\b/.test(action);
+  const actionsOf = (text: string): string[] =>
+    text
+      .split('{{')
+      .slice(1)
+      .map((rest) => rest.split('}}')[0] ?? '');
+  return Object.entries(labels).flatMap(([name, text]) => (actionsOf(text).some(printsValue) ? [name] : []));
+}
+
+/** For a rule that has not fired in this time: the selectors that no record has matched. */
+export async function selectorWarnings(
+  { queries, environment }: Parts,
+  { selectors }: Reading,
+  span: Span,
+  reader: Reader,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  await ifInTime(environment.clock, { ms: patienceMs, signal: reader.signal }, async (signal) => {
+    for (const selector of selectors) {
+      if ((await queries.samples(selector, span, { ...reader, signal })).length > 0) continue;
+      warnings.push(`No record of this time matches ${selector}. Check its labels, or test a longer time.`);
+    }
+  });
+  return warnings;
+}
