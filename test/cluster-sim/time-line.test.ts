@@ -169,7 +169,7 @@ const runMutated = await mutatedRunPlan(mutant);
 
 /** A seed is good for one commit: the first one in whose run a read goes wrong after a node went down. */
 function runWithStaleRead(): RunResult {
-  for (let seed = 12; seed < 60; seed += 1) {
+  for (let seed = 83; seed < 400; seed += 1) {
     const plan = makePlan(seed, 'wired', 120_000);
     const { result } = runMutated(plan, { keepTimeLine: true });
     if (conflictOf(result) !== undefined && lossOfPower(result) !== undefined) return result;
