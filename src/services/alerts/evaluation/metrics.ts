@@ -1,4 +1,4 @@
-/** The metrics of alerts. Only the node that evaluates has any above 0. */
+/** The metrics of alerts. They stay at 0 on a node that has never evaluated rules. */
 import {
   latencyBoundsSeconds,
   type Counter,
