@@ -534,6 +534,7 @@ paths:
                 time_zone: { type: string, description: The zone of event times that name none. }
                 local_age_ms: { $ref: '#/components/schemas/LocalAge' }
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
+                rate_limit: { $ref: '#/components/schemas/RateLimit' }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -570,6 +571,7 @@ paths:
                 time_zone: { type: string, description: The zone of event times that name none. }
                 local_age_ms: { $ref: '#/components/schemas/LocalAge' }
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
+                rate_limit: { $ref: '#/components/schemas/RateLimit' }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -1325,12 +1327,17 @@ components:
         time_zone: { type: string, description: The zone of event times that name none. }
         local_age_ms: { $ref: '#/components/schemas/LocalAge' }
         local_bytes: { $ref: '#/components/schemas/LocalBytes' }
+        rate_limit: { $ref: '#/components/schemas/RateLimit' }
     LocalAge:
       type: integer
       minimum: 0
       description: >-
         Older history leaves the disks, and the snapshot repository has its only copy. 0 sets no limit, and a new topic without it gets the
         server's default. Needs a repository and feature level 3.
+    RateLimit:
+      type: integer
+      minimum: 0
+      description: The bytes a second that senders may append to the whole topic, before compression. 0 sets no limit.
     LocalBytes:
       type: integer
       minimum: 0

@@ -26,6 +26,8 @@ export interface StreamInfo {
   readonly localAgeMs?: number;
   /** The same for the oldest history of a stream or shard that would take more on a disk. */
   readonly localBytes?: number;
+  /** Its topic's limit in bytes a second; `client.topics.update` changes it. */
+  readonly rateLimit?: number;
   /** Position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** Position that the next record will have. */
@@ -169,13 +171,16 @@ export class Streams {
 
 export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
-export function optionalConfigOf(config: Stream['config']): Pick<StreamInfo, 'time' | 'timeZone' | keyof LocalLimits> {
-  const { time, timeZone, localAgeMs, localBytes } = config ?? {};
+export function optionalConfigOf(
+  config: Stream['config'],
+): Pick<StreamInfo, 'time' | 'timeZone' | 'rateLimit' | keyof LocalLimits> {
+  const { time, timeZone, localAgeMs, localBytes, rateLimit } = config ?? {};
   return {
     ...(time && { time }),
     ...(timeZone && { timeZone }),
     ...(localAgeMs && { localAgeMs }),
     ...(localBytes && { localBytes }),
+    ...(rateLimit && { rateLimit }),
   };
 }
 

@@ -32,6 +32,8 @@ export interface TopicInfo {
   readonly localAgeMs?: number;
   /** The same for the oldest history of a shard that would take more on a disk. */
   readonly localBytes?: number;
+  /** The bytes a second that senders may append to all shards together, before compression. Undefined sets no limit. */
+  readonly rateLimit?: number;
   /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** By index. Only in `list` may one be missing. */
@@ -50,6 +52,8 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   /** As in TopicInfo. Both need feature level 3, and an empty text removes either. */
   readonly time?: string | undefined;
   readonly timeZone?: string | undefined;
+  /** As in TopicInfo. It needs feature level 3, and 0 removes it. */
+  readonly rateLimit?: number | undefined;
 }
 
 /** By default one shard that keeps its records and is indexed. */
@@ -68,11 +72,11 @@ export class Topics {
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false, ifNotExists = false } = options;
-    const { time, timeZone, localAgeMs, localBytes } = options;
+    const { time, timeZone, localAgeMs, localBytes, rateLimit } = options;
     const value = {
       name,
       shards,
-      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes },
+      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit },
       ifNotExists,
     };
     const response = await this.#unary(methods.CreateTopic, value, {
@@ -127,6 +131,7 @@ export class Topics {
       timeZone,
       localAgeMs,
       localBytes,
+      rateLimit: options.rateLimit,
     };
     const call = { ...bounds(options), stream: name, idempotent: true };
     const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
@@ -168,11 +173,12 @@ export class Topics {
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
   requireLocalLimitsStored(info, asked);
-  const { time, timeZone } = asked;
-  if ((!time || info.time !== undefined) && (!timeZone || info.timeZone !== undefined)) return;
+  const missing = (['time', 'timeZone', 'rateLimit'] as const).find((name) => asked[name] && info[name] === undefined);
+  if (missing === undefined) return;
+  const what = missing === 'rateLimit' ? 'rate limit' : 'time setting';
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
-    `topic ${info.name} did not take the time setting, which needs feature level 3: upgrade every node, then update the topic`,
+    `topic ${info.name} did not take the ${what}, which needs feature level 3: upgrade every node, then update the topic`,
   );
 }
 

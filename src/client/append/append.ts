@@ -143,7 +143,12 @@ async function send(
       deadlineMs,
       idempotent,
     });
-    const { appendTimeUnixMs, durability: _, ...stored } = decodeResponse(methods.Append.response, answer);
+    const {
+      appendTimeUnixMs,
+      durability: _,
+      throttleMs: _throttleMs,
+      ...stored
+    } = decodeResponse(methods.Append.response, answer);
     return { ...stored, appendTimeMs: appendTimeUnixMs };
   } catch (error) {
     if (idempotent || !leavesOutcomeOpen(error)) throw error;

@@ -149,7 +149,7 @@ export class ProducerWriter<KnownLimits> {
         const content = isPlain
           ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
           : { checkpoint, checkpointedBatch: message, batch: undefined };
-        const append = { stream, producer, ...content, ...conditions, fromKafka: undefined };
+        const append = { stream, producer, ...content, ...conditions, fromKafka: undefined, paced: undefined };
         batch.request = sessionAppend.encode({ requestId, append });
       };
       const codec = Codec[(records?.hasLabelSets === false && this.#setup.codec) || 'zstdLabels'];

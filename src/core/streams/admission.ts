@@ -59,6 +59,7 @@ export function createStreamCommand(
   requireUnsigned('retention_bytes', request.config.retentionBytes);
   requireUnsigned('local_age_ms', request.config.localAgeMs ?? 0);
   requireUnsigned('local_bytes', request.config.localBytes ?? 0);
+  requireUnsigned('rate_limit', request.config.rateLimit ?? 0);
   requireTextBytes('fencing_token', request.fencingToken, 0, limits.fencingTokenBytesMax);
   return { type: 'create-stream', ...request, epoch, streamsMax: limits.streamsMax };
 }

@@ -33,6 +33,7 @@ export {
   isSameConfig,
   requireIndexSwitchLevel,
   requireLocalLimitsLevel,
+  requireRateLimitLevel,
   requireTimeSettingLevel,
 } from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';

@@ -41,6 +41,7 @@ export const appendRequest = message({
   checkpoint: field.message(7, checkpointChange),
   checkpointedBatch: field.message(8, recordBatch),
   fromKafka: field.optionalBool(9),
+  paced: field.optionalBool(10),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),
@@ -50,6 +51,7 @@ export const appendResponse = message({
   appendTimeUnixMs: field.int64(5),
   durability: field.enum(6),
   repeated: field.bool(7),
+  throttleMs: field.optionalUint32(8),
 });
 export type AppendResponseMessage = MessageValue<typeof appendResponse>;
 

@@ -5,7 +5,7 @@ import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
-import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
+import { checkpointPageBytesMax, requireRateLimitLevel, type ConfigChange } from '../../core/streams/index.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
@@ -53,7 +53,7 @@ type Configuring = ConfigChange | { readonly config: ConfigChange | undefined };
 
 const configOf = (request: Configuring): ConfigChange | undefined => ('config' in request ? request.config : request);
 
-/** Checks the time setting and the local limits here, before `route` passes the request on. */
+/** Checks the time setting and the limits here, before `route` passes the request on. */
 export const checkingConfig =
   <Request extends Configuring>(route: Route<Request>): Route<Request> =>
   (services, name, local, request) =>
@@ -61,6 +61,7 @@ export const checkingConfig =
     const change = configOf(request);
     requireTimeSetting(change, services.featureLevel());
     services.localLimits.require(change);
+    if (change?.rateLimit) requireRateLimitLevel(services.featureLevel());
     return route(services, name, local, request)(bytes, context);
   };
 

@@ -26,6 +26,9 @@ export interface ConfigChange {
   /** 0 removes either of these. */
   readonly localAgeMs?: number | undefined;
   readonly localBytes?: number | undefined;
+  /** 0 removes the limit, and its shares with it. */
+  readonly rateLimit?: number | undefined;
+  readonly rateShares?: number | undefined;
 }
 
 export interface UpdateStreamCommand extends ConfigChange {

@@ -9,6 +9,7 @@ export function changedConfig(config: StreamConfig, change: ConfigChange): Strea
   const indexDisabled = change.indexDisabled ?? config.indexDisabled;
   const { time = config.time, timeZone = config.timeZone } = change;
   const { localAgeMs = config.localAgeMs, localBytes = config.localBytes } = change;
+  const { rateLimit = config.rateLimit, rateShares = config.rateShares } = change;
   return {
     retentionAgeMs: change.retentionAgeMs ?? config.retentionAgeMs,
     retentionBytes: change.retentionBytes ?? config.retentionBytes,
@@ -17,6 +18,7 @@ export function changedConfig(config: StreamConfig, change: ConfigChange): Strea
     ...(timeZone && { timeZone }),
     ...(localAgeMs && { localAgeMs }),
     ...(localBytes && { localBytes }),
+    ...(rateLimit && { rateLimit, ...(rateShares && { rateShares }) }),
   };
 }
 
@@ -28,12 +30,16 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
     (left.time ?? '') === (right.time ?? '') &&
     (left.timeZone ?? '') === (right.timeZone ?? '') &&
     (left.localAgeMs ?? 0) === (right.localAgeMs ?? 0) &&
-    (left.localBytes ?? 0) === (right.localBytes ?? 0)
+    (left.localBytes ?? 0) === (right.localBytes ?? 0) &&
+    isSameRateLimit(left, right)
   );
 }
 
+const isSameRateLimit = (left: StreamConfig, right: StreamConfig): boolean =>
+  (left.rateLimit ?? 0) === (right.rateLimit ?? 0) && (left.rateShares ?? 0) === (right.rateShares ?? 0);
+
 /**
- * Encodes the last fields of a header: the switch of the index, the time setting, and the local limits. A command ends behind the
+ * Encodes the last fields of a header: the switch of the index, the time setting, the local limits, and the rate limit. A command ends behind the
  * last that it uses, so that it is written as at the lowest feature level that can hold it.
  *
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
@@ -41,14 +47,21 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
 export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
-  const { indexDisabled, time, timeZone, localAgeMs, localBytes } = change;
+  const { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares } = change;
+  const fields = [indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares].map(
+    (field) => field ?? null,
+  );
+  if (rateLimit !== undefined) {
+    requireRateLimitLevel(level);
+    return fields;
+  }
   if ((localAgeMs ?? localBytes) !== undefined) {
     requireLocalLimitsLevel(level);
-    return [indexDisabled ?? null, time ?? null, timeZone ?? null, localAgeMs ?? null, localBytes ?? null];
+    return fields.slice(0, 5);
   }
   if ((time ?? timeZone) !== undefined) {
     requireTimeSettingLevel(level);
-    return [indexDisabled ?? null, time ?? null, timeZone ?? null];
+    return fields.slice(0, 3);
   }
   if (indexDisabled === undefined) return [];
   requireIndexSwitchLevel(level);
@@ -63,6 +76,7 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
     indexDisabled: header.optionalBoolean(),
     ...decodeTimeSetting(header),
     ...decodeLocalLimits(header),
+    ...decodeRateLimit(header),
   };
   return 'config' in command
     ? { ...command, config: changedConfig(command.config, change) }
@@ -75,6 +89,15 @@ function decodeTimeSetting(header: HeaderReader): ConfigChange {
 
 function decodeLocalLimits(header: HeaderReader): ConfigChange {
   return header.isAtEnd ? {} : { localAgeMs: header.optionalInteger(), localBytes: header.optionalInteger() };
+}
+
+function decodeRateLimit(header: HeaderReader): ConfigChange {
+  return header.isAtEnd ? {} : { rateLimit: header.optionalInteger(), rateShares: header.optionalInteger() };
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireRateLimitLevel(level: number): void {
+  requireFeatureLevel("a topic's rate limit", thirdFeatureLevel, level);
 }
 
 /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */

@@ -36,9 +36,10 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = command;
+  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit } = command;
   const changesConfig =
-    (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone ?? localAgeMs ?? localBytes) !== undefined;
+    (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone ?? localAgeMs ?? localBytes ?? rateLimit) !==
+    undefined;
   if (changesConfig && stream.sharding !== undefined) return isShard(stream, 'update');
   stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;

@@ -22,6 +22,10 @@ export interface StreamConfig {
    */
   readonly localAgeMs?: number | undefined;
   readonly localBytes?: number | undefined;
+  /** The bytes a second that the whole topic takes. The log only stores it, and the API enforces it. */
+  readonly rateLimit?: number | undefined;
+  /** How many shards share that limit. Only further shards have it, because they do not know their topic's size. */
+  readonly rateShares?: number | undefined;
 }
 
 /** Whether the user has asked that the repository may be the only copy of the stream's history. */

@@ -16,6 +16,8 @@ const unindexedVersion = 4;
 const timedVersion = 5;
 /** For a stream with local limits; since feature level 3. It is version 5, then the two limits. */
 const tieredVersion = 6;
+/** For a stream with a rate limit; since feature level 3. It is version 6, then the limit and its shares. */
+const limitedVersion = 7;
 /** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -201,6 +203,7 @@ export interface StreamValue {
 
 /** The oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks }: StreamValue): number {
+  if (config.rateLimit) return limitedVersion;
   if (isTiered(config)) return tieredVersion;
   if (config.time || config.timeZone) return timedVersion;
   if (config.indexDisabled === true) return unindexedVersion;
@@ -217,8 +220,8 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const time = encodeUtf8(value.config.time ?? '');
   const timeZone = encodeUtf8(value.config.timeZone ?? '');
   const timeBytes = layout >= timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
-  const limitBytes = layout === tieredVersion ? 16 : 0;
-  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + limitBytes;
+  const limits = limitsOf(value.config, layout);
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + 8 * limits.length;
   const writer = new LayoutWriter(layout, length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -239,15 +242,21 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
     const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
     writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
   }
-  const { indexDisabled = false, localAgeMs = 0, localBytes = 0 } = value.config;
+  const { indexDisabled = false } = value.config;
   if (layout >= timedVersion) writer.uint8(Number(indexDisabled)).text(time).text(timeZone);
-  if (layout === tieredVersion) writer.uint64(localAgeMs).uint64(localBytes);
+  for (const limit of limits) writer.uint64(limit);
   return writer.finish();
+}
+
+function limitsOf(config: StreamConfig, layout: number): number[] {
+  const { localAgeMs = 0, localBytes = 0, rateLimit = 0, rateShares = 0 } = config;
+  if (layout < tieredVersion) return [];
+  return layout === tieredVersion ? [localAgeMs, localBytes] : [localAgeMs, localBytes, rateLimit, rateShares];
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const layout =
-    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion].find(
+    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion, limitedVersion].find(
       (known) => known === bytes[0],
     ) ?? version;
   const reader = new LayoutReader('stream', bytes, layout);
@@ -279,13 +288,16 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<StreamConfig> {
   const [indexDisabled, time, timeZone] = [decodeFlag(reader), reader.text(), reader.text()];
-  const [localAgeMs, localBytes] = layout === tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
+  const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
+  const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   return {
     ...(indexDisabled && { indexDisabled }),
     ...(time && { time }),
     ...(timeZone && { timeZone }),
     ...(localAgeMs && { localAgeMs }),
     ...(localBytes && { localBytes }),
+    ...(rateLimit && { rateLimit }),
+    ...(rateShares && { rateShares }),
   };
 }
 

@@ -241,11 +241,11 @@ export class StreamMethods {
       : undefined;
   }
 
-  /** Below level 3 no stream has local limits, so there is none to remove. */
+  /** Below level 3 no stream has local limits or a rate limit, so there is none to remove. */
   #withoutNoLimits(command: StreamsCommand): StreamsCommand {
     if (command.type !== 'update-stream' && command.type !== 'update-shard') return command;
-    if (isTiered(command) || this.#parts.featureLevel() >= thirdFeatureLevel) return command;
-    return { ...command, localAgeMs: undefined, localBytes: undefined };
+    if (isTiered(command) || command.rateLimit || this.#parts.featureLevel() >= thirdFeatureLevel) return command;
+    return { ...command, localAgeMs: undefined, localBytes: undefined, rateLimit: undefined };
   }
 
   /** Level 1 has no switch of the index, and needs none to leave the index on. */

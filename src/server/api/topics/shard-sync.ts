@@ -43,6 +43,10 @@ const noPlan: GetShardPlanResponse = {
   deletedTopicIds: [],
 };
 
+function configOfShard({ config = defaultConfig, plannedShards }: GetShardPlanResponse): StreamView['config'] {
+  return config.rateLimit ? { ...config, rateShares: plannedShards } : config;
+}
+
 export class ShardSync {
   readonly #streams: StreamMethods;
   readonly #forwarding: Forwarding;
@@ -115,7 +119,8 @@ export class ShardSync {
 
   /** Answers whether there was something to change. */
   async #step(name: string, shard: StreamView | undefined, plan: GetShardPlanResponse): Promise<boolean> {
-    const { topicId, revision, plannedShards, config = defaultConfig } = plan;
+    const { topicId, revision, plannedShards } = plan;
+    const config = configOfShard(plan);
     const sharding = { topicId, revision, shardCount: 0, plannedShards: 0, isDeleting: false };
     if (shard === undefined) {
       if (shardIndexOf(name) >= plannedShards) return false;
@@ -137,6 +142,7 @@ export class ShardSync {
         timeZone: config.timeZone ?? (shard.config.timeZone && ''),
         localAgeMs: config.localAgeMs ?? (shard.config.localAgeMs && 0),
         localBytes: config.localBytes ?? (shard.config.localBytes && 0),
+        rateLimit: config.rateLimit ?? (shard.config.rateLimit && 0),
         sharding,
       });
       if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard);

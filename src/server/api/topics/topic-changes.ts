@@ -112,7 +112,8 @@ export class TopicChanges {
   }
 
   async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
-    const { name, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = request;
+    const { name, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit } =
+      request;
     const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
     const { shards = shardCount } = request;
     if (isDeleting) throw topicNotFound(name, first);
@@ -123,7 +124,7 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
-    const config = { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes };
+    const config = { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit };
     if (first.sharding !== undefined || shards > 1) {
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
     }

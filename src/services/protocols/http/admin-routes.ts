@@ -19,6 +19,7 @@ const topicChange = z.strictObject({
   time_zone: z.string().optional(),
   local_age_ms: z.int().min(0).optional(),
   local_bytes: z.int().min(0).optional(),
+  rate_limit: z.int().min(0).optional(),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
@@ -70,5 +71,6 @@ function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, '
     timeZone: body.time_zone,
     localAgeMs: body.local_age_ms,
     localBytes: body.local_bytes,
+    rateLimit: body.rate_limit,
   };
 }

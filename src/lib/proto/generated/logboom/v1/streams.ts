@@ -158,7 +158,14 @@ export interface StreamConfig {
     | number
     | undefined;
   /** The same for the oldest sealed history while the stream takes more than this on a disk. */
-  readonly localBytes?: number | undefined;
+  readonly localBytes?:
+    | number
+    | undefined;
+  /**
+   * The bytes a second that senders may append to the whole topic, counted before compression. Each shard takes an equal share. 0 sets
+   * no limit. Needs feature level 3.
+   */
+  readonly rateLimit?: number | undefined;
 }
 
 export interface Stream {
@@ -428,7 +435,14 @@ export interface AppendRequest {
    * The Kafka listener sets this, because its clients limit only the bytes of a batch. The setting kafka.batchRecords then applies in
    * place of limits.batchRecords.
    */
-  readonly fromKafka?: boolean | undefined;
+  readonly fromKafka?:
+    | boolean
+    | undefined;
+  /**
+   * The sender waits for `throttle_ms` of each answer before it begins anything new. A rate limit then takes the batch on credit, up to
+   * twice ingest.bodyBytes. The listeners set this, so that no request is refused when half of it is stored.
+   */
+  readonly paced?: boolean | undefined;
 }
 
 /** For a checkpoint change without records, the positions are 0. */
@@ -442,6 +456,8 @@ export interface AppendResponse {
   readonly durability: Durability;
   /** These records were already stored; the positions are the original ones. */
   readonly repeated: boolean;
+  /** Set while the topic or the token is beyond its rate limit: an append that comes sooner is refused with QUEUE_FULL. */
+  readonly throttleMs?: number | undefined;
 }
 
 export interface AppendSessionRequest {
@@ -1121,6 +1137,7 @@ function createBaseStreamConfig(): StreamConfig {
     timeZone: undefined,
     localAgeMs: undefined,
     localBytes: undefined,
+    rateLimit: undefined,
   };
 }
 
@@ -1146,6 +1163,9 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.localBytes !== undefined) {
       writer.uint32(56).uint64(message.localBytes);
+    }
+    if (message.rateLimit !== undefined) {
+      writer.uint32(64).uint64(message.rateLimit);
     }
     return writer;
   },
@@ -1219,6 +1239,14 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.localBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.rateLimit = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1243,6 +1271,7 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.timeZone = object.timeZone ?? undefined;
     message.localAgeMs = object.localAgeMs ?? undefined;
     message.localBytes = object.localBytes ?? undefined;
+    message.rateLimit = object.rateLimit ?? undefined;
     return message;
   },
 };
@@ -3193,6 +3222,7 @@ function createBaseAppendRequest(): AppendRequest {
     checkpoint: undefined,
     checkpointedBatch: undefined,
     fromKafka: undefined,
+    paced: undefined,
   };
 }
 
@@ -3224,6 +3254,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.fromKafka !== undefined) {
       writer.uint32(72).bool(message.fromKafka);
+    }
+    if (message.paced !== undefined) {
+      writer.uint32(80).bool(message.paced);
     }
     return writer;
   },
@@ -3313,6 +3346,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.fromKafka = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.paced = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3347,12 +3388,22 @@ export const AppendRequest: MessageFns<AppendRequest> = {
       ? RecordBatch.fromPartial(object.checkpointedBatch)
       : undefined;
     message.fromKafka = object.fromKafka ?? undefined;
+    message.paced = object.paced ?? undefined;
     return message;
   },
 };
 
 function createBaseAppendResponse(): AppendResponse {
-  return { firstSeq: 0, lastSeq: 0, streamEpoch: 0, lsn: 0, appendTimeUnixMs: 0, durability: 0, repeated: false };
+  return {
+    firstSeq: 0,
+    lastSeq: 0,
+    streamEpoch: 0,
+    lsn: 0,
+    appendTimeUnixMs: 0,
+    durability: 0,
+    repeated: false,
+    throttleMs: undefined,
+  };
 }
 
 export const AppendResponse: MessageFns<AppendResponse> = {
@@ -3377,6 +3428,9 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     }
     if (message.repeated !== false) {
       writer.uint32(56).bool(message.repeated);
+    }
+    if (message.throttleMs !== undefined) {
+      writer.uint32(64).uint32(message.throttleMs);
     }
     return writer;
   },
@@ -3450,6 +3504,14 @@ export const AppendResponse: MessageFns<AppendResponse> = {
             message.repeated = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.throttleMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3474,6 +3536,7 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     message.appendTimeUnixMs = object.appendTimeUnixMs ?? 0;
     message.durability = object.durability ?? 0;
     message.repeated = object.repeated ?? false;
+    message.throttleMs = object.throttleMs ?? undefined;
     return message;
   },
 };

@@ -7,7 +7,7 @@ import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Stream, StreamConfig 
 
 export interface Topic {
   readonly name: string;
-  /** Applies to every shard: retention_bytes and local_bytes limit each shard, not their sum. */
+  /** Applies to every shard: retention_bytes and local_bytes limit each shard, and rate_limit their sum. */
   readonly config: StreamConfig | undefined;
   readonly shardCount: number;
   /** By index. Only in ListTopics may one be missing, when the topic is being deleted or was restored without it. */
@@ -84,7 +84,11 @@ export interface UpdateTopicRequest {
     | undefined;
   /** As in StreamConfig. 0 removes the limit, and the history returns to the disks. */
   readonly localAgeMs?: number | undefined;
-  readonly localBytes?: number | undefined;
+  readonly localBytes?:
+    | number
+    | undefined;
+  /** As in StreamConfig. 0 removes the limit. */
+  readonly rateLimit?: number | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -886,6 +890,7 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     timeZone: undefined,
     localAgeMs: undefined,
     localBytes: undefined,
+    rateLimit: undefined,
   };
 }
 
@@ -917,6 +922,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.localBytes !== undefined) {
       writer.uint32(72).uint64(message.localBytes);
+    }
+    if (message.rateLimit !== undefined) {
+      writer.uint32(80).uint64(message.rateLimit);
     }
     return writer;
   },
@@ -1006,6 +1014,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.localBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.rateLimit = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1032,6 +1048,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.timeZone = object.timeZone ?? undefined;
     message.localAgeMs = object.localAgeMs ?? undefined;
     message.localBytes = object.localBytes ?? undefined;
+    message.rateLimit = object.rateLimit ?? undefined;
     return message;
   },
 };
