@@ -136,6 +136,13 @@ export class PairedStateStore implements StateStore {
     return new IndexCompactor({
       index: this.#index,
       tableBytes: sizes.index.tableBytes,
+      hasRequests: () => this.#deletions.count > 0,
+      flushAcross: async () => {
+        // The applied mark is the first key, and this request, which was never made, would be the last.
+        const doneWith = [asLsn(Number.MAX_SAFE_INTEGER)];
+        this.#add({ records: [], index: [], requested: [], doneWith, mark: this.#mark });
+        await this.flush();
+      },
       whileFlushed: (work) => this.#behind.whileFlushed(work),
       snapshotsEnded: () => this.#records.readersEnded(),
       onFailure: (error) => this.#behind.stop(this.#fail(error)),

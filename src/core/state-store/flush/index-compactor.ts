@@ -4,6 +4,10 @@ import { endOfKeys, startOfKeys } from '../common/sealed-values.js';
 interface Parts {
   readonly index: Pick<OrderedStore, 'approximateBytes' | 'compactRange'>;
   readonly tableBytes: number;
+  /** Whether requests for physical deletion are pending. Their sweep will delete more keys. */
+  readonly hasRequests: () => boolean;
+  /** Flushes all deletions, in a table that spans the whole index. LevelDB rewrites its last level only below such a table. */
+  readonly flushAcross: () => Promise<void>;
   /** Runs the work directly after a flush, while nothing is written to the index. */
   readonly whileFlushed: (work: () => Promise<void>) => Promise<void>;
   /** Resolves when the snapshots that are open now are closed. A compaction would keep what they can see. */
@@ -28,6 +32,8 @@ const boundaryBytes = 32;
 export class IndexCompactor {
   readonly #parts: Parts;
   #deadBytes = 0;
+  /** The last compaction came before the end of a large deletion, whose rest may be too small to start another. */
+  #expectsRest = false;
   #isRunning = false;
   #isStopped = false;
 
@@ -49,17 +55,25 @@ export class IndexCompactor {
   }
 
   get #hasEnoughDead(): boolean {
-    return !this.#isStopped && this.#deadBytes >= tables.deadMin * this.#parts.tableBytes;
+    return !this.#isStopped && (this.#hasManyDead || (this.#expectsRest && this.#deadBytes > 0));
+  }
+
+  get #hasManyDead(): boolean {
+    return this.#deadBytes >= tables.deadMin * this.#parts.tableBytes;
   }
 
   async #run(): Promise<void> {
-    const { index, snapshotsEnded, onFailure } = this.#parts;
+    const { index, snapshotsEnded, hasRequests, flushAcross, onFailure } = this.#parts;
     this.#isRunning = true;
     try {
       while (this.#hasEnoughDead) {
-        if (this.#deadBytes < deadShareMin * (await index.approximateBytes(startOfKeys, endOfKeys))) break;
+        const bytes = await index.approximateBytes(startOfKeys, endOfKeys);
+        if (this.#deadBytes < deadShareMin * bytes) break;
         await snapshotsEnded();
+        if (this.#isStopped) break;
+        this.#expectsRest = this.#hasManyDead && hasRequests();
         this.#deadBytes = 0;
+        await flushAcross();
         await this.#compact();
       }
     } catch (error) {

@@ -83,12 +83,12 @@ export class RangeReclaimer {
   async #reclaim(): Promise<void> {
     try {
       do {
-        const runs = this.#runs;
+        const [runs, wasUrgent] = [this.#runs, this.#isUrgent];
         const span = await this.#worthwhile(runs);
         if (span !== undefined) {
           this.#runs = this.#runs.filter(({ from, to }) => from < span.from || to > span.to);
           await this.#compact(span);
-        } else if (runs === this.#runs) break;
+        } else if (runs === this.#runs && wasUrgent === this.#isUrgent) break;
       } while (!this.#isStopped);
     } catch (error) {
       if (!this.#isStopped) this.#onFailure(error);

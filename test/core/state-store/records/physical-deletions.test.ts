@@ -50,8 +50,7 @@ test('only what a completed flush covers is carried out', async () => {
   deletions.requested([asLsn(3)]);
   deletions.flushCompleted(true);
   await eventually(() => expect(left()).toEqual([3, 4]));
-  await moment();
-  expect(removedRequests).toHaveLength(2);
+  await eventually(() => expect(removedRequests).toHaveLength(2));
   expect([1, 2, 3].map((lsn) => deletions.has(asLsn(lsn)))).toEqual([false, false, true]);
 });
 

@@ -1,10 +1,11 @@
 /** Physical deletion gives disk space back, on the real LevelDB, also when nothing else is written afterwards. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { asLsn, type Lsn } from '../../../../src/lib/base/ids.js';
 import { initialStateHash, type StateStore } from '../../../../src/core/state-store/index.js';
+import { RecordsStore } from '../../../../src/core/state-store/records/records-store.js';
 import { eventually } from '../../../support/patience.js';
 import { onLevelDb, opened, type Fixture } from '../opened-stores.js';
 import { smallSizes } from '../small-sizes.js';
@@ -45,12 +46,36 @@ test('one flush is enough for more deletions than a sweep takes, and the index l
   await remove(store, lsnsUpTo(39_990));
   await store.flush();
   await eventually(() => expect(bytesIn(fixture, 'records')).toBeLessThan(1_100_000));
-  await store.flush();
-  await eventually(() => expect(bytesIn(fixture, 'index')).toBeLessThan(200_000));
+  // A sweep removes its requests from the index with a write, which a node's scheduler would flush.
+  await eventually(async () => {
+    await store.flush();
+    expect(bytesIn(fixture, 'index')).toBeLessThan(200_000);
+  });
   await store.close();
   const again = await opened(fixture);
   expect(await again.scanIndex({ from: keyOf(0), to: keyOf(50_000), limit: 100 })).toHaveLength(10);
   expect(await again.getRecords([asLsn(39_990), asLsn(39_991)])).toEqual([undefined, Buffer.alloc(100, 1)]);
+});
+
+test('the index loses the requests of a last, small sweep that follows its compaction', async () => {
+  const { fixture, store } = await filled(20_000, 1);
+  const sweep = Reflect.get(RecordsStore.prototype, 'delete');
+  // Like a busy machine, this lets the index be compacted before the second sweep.
+  const slowed = vi.spyOn(RecordsStore.prototype, 'delete').mockImplementation(async function (
+    this: RecordsStore,
+    lsns,
+  ) {
+    if (lsns.length < 16_384) await shrinksBelow(100_000);
+    return sweep.call(this, lsns);
+  });
+  onTestFinished(() => slowed.mockRestore());
+  const shrinksBelow = (bytes: number): Promise<void> =>
+    eventually(async () => {
+      await store.flush();
+      expect(bytesIn(fixture, 'index')).toBeLessThan(bytes);
+    });
+  await remove(store, lsnsUpTo(19_990));
+  await shrinksBelow(10_000);
 });
 
 test('what a snapshot could still see is given back when it is closed, from an index of many steps too', async () => {
