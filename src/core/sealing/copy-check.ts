@@ -1,7 +1,7 @@
 /** Compares the batches that a segment file lists with this replica's own, before it trusts the file with them. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { headerAt, type BatchHeader, type BatchTable } from '../../lib/base/ports/segment-codec.js';
-import { batchCountOf, type SealedSegment } from '../streams/index.js';
+import { batchCountOf, isMarked, type SealedSegment } from '../streams/index.js';
 import { storedBatches } from './piece.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -20,16 +20,15 @@ export async function requireOwnBatches(
     throw differs(segment, 'it has another range than its descriptor');
   }
   const { machine, reader } = replica;
-  const ownSeq = Math.max(
-    fromSeq,
-    machine.streamById(streamId)?.firstSeq ?? toSeq,
-    machine.clearing.storedFrom(streamId),
-  );
+  const stream = machine.streamById(streamId);
+  const isErased = ({ firstSeq, recordCount }: BatchHeader): boolean =>
+    stream !== undefined && isMarked(stream, firstSeq, firstSeq + recordCount);
+  const ownSeq = Math.max(fromSeq, stream?.firstSeq ?? toSeq, machine.clearing.storedFrom(streamId));
   let index = table.firstSeqs.indexOf(ownSeq);
   let otherSeq = index < 0 && ownSeq < toSeq ? ownSeq : undefined;
   try {
     for await (const { batches } of storedBatches(reader, { streamId, fromSeq: ownSeq, toSeq }, signal)) {
-      otherSeq ??= batches.find(({ header }) => !isSame(header, headerAt(table, index++)))?.header.firstSeq;
+      otherSeq ??= batches.find(({ header }) => !isSame(header, headerAt(table, index++), isErased))?.header.firstSeq;
       if (otherSeq !== undefined) break;
     }
   } catch (error) {
@@ -38,15 +37,15 @@ export async function requireOwnBatches(
   if (otherSeq !== undefined) throw differs(segment, `this replica has another batch at seq ${otherSeq}`);
 }
 
-function isSame(own: BatchHeader, listed: BatchHeader): boolean {
+function isSame(own: BatchHeader, listed: BatchHeader, isErased: (header: BatchHeader) => boolean): boolean {
+  const hasSameContent = own.uncompressedBytes === listed.uncompressedBytes && own.contentCrc === listed.contentCrc;
   return (
     own.lsn === listed.lsn &&
     own.firstSeq === listed.firstSeq &&
     own.recordCount === listed.recordCount &&
     own.appendTimeMs === listed.appendTimeMs &&
     own.codec === listed.codec &&
-    own.uncompressedBytes === listed.uncompressedBytes &&
-    own.contentCrc === listed.contentCrc &&
+    (hasSameContent || isErased(own)) &&
     own.storedBytes === listed.storedBytes &&
     own.producer?.id === listed.producer?.id &&
     own.producer?.epoch === listed.producer?.epoch &&

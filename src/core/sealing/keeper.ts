@@ -120,6 +120,8 @@ export class Keeper {
       files.doubt(segment);
       this.returning.delete(segment);
     }
+    // A replacement lies among older segments, whose files may have left.
+    for (const segment of sealed) if (segment.generation > 0) this.#tiers.noteStored(segment);
     const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
     const returned = this.#tiers.look();
     const returning: SealedSegment[] = [];
@@ -232,13 +234,14 @@ export class Keeper {
   /** The last resort, for a replica that has kept the batches because it never had the file. Another version may build other bytes. */
   async #rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, signal } = this.#parts;
-    const { machine, reader, segments } = replica;
+    const { machine, segments } = replica;
     const stream = machine.streamById(segment.streamId);
     if (stream === undefined || machine.clearing.storedFrom(stream.id) > segment.fromSeq) return undefined;
     const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes: segment.search?.blockBytes });
+    const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
     await loadPiece(
-      reader,
-      { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity },
+      this.#parts,
+      { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity, marks },
       draft,
       signal,
     );

@@ -5,6 +5,7 @@ const counters = (metrics: Metrics) => ({
   segments: metrics.counter('logboom_sealing_segments_total', 'Segments that this node has sealed as a leader.'),
   bytes: metrics.counter('logboom_sealing_bytes_total', 'Stored bytes of the batches in those segments.'),
   failures: metrics.counter('logboom_sealing_failures_total', 'Attempts to seal a segment that failed.'),
+  rewrites: metrics.counter('logboom_sealing_rewrites_total', 'Segments that this node has written anew for erasures.'),
   copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
   repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),
   givenUp: metrics.counter('logboom_sealing_given_up_total', 'Files that this node has left to the repository.'),

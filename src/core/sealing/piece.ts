@@ -1,4 +1,4 @@
-/** Loads the batches of one segment from the store into a draft, on the main thread. It decodes none. */
+/** Loads the batches of one segment from the store into a draft, on the main thread. It decodes only those with erased records. */
 import { LogboomError } from '../../lib/base/errors.js';
 import {
   loadWeightOf,
@@ -7,7 +7,9 @@ import {
   type TailBatch,
 } from '../../lib/base/ports/segment-codec.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
-import { readTailBatches, scanStoredBatches, type BatchEntry, type SealedSegment } from '../streams/index.js';
+import { erasedContent, readTailBatches, scanStoredBatches } from '../streams/index.js';
+import type { BatchEntry, BatchTools, ErasureMark, SealedSegment } from '../streams/index.js';
+import type { ReplicaSealingParts } from './types.js';
 
 export type PieceFacts = Omit<SealedSegment, keyof SegmentRef | 'sealLsn' | 'generation' | 'search'>;
 
@@ -25,6 +27,8 @@ export interface PieceBounds {
   readonly batchesMax: number;
   /** It ends before a batch that was appended more than so long after its first. */
   readonly spanMsMax: number;
+  /** The records that they cover are erased in the piece. */
+  readonly marks: readonly ErasureMark[];
 }
 
 /** A load of many small batches holds up the main thread for some milliseconds. */
@@ -63,9 +67,25 @@ export async function* storedBatches(
 const gone = (streamId: number, seq: number): LogboomError =>
   new LogboomError('RECORD_TRIMMED', `the store has no batch at seq ${seq} of stream ${streamId}`, { facts: { seq } });
 
+/** A batch keeps its stored bytes, so an erasure changes no decision of retention. @throws LogboomError DATA_CORRUPT */
+export async function addErased(
+  draft: SegmentDraft,
+  batches: TailBatch[],
+  marks: readonly ErasureMark[],
+  tools: BatchTools,
+): Promise<void> {
+  for (const [at, { header, payload: sent }] of marks.length > 0 ? batches.entries() : []) {
+    const erasing = erasedContent({ ...header, payload: sent }, marks, tools);
+    if (erasing === undefined) continue;
+    const { payload, ...content } = await erasing;
+    batches[at] = { header: { ...header, ...content }, payload };
+  }
+  draft.add(batches);
+}
+
 /** @throws LogboomError as `storedBatches` */
 export async function loadPiece(
-  reader: StateReader,
+  { replica: { reader }, environment }: ReplicaSealingParts,
   bounds: PieceBounds,
   draft: SegmentDraft,
   signal: AbortSignal,
@@ -84,7 +104,7 @@ export async function loadPiece(
       appendTimeMsMax = Math.max(appendTimeMsMax, entry.appendTimeMs);
       last = entry;
     }
-    if (taken > 0) draft.add(batches.slice(0, taken));
+    if (taken > 0) await addErased(draft, batches.slice(0, taken), bounds.marks, environment);
     if (taken < entries.length) break;
   }
   if (first === undefined || last === undefined) throw gone(bounds.streamId, bounds.fromSeq);

@@ -14,10 +14,12 @@ export interface SizedTail {
   readonly isShortLived: boolean;
   /** Its stream has local limits, and only segments can leave the disks. */
   readonly isTiered: boolean;
+  /** It has erased records, whose bytes leave the store only when it is sealed. */
+  readonly isMarked: boolean;
 }
 
 export interface DueTail extends SizedTail {
-  /** The partition has too many batches, so it is sealed whatever its size. */
+  /** It is marked, or the partition has too many batches, so it is sealed whatever its size. */
   readonly isForced: boolean;
 }
 
@@ -73,11 +75,12 @@ export const segmentsIn = (
 export const pays = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
   isTiered || (!isShortLived && !size.gainsLittle);
 
-/** Those that make a whole segment, and the largest others for as long as the partition has too many batches. */
+/** Those that make a whole segment or are marked, and the largest others for as long as the partition has too many batches. */
 export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
   const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && pays(tail);
-  const due: DueTail[] = tails.filter(isWhole).map((tail) => ({ ...tail, isForced: false }));
-  const others = tails.filter((tail) => !isWhole(tail)).sort((a, b) => b.size.batches - a.size.batches);
+  const isDue = (tail: SizedTail): boolean => tail.isMarked || isWhole(tail);
+  const due: DueTail[] = tails.filter(isDue).map((tail) => ({ ...tail, isForced: tail.isMarked }));
+  const others = tails.filter((tail) => !isDue(tail)).sort((a, b) => b.size.batches - a.size.batches);
   let batches = others.reduce((sum, { size }) => sum + size.batches, 0);
   for (const tail of others) {
     if (batches <= options.tailBatches) break;

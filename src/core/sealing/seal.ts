@@ -3,7 +3,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { ReplicaId } from '../../lib/base/ids.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { isQuorum, membersOf } from '../raft/index.js';
-import { encodeCommand, encodeSegmentValue, expectResult } from '../streams/index.js';
+import { encodeCommand, encodeSegmentValue, expectResult, requireStreamById } from '../streams/index.js';
 import type { SealedSegment, StreamsCommand, StreamsResult } from '../streams/index.js';
 import type { PieceFacts } from './piece.js';
 import type { ReplicaSealingParts } from './types.js';
@@ -16,20 +16,39 @@ export async function propose(
   return (await replica.propose(encodeCommand(command, stamp))).result;
 }
 
-export async function beginSegment(parts: ReplicaSealingParts, streamId: number): Promise<number> {
-  return expectResult(await propose(parts, { type: 'begin-segment', streamId }), 'segment-begun').id;
+/** A segment that this leader is about to seal, and so must not abort. */
+export interface Intent {
+  /** Undefined until the log has begun it. */
+  id: number | undefined;
+  /** Its id will be above this. */
+  readonly afterLsn: number;
+}
+
+/**
+ * A file stands for all erasures below its id, so it is refused if there was another since its batches were loaded.
+ *
+ * @param erasedLsn the stream's last erasure at that time
+ */
+export async function beginSegment(parts: ReplicaSealingParts, streamId: number, erasedLsn: number): Promise<number> {
+  const { id } = expectResult(await propose(parts, { type: 'begin-segment', streamId }), 'segment-begun');
+  if (requireStreamById(parts.replica.machine, streamId).erasures.lastLsn === erasedLsn) return id;
+  throw new LogboomError('SEQ_MISMATCH', `records were erased while segment ${id} was loaded`);
 }
 
 /** Resolves when this replica has the file synced. */
 export async function buildSegment(
   parts: ReplicaSealingParts,
   id: number,
-  { draft, facts }: { readonly draft: SegmentDraft; readonly facts: PieceFacts },
+  {
+    draft,
+    facts,
+    generation = 0,
+  }: { readonly draft: SegmentDraft; readonly facts: PieceFacts; readonly generation?: number },
   signal: AbortSignal,
 ): Promise<SealedSegment> {
   const { bytes, search } = await draft.finish(id, signal);
   const sha256 = await parts.environment.sha256(bytes);
-  const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation: 0 };
+  const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation };
   await parts.room.require(bytes.length);
   await parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) });
   return segment;

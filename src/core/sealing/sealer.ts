@@ -8,9 +8,10 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import { isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
+import { isMarked, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadPiece, type Piece, type PieceFacts } from './piece.js';
+import { Rewriter } from './rewriter.js';
 import {
   dueTails,
   isShortLived,
@@ -20,21 +21,24 @@ import {
   type DueTail,
   type SizedTail,
 } from './seal-choice.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose } from './seal.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type Intent } from './seal.js';
 import { TailSizes, type Tail } from './tail-sizes.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** A segment on its way. Those of one stream are built side by side, and sealed in order. */
-interface UnderWay {
+interface UnderWay extends Intent {
   readonly facts: PieceFacts;
-  /** Undefined until the log has begun it. */
-  id: number | undefined;
-  /** Its id will be above this. */
-  readonly afterLsn: number;
   /** An earlier one of its stream has failed, so it will fail too. */
   isDoomed: boolean;
   /** Whether it was sealed. It never rejects. */
   outcome: Promise<boolean>;
+}
+
+interface Loaded {
+  readonly draft: SegmentDraft;
+  readonly facts: PieceFacts;
+  /** Of the last erasure that the draft has. */
+  readonly erasedLsn: number;
 }
 
 /** A piece that is smaller than this share of a segment was overestimated, and waits. */
@@ -50,6 +54,7 @@ export class Sealer {
   backlog: Backlog;
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
+  readonly #rewriter: Rewriter;
   /** In the order of their beginning. */
   readonly #underWay = new Set<UnderWay>();
   /** By stream id. */
@@ -66,12 +71,13 @@ export class Sealer {
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
     this.backlog = this.#newBacklog();
+    this.#rewriter = new Rewriter(parts);
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
   /** Why some stream could not be sealed; empty if all could. */
   get problem(): string {
-    return [...this.#failures.values()].findLast(({ problem }) => problem !== '')?.problem ?? '';
+    return [...this.#failures.values()].findLast(({ problem }) => problem !== '')?.problem ?? this.#rewriter.problem;
   }
 
   /** What is under way is given up: the next leader aborts it, also if it is this one. */
@@ -82,6 +88,7 @@ export class Sealer {
     this.#leading = undefined;
     this.#settledLsn = undefined;
     this.#failures.clear();
+    this.#rewriter.forgetFailures();
     this.backlog = this.#newBacklog();
   }
 
@@ -91,18 +98,22 @@ export class Sealer {
 
   /** Begins all that is due. One call at a time. @throws LogboomError while the replica cannot be read or takes no entry */
   async round(): Promise<void> {
-    const { replica, options, featureLevel } = this.#parts;
+    const { replica, featureLevel } = this.#parts;
     if (!replica.isLeader || featureLevel() < thirdFeatureLevel) return;
     const signal = this.#leadingSignal();
     while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
       await this.#abortOthers();
-      if (!options.isEnabled) return;
       const due = await this.#survey(signal);
       let hasBegun = false;
       // Streams take turns, one segment each.
       for (const tail of due) hasBegun = (await this.#beginInTurn(tail, signal)) || hasBegun;
       if (!hasBegun) return;
     }
+  }
+
+  /** It runs beside `round`, because it may wait for the repository. One call at a time. @throws as `round` */
+  async rewrite(): Promise<void> {
+    if (this.#parts.replica.isLeader) await this.#rewriter.round(this.#leadingSignal());
   }
 
   #newBacklog(): Backlog {
@@ -119,11 +130,10 @@ export class Sealer {
   }
 
   async #abortOthers(): Promise<void> {
-    const own = new Set(Array.from(this.#underWay, ({ id }) => id));
+    const intents = [...this.#underWay, this.#rewriter.intent ?? []].flat();
+    const own = new Set(intents.map(({ id }) => id));
     // One that is being begun may be in the state already.
-    const idMax = Math.min(
-      ...Array.from(this.#underWay, ({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)),
-    );
+    const idMax = Math.min(...intents.map(({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)));
     const ids = [...this.#parts.replica.machine.segments.begun].filter((id) => id <= idMax && !own.has(id));
     if (ids.length > 0) await propose(this.#parts, { type: 'abort-segments', ids });
   }
@@ -143,14 +153,16 @@ export class Sealer {
     const { machine } = replica;
     // Deleted streams are not forgotten one by one.
     if (this.#sizes.count > 2 * machine.streamCount) this.#sizes.clear();
-    const tails = worthMeasuring(
-      [...machine.streams()].flatMap((stream) => this.#tailOf(stream) ?? []),
-      options,
-    );
+    const [marked, others] = [new Set<Tail>(), [] as Tail[]];
+    for (const stream of machine.streams()) {
+      const tail = this.#tailOf(stream);
+      if (tail !== undefined && isMarked(stream, tail.fromSeq, stream.nextSeq)) marked.add(tail);
+      else if (tail !== undefined && options.isEnabled) others.push(tail);
+    }
     const sized: SizedTail[] = [];
     const unmeasured = new Set<number>();
     let measures = 0;
-    for (const tail of tails) {
+    for (const tail of [...marked, ...worthMeasuring(others, options)]) {
       const mayMeasure = (): boolean => !this.#waits(tail.streamId) && measures++ < measuresMax;
       const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail, signal) : undefined);
       const stream = machine.streamById(tail.streamId);
@@ -158,7 +170,7 @@ export class Sealer {
       else if (stream !== undefined) {
         const segmentCount = machine.segments.of(stream.id).length;
         const nature = { isShortLived: isShortLived(stream, size, tail, options), isTiered: isTiered(stream.config) };
-        sized.push({ tail, size, segmentCount, ...nature });
+        sized.push({ tail, size, segmentCount, ...nature, isMarked: marked.has(tail) });
       }
     }
     // No later survey would correct what a follower reports.
@@ -213,7 +225,7 @@ export class Sealer {
     if (signal.aborted || this.#waits(streamId)) return undefined;
     const release = await builds.acquire(1, signal).catch(() => undefined);
     if (release === undefined) return undefined;
-    let loaded: { draft: SegmentDraft; facts: PieceFacts } | undefined;
+    let loaded: Loaded | undefined;
     const before = this.#lastUnderWay(streamId);
     try {
       loaded = await this.#load(due, signal);
@@ -235,7 +247,7 @@ export class Sealer {
     };
     this.#underWay.add(underWay);
     // Only the build holds the draft, so a segment that waits for followers takes no memory.
-    underWay.outcome = this.#build(underWay, loaded.draft, signal)
+    underWay.outcome = this.#build(underWay, loaded, signal)
       .finally(release)
       .then((segment) => this.#seal(segment, before?.outcome, signal))
       .catch((error: unknown) => {
@@ -250,7 +262,7 @@ export class Sealer {
     return underWay;
   }
 
-  async #load(due: DueTail, signal: AbortSignal): Promise<{ draft: SegmentDraft; facts: PieceFacts } | undefined> {
+  async #load(due: DueTail, signal: AbortSignal): Promise<Loaded | undefined> {
     const { replica, options } = this.#parts;
     const stream = replica.machine.streamById(due.tail.streamId);
     const tail = stream && this.#tailOf(stream);
@@ -268,9 +280,11 @@ export class Sealer {
       weightMax: options.segmentBytes,
       batchesMax: options.segmentBatches,
       spanMsMax: retentionAgeMs === 0 || due.isShortLived ? Infinity : spanShareMax * retentionAgeMs,
+      marks: stream.erasures.marks,
     };
-    const piece = await loadPiece(replica.reader, bounds, draft, signal);
-    return due.isForced || this.#isEnough(piece, tail, stream) ? { draft, facts: piece.facts } : undefined;
+    const piece = await loadPiece(this.#parts, bounds, draft, signal);
+    const loaded = { draft, facts: piece.facts, erasedLsn: stream.erasures.lastLsn };
+    return due.isForced || this.#isEnough(piece, tail, stream) ? loaded : undefined;
   }
 
   #isEnough({ facts, weight }: Piece, tail: Tail, { nextSeq }: StreamView): boolean {
@@ -280,9 +294,8 @@ export class Sealer {
     return false;
   }
 
-  async #build(underWay: UnderWay, draft: SegmentDraft, signal: AbortSignal): Promise<SealedSegment> {
-    const { facts } = underWay;
-    underWay.id = await beginSegment(this.#parts, facts.streamId);
+  async #build(underWay: UnderWay, { draft, facts, erasedLsn }: Loaded, signal: AbortSignal): Promise<SealedSegment> {
+    underWay.id = await beginSegment(this.#parts, facts.streamId, erasedLsn);
     return buildSegment(this.#parts, underWay.id, { draft, facts }, signal);
   }
 

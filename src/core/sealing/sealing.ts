@@ -154,6 +154,7 @@ class ReplicaSealing {
     [this.#sealer, this.#keeper, this.#tiers] = [sealer, keeper, tiers];
     const rounds = [
       () => sealer.round(),
+      () => sealer.rewrite(),
       () => keeper.sweep(),
       () => keeper.getMissing(),
       () => keeper.bringBack(),

@@ -8,7 +8,7 @@ import type { SealingMetrics } from './metrics.js';
 import type { SealingPace } from './pace.js';
 
 export interface SealingOptions extends RoomOptions {
-  /** Without it the node seals nothing as a leader. It still copies, reads and repairs what others seal. */
+  /** Without it the node seals nothing as a leader, except for erasures. It still copies, reads and repairs what others seal. */
   readonly isEnabled: boolean;
   /** A stream is sealed when its tail has this weight (`weightOf`), or so many batches. */
   readonly segmentBytes: number;

@@ -17,6 +17,7 @@ import type { StreamsCommand } from './commands/commands.js';
 import { applyCreateStream } from './commands/create-stream.js';
 import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
+import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
 import { applyResetTime } from './commands/reset-time.js';
 import { applyAbortSegments, applyBeginSegment, applySealSegment } from './commands/segment-commands.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
@@ -191,6 +192,10 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applySealSegment(command, context);
     case 'abort-segments':
       return applyAbortSegments(command, context);
+    case 'erase-records':
+      return applyEraseRecords(command, context);
+    case 'forget-erased':
+      return applyForgetErased(command, context);
   }
 }
 

@@ -25,6 +25,9 @@ export const timestampTag = 0x10;
 export const attributeTag = 0x1a;
 export const labelSetNumberTag = 0x20;
 
+/** All fields of an erased record. To the checks of a batch they are an unknown field, as they were to the releases without erasure. */
+export const erasedFields = Uint8Array.of(0x28, 1);
+
 export const attributeKeyTag = 0x0a;
 export const attributeValueTag = 0x12;
 

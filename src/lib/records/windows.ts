@@ -1,6 +1,7 @@
 /** Cuts windows of consecutive records out of a stored RecordSet. */
 import { fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
 import { RecordReader } from './reader.js';
+import { erasedFields } from './tags.js';
 import { RecordSetWriter } from './writer.js';
 
 /**
@@ -74,9 +75,15 @@ export class LabelledRecords {
   }
 
   /** The records `[from, to)` with only the label sets that they use, renumbered. */
-  labelled(from: number, to: number): Uint8Array {
+  labelled(from: number, to: number, isErased?: (index: number) => boolean): Uint8Array {
     const writer = new RecordSetWriter(this.labelledBytesMax(from, to) + fieldHeadBytesMax);
     for (let index = from; index < to; index++) {
+      if (isErased?.(index) === true) {
+        writer.begin(0, erasedFields.length);
+        writer.out.copy(erasedFields, 0, erasedFields.length);
+        writer.end(0);
+        continue;
+      }
       const number = this.#setOfRecord[index] === 0 ? 0 : writer.labelSet(this.#labelsOf(index));
       this.#write(writer, index, number);
     }

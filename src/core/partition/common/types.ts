@@ -1,4 +1,5 @@
 /** The server's view of a partition replica. */
+import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
 import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
@@ -132,6 +133,7 @@ export interface Applied<Result> {
 export interface ReadableSegments {
   readonly reads: SegmentReader;
   readonly cold: ColdSegments;
+  readonly batchTools: Pick<Environment, 'compressor' | 'crc32'>;
   readonly files: {
     /** Whether the file is here, and not known to be damaged. */
     has(segment: SegmentRef): boolean;

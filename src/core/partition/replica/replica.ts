@@ -158,6 +158,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       partitionId: this.partitionId,
       replicaId: this.replicaId,
       files,
+      batchTools: parts.environment,
       cache: parts.segmentCache,
       coldCache: parts.coldCache,
       ask: parts.host.ask,

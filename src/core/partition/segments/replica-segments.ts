@@ -2,6 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { SegmentCodec, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ReplicaTransport } from '../common/types.js';
 import type { ColdCache } from './cold/cold-cache.js';
@@ -15,6 +16,7 @@ export interface ReplicaSegmentsParts {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
   readonly files: SegmentFiles;
+  readonly batchTools: Pick<Environment, 'compressor' | 'crc32'>;
   /** Undefined on a node that seals nothing and reads no segment. */
   readonly cache: SegmentCache | undefined;
   readonly coldCache: ColdCache;
@@ -34,6 +36,8 @@ const timeoutsMs = { range: 30_000, copy: 120_000 };
 export class ReplicaSegments {
   readonly files: SegmentFiles;
   readonly cold: ColdReads;
+  /** For readers that must erase records of a batch. */
+  readonly batchTools: ReplicaSegmentsParts['batchTools'];
   /** Set by whoever understands the state machine's descriptors. */
   onCopy: CopyHandler | undefined;
   readonly #parts: ReplicaSegmentsParts;
@@ -42,6 +46,7 @@ export class ReplicaSegments {
   constructor(parts: ReplicaSegmentsParts) {
     this.#parts = parts;
     this.files = parts.files;
+    this.batchTools = parts.batchTools;
     this.cold = new ColdReads(parts.coldCache, parts.partitionId, parts.remote);
   }
 

@@ -13,10 +13,11 @@ import {
 import { readHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
-import type { StreamsCommand } from './commands.js';
+import type { HistoryCommand, StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
+import * as erasure from './erasure-commands.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as segment from './segment-commands.js';
@@ -99,9 +100,17 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'begin-segment': thirdFeatureLevel,
   'seal-segment': thirdFeatureLevel,
   'abort-segments': thirdFeatureLevel,
+  'erase-records': thirdFeatureLevel,
+  'forget-erased': thirdFeatureLevel,
 };
 
-function headerOf(command: StreamsCommand): { type: number; version: number; fields: readonly HeaderField[] } {
+interface Header {
+  readonly type: number;
+  readonly version: number;
+  readonly fields: readonly HeaderField[];
+}
+
+function headerOf(command: StreamsCommand): Header {
   switch (command.type) {
     case 'create-stream':
       return { type: createStreamType, version: createStreamVersion, fields: encodeCreateStream(command) };
@@ -137,24 +146,24 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
       return { type: setFirstSeqType, version: setFirstSeqVersion, fields: encodeSetFirstSeq(command) };
     case 'drop-producers':
       return { type: dropProducersType, version: dropProducersVersion, fields: encodeDropProducers(command) };
+    default:
+      return historyHeaderOf(command);
+  }
+}
+
+function historyHeaderOf(command: HistoryCommand): Header {
+  const [sealing, erasing] = [segment.segmentCommandVersion, erasure.erasureCommandVersion];
+  switch (command.type) {
     case 'begin-segment':
-      return {
-        type: segment.beginSegmentType,
-        version: segment.segmentCommandVersion,
-        fields: segment.encodeBeginSegment(command),
-      };
+      return { type: segment.beginSegmentType, version: sealing, fields: segment.encodeBeginSegment(command) };
     case 'seal-segment':
-      return {
-        type: segment.sealSegmentType,
-        version: segment.segmentCommandVersion,
-        fields: segment.encodeSealSegment(command),
-      };
+      return { type: segment.sealSegmentType, version: sealing, fields: segment.encodeSealSegment(command) };
     case 'abort-segments':
-      return {
-        type: segment.abortSegmentsType,
-        version: segment.segmentCommandVersion,
-        fields: segment.encodeAbortSegments(command),
-      };
+      return { type: segment.abortSegmentsType, version: sealing, fields: segment.encodeAbortSegments(command) };
+    case 'erase-records':
+      return { type: erasure.eraseRecordsType, version: erasing, fields: erasure.encodeEraseRecords(command) };
+    case 'forget-erased':
+      return { type: erasure.forgetErasedType, version: erasing, fields: erasure.encodeForgetErased(command) };
   }
 }
 
@@ -217,5 +226,13 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [
     segment.abortSegmentsType,
     { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeAbortSegments },
+  ],
+  [
+    erasure.eraseRecordsType,
+    { version: erasure.erasureCommandVersion, hasPayload: false, decode: erasure.decodeEraseRecords },
+  ],
+  [
+    erasure.forgetErasedType,
+    { version: erasure.erasureCommandVersion, hasPayload: false, decode: erasure.decodeForgetErased },
   ],
 ]);

@@ -161,7 +161,7 @@ export interface BeginSegmentCommand {
   readonly streamId: number;
 }
 
-/** A quorum has the file synced. */
+/** A quorum has the file synced. With a generation above 0, it replaces the segment of the same range. */
 export interface SealSegmentCommand {
   readonly type: 'seal-segment';
   readonly segment: SealedSegment;
@@ -172,6 +172,24 @@ export interface AbortSegmentsCommand {
   readonly type: 'abort-segments';
   readonly ids: readonly number[];
 }
+
+/** Hides records from all readers, and has the sealer remove their bytes. */
+export interface EraseRecordsCommand {
+  readonly type: 'erase-records';
+  readonly streamId: number;
+  /** Ascending pairs of a first seq and one above the last. Without any, it covers only what retention has deleted. */
+  readonly ranges: readonly number[];
+}
+
+/** Drops the marks at or below `lsn`, when no replica has their records' bytes any more. */
+export interface ForgetErasedCommand {
+  readonly type: 'forget-erased';
+  readonly streamId: number;
+  readonly lsn: number;
+}
+
+export type HistoryCommand =
+  BeginSegmentCommand | SealSegmentCommand | AbortSegmentsCommand | EraseRecordsCommand | ForgetErasedCommand;
 
 export type StreamsCommand =
   | CreateStreamCommand
@@ -185,6 +203,4 @@ export type StreamsCommand =
   | ResetTimeCommand
   | SetFirstSeqCommand
   | DropProducersCommand
-  | BeginSegmentCommand
-  | SealSegmentCommand
-  | AbortSegmentsCommand;
+  | HistoryCommand;

@@ -5,6 +5,7 @@ import type { CreateStreamCommand } from './commands.js';
 import { isSameConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamState } from '../state/stream-table.js';
+import { noErasures } from '../common/erasures.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
 
 export const createStreamType = 1;
@@ -80,6 +81,7 @@ function newStream(command: Creation, sharding: Sharding | undefined, { lsn, tim
     bytesThrough: 0,
     lastAppendMs: 0,
     timeResets: [],
+    erasures: noErasures,
     producerCount: 0,
     forks: [],
     sharding,

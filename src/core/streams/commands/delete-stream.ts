@@ -2,6 +2,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { epochMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
+import { removeErasures } from './erasure-commands.js';
 import { retireSegments } from './segment-commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
@@ -29,11 +30,12 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
   return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
 }
 
-/** Constant writes, however large the stream: its batches, segments and producers are left to physical deletion. */
+/** Bounded writes, however large the stream: its batches, segments and producers are left to physical deletion. */
 export function removeStream(stream: StreamState, context: ApplyContext): StreamsResult {
   const { streams, transaction, lsn } = context;
   transaction.deleteIndex(streamKey(stream.id));
   if (stream.timeResets.length > 0) transaction.deleteIndex(timeResetsKey(stream.id));
+  removeErasures(stream, context);
   transaction.putIndex(deletedStreamKey(stream.id), encodeNumberValue(lsn));
   streams.remove(stream);
   retireSegments(stream.id, stream.nextSeq, context);

@@ -8,6 +8,7 @@ import type { SealedSegment, StreamsResult } from '../common/types.js';
 import { decodeBatchValue, encodeNumberValue } from '../format/index-values.js';
 import { batchKey, begunSegmentKey, segmentKey } from '../format/keys.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../format/segment-values.js';
+import { indexAbove } from '../state/segment-table.js';
 import type { StreamState } from '../state/stream-table.js';
 
 export const beginSegmentType = 20;
@@ -52,17 +53,33 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
   const segment = { ...command.segment, sealLsn: lsn };
   const stream = streams.applyingById(segment.streamId);
   if (stream === undefined) return streamGone(segment.streamId);
-  const misfit = misfitOf(segment, stream, context);
+  const isRewrite = segment.generation > 0;
+  const misfit = isRewrite ? misfitOfRewrite(segment, context) : misfitOf(segment, stream, context);
   if (misfit !== undefined) {
     return refused('SEQ_MISMATCH', `Segment ${segment.id} cannot be sealed: ${misfit}.`, { next_seq: stream.nextSeq });
   }
   endBegun(segment.id, context);
   transaction.putIndex(segmentKey(stream.id, segment.toSeq), encodeSegmentValue(segment));
+  if (isRewrite) {
+    segments.replace(segment);
+    // Readers that keep what they know of a stream's segments watch the stream.
+    streams.changed(stream);
+    return { type: 'segment-sealed' };
+  }
   segments.set(stream.id, [...segments.applying(stream.id), segment]);
   // A load takes the next seq from the newest batch, which may be gone from now on.
   streams.store(stream, transaction);
   clearing.sealedBelow(stream.id, segment.toSeq);
   return { type: 'segment-sealed' };
+}
+
+function misfitOfRewrite(segment: SealedSegment, { segments }: ApplyContext): string | undefined {
+  if (!segments.isBegun(segment.id)) return 'it was aborted, or is sealed already';
+  const all = segments.applying(segment.streamId);
+  const old = all[indexAbove(all, segment.fromSeq)];
+  const isSuccessor =
+    old?.fromSeq === segment.fromSeq && old.toSeq === segment.toSeq && old.generation + 1 === segment.generation;
+  return isSuccessor ? undefined : `the stream has another segment at seq ${segment.fromSeq}, or none`;
 }
 
 function misfitOf(segment: SealedSegment, stream: StreamState, context: ApplyContext): string | undefined {

@@ -3,6 +3,7 @@ import type { Reason, ErrorFacts } from '../../../lib/base/errors.js';
 import type { Lsn, Seq } from '../../../lib/base/ids.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment-codec.js';
+import type { Erasures } from './erasures.js';
 import type { StreamFork } from './fork.js';
 import type { StreamWithResets } from './time-reset.js';
 
@@ -74,13 +75,14 @@ export interface StreamView extends StreamWithResets {
   /** 0 before the first append. */
   readonly lastAppendMs: number;
   readonly producerCount: number;
+  readonly erasures: Erasures;
   /** Undefined for a topic of one shard. */
   readonly sharding?: Sharding | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */
 export interface SealedSegment extends PlacedSegment {
-  /** How often the range was written anew. Nothing does that yet. */
+  /** How often the range was written anew, for erasures. */
   readonly generation: number;
   readonly streamId: number;
   readonly batchCount: number;
@@ -141,6 +143,8 @@ export type StreamsResult =
   | { readonly type: 'segment-begun'; readonly id: number }
   | { readonly type: 'segment-sealed' }
   | { readonly type: 'segments-aborted' }
+  | { readonly type: 'records-erased'; readonly lsn: Lsn }
+  | { readonly type: 'erased-forgotten' }
   | MaybeSealedResult
   | ProducerUpdatedResult
   | RefusedResult;

@@ -14,6 +14,8 @@
  *     0x19 | stream id u64 | producer LSN u64                          checkpoint of a dropped producer, to be cleared
  *     0x1a | stream id u64 | end seq u64                               sealed segment
  *     0x1b | segment id u64                                            segment that is begun
+ *     0x1c | stream id u64 | LSN u64                                   mark of an erasure
+ *     0x1d | stream id u64                                             LSN of the stream's last erasure
  *
  * Stream ids and producer LSNs (the LSN that created the producer's state) are never reused. So physical deletion,
  * which runs concurrently with apply, never deletes a key that apply may write again.
@@ -33,6 +35,8 @@ export const Keyspace = {
   droppedCheckpoint: 0x19,
   segment: 0x1a,
   begunSegment: 0x1b,
+  erasureMark: 0x1c,
+  lastErasure: 0x1d,
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
@@ -55,6 +59,9 @@ export const timeResetsKey = (streamId: number): Uint8Array => integerKey(Keyspa
 export const segmentKey = (streamId: number, toSeq: number): Uint8Array =>
   integerKey(Keyspace.segment, streamId, toSeq);
 export const begunSegmentKey = (id: number): Uint8Array => integerKey(Keyspace.begunSegment, id);
+export const erasureMarkKey = (streamId: number, lsn: number): Uint8Array =>
+  integerKey(Keyspace.erasureMark, streamId, lsn);
+export const lastErasureKey = (streamId: number): Uint8Array => integerKey(Keyspace.lastErasure, streamId);
 
 export function producerKey(streamId: number, producerId: string): Uint8Array {
   const id = encodeUtf8(producerId);
@@ -120,6 +127,7 @@ export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
 /** One above the last seq of a sealed segment. */
 export const keyEndSeq = (key: Uint8Array): number => readUint64(key, 9);
 export const keyBegunId = (key: Uint8Array): number => readUint64(key, 1);
+export const keyMarkLsn = (key: Uint8Array): number => readUint64(key, 9);
 /** First record number of a producer's batch key. */
 export const keyFirstNumber = (key: Uint8Array): number => readUint64(key, 17);
 /** Producer LSN of a checkpoint's piece, or of a dropped checkpoint. */

@@ -15,7 +15,7 @@
  * Flags: bit 0, the append named a producer (otherwise id len, epoch and number are 0). Integers are big-endian.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { Codec, isCodec } from '../../../lib/base/ports/compressor.js';
+import { Codec, CompressionError, isCodec, type Compressor } from '../../../lib/base/ports/compressor.js';
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
 import type { ProducerPosition } from '../common/types.js';
@@ -105,5 +105,24 @@ export function requireStoredFor(
     'DATA_CORRUPT',
     `A records value belongs to stream ${records.streamId}, seq ${records.firstSeq}, ${records.recordCount} records; ` +
       `the index expects stream ${streamId}, seq ${firstSeq}, ${recordCount} records.`,
+  );
+}
+
+export type StoredContent = Pick<StoredRecords, 'codec' | 'uncompressedBytes' | 'payload'>;
+
+/** @throws LogboomError DATA_CORRUPT */
+export async function recordSetOf(records: StoredContent, compressor: Compressor): Promise<Uint8Array> {
+  if (records.codec === Codec.none) return records.payload;
+  let recordSet: Uint8Array;
+  try {
+    recordSet = await compressor.decompress(records.codec, records.payload, records.uncompressedBytes);
+  } catch (error) {
+    if (!(error instanceof CompressionError)) throw error;
+    throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be decompressed: ${error.message}`, { cause: error });
+  }
+  if (recordSet.length === records.uncompressedBytes) return recordSet;
+  throw new LogboomError(
+    'DATA_CORRUPT',
+    `A stored batch has ${recordSet.length} bytes, its header says ${records.uncompressedBytes}.`,
   );
 }

@@ -2,10 +2,12 @@
 import { headerAt } from '../../../lib/base/ports/segment-codec.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
+import { touches } from '../common/erasures.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeStoredRecords, type StoredRecords } from '../format/stored-records.js';
 import { scanStoredBatches, scanStoredBatchesBackward, type BatchEntry } from '../state/batch-index.js';
 import { indexAbove } from '../state/segment-table.js';
+import { erasedContent } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
 import { entryAt, indexFrom } from './sealed-batches.js';
 
@@ -65,11 +67,34 @@ export interface BatchPlace {
 }
 
 /**
- * Undefined where a batch is gone.
+ * Undefined where a batch is gone. Records that are marked when the call begins are erased.
  *
  * @throws LogboomError DATA_CORRUPT, SEGMENT_UNAVAILABLE
  */
 export function getBatches(
+  reader: HistoryReader,
+  streamId: number,
+  places: readonly BatchPlace[],
+): Promise<(StoredRecords | undefined)[]> {
+  const { sealed } = reader;
+  const marks = sealed?.marksOf(streamId) ?? [];
+  const stored = getAsStored(reader, streamId, places);
+  if (sealed === undefined || marks.length === 0) return stored;
+  return stored.then(async (found) => {
+    const batches = found.filter((batch) => batch !== undefined);
+    const fromSeq = batches.reduce((seq, { firstSeq }) => Math.min(seq, firstSeq), Infinity);
+    const toSeq = batches.reduce((seq, { firstSeq, recordCount }) => Math.max(seq, firstSeq + recordCount), 0);
+    const near = marks.filter((mark) => touches(mark, fromSeq, toSeq));
+    // One batch at a time is decompressed, which bounds the memory.
+    for (const [at, batch] of found.entries()) {
+      const erased = batch && erasedContent(batch, near, sealed.batchTools);
+      if (batch && erased) found[at] = { ...batch, ...(await erased) };
+    }
+    return found;
+  });
+}
+
+function getAsStored(
   reader: HistoryReader,
   streamId: number,
   places: readonly BatchPlace[],

@@ -2,10 +2,12 @@
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { ColdUsage, SegmentReader } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
+import type { ErasureMark } from '../common/erasures.js';
 import type { SealedSegment } from '../common/types.js';
 import type { ClearingWork } from '../state/clearing-work.js';
 import type { PublishedSegments } from '../state/segment-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
+import type { BatchTools } from './erased-batches.js';
 import { behindGate, type RemoteGate } from './remote-gates.js';
 
 export interface HistoryReader extends StateReader {
@@ -21,6 +23,9 @@ export interface SealedHistory {
   readonly usage?: ColdUsage | undefined;
   /** As they are now, whatever view of the stream the reader began with. */
   segmentsOf(streamId: number): readonly SealedSegment[];
+  /** Likewise. */
+  marksOf(streamId: number): readonly ErasureMark[];
+  readonly batchTools: BatchTools;
   /** This replica's store has the stream's retained batches from this seq on, also those that are sealed; 0 if it has all. */
   storedFrom(streamId: number): number;
 }
@@ -31,7 +36,7 @@ export interface HistoryHolder {
     readonly clearing: Pick<ClearingWork, 'storedFrom'>;
   };
   readonly reader: StateReader;
-  readonly segments: { readonly reads: SegmentReader };
+  readonly segments: { readonly reads: SegmentReader; readonly batchTools: BatchTools };
 }
 
 export interface HistoryOptions {
@@ -80,6 +85,14 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
     return this.#machine.segments.of(streamId);
   }
 
+  marksOf(streamId: number): readonly ErasureMark[] {
+    return this.#machine.streamById(streamId)?.erasures.marks ?? [];
+  }
+
+  get batchTools(): BatchTools {
+    return this.#replica.segments.batchTools;
+  }
+
   storedFrom(streamId: number): number {
     const seq = this.#machine.clearing.storedFrom(streamId);
     return seq > (this.#machine.streamById(streamId)?.firstSeq ?? 0) ? seq : 0;
@@ -124,7 +137,7 @@ export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundar
 
 /**
  * Reads at one boundary. A read is done again if the store has let go of batches that it looked for there, or if it fails while
- * retention retires a segment.
+ * retention retires a segment, or an erasure replaces one.
  *
  * @param read `lowestSeq` in its answer is the lowest seq that it looked for
  */
@@ -141,7 +154,8 @@ export async function atOneBoundary<Found>(
       if (boundary.storeSeq <= Math.max(before.storeSeq, lowestSeq)) return found;
     } catch (error) {
       boundary = boundaryOf(reader, streamId);
-      if (before.segments[0] === undefined || before.segments[0] === boundary.segments[0]) throw error;
+      const { segments } = boundary;
+      if (before.segments === segments || before.segments.every((segment, at) => segment === segments[at])) throw error;
     }
   }
 }

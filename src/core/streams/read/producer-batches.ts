@@ -1,10 +1,12 @@
 /** The batches of one producer, by its own numbering, in the store and in the sealed segments. */
+import { asLsn } from '../../../lib/base/ids.js';
 import { headerAt, type BatchHeader } from '../../../lib/base/ports/segment-codec.js';
-import type { SealedRepeat } from '../commands/commands.js';
+import type { AppendCommand, RepeatedBatch, SealedRepeat } from '../commands/commands.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
-import { tableOf } from './batch-source.js';
+import { getBatches, tableOf } from './batch-source.js';
+import { hasErased } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader } from './history.js';
 import { segmentsWith, type ProducerSpan } from './producer-spans.js';
 import { batchCountOf } from './sealed-batches.js';
@@ -108,6 +110,23 @@ export function findSealedRepeat(
     const batch = storedRepeat(reader, boundary, scan) ?? (await sealedRepeat(reader, boundary, scan));
     return { found: { producerLsn, belowSeq, batch }, lowestSeq: 0 };
   });
+}
+
+/** An erasure changes a batch's checksum, so a repeat of such a batch is known by its record numbers alone. @throws LogboomError as above */
+export async function asSent(
+  reader: HistoryReader,
+  repeat: SealedRepeat,
+  { streamId, recordCount, contentCrc, uncompressedBytes }: AppendCommand,
+): Promise<SealedRepeat> {
+  const { batch } = repeat;
+  if (batch?.recordCount !== recordCount || batch.contentCrc === contentCrc) return repeat;
+  const isErased = await wasErased(reader, streamId, batch);
+  return isErased ? { ...repeat, batch: { ...batch, contentCrc, uncompressedBytes } } : repeat;
+}
+
+async function wasErased(reader: HistoryReader, streamId: number, { lsn, firstSeq }: RepeatedBatch): Promise<boolean> {
+  const [stored] = await getBatches(reader, streamId, [{ lsn: asLsn(lsn), firstSeq }]);
+  return stored !== undefined && reader.sealed !== undefined && hasErased(stored, reader.sealed.batchTools);
 }
 
 /** The store may still have the batch, and this replica may not have the file yet. */

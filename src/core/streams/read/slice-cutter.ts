@@ -1,13 +1,12 @@
 /** Cuts windows out of stored batches under a budget of bytes, in the codec that the client accepts. */
-import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Lsn } from '../../../lib/base/ids.js';
-import { Codec, CompressionError } from '../../../lib/base/ports/compressor.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Compressor } from '../../../lib/base/ports/compressor.js';
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { limitWindow, zstdBytesMax } from '../../../lib/zstd/frame.js';
 import { LabelledRecords, recordOffsets, sliceRecords } from '../../../lib/records/windows.js';
-import type { StoredRecords } from '../format/stored-records.js';
+import { recordSetOf, type StoredRecords } from '../format/stored-records.js';
 import type { PageSlice } from '../common/types.js';
 
 /** A stored batch that was read. */
@@ -84,12 +83,14 @@ export class SliceCutter {
     }
     const { records } = batch;
     if (records.codec === Codec.none) return this.#cutRecordSet(batch, records.payload, window, budget);
-    return this.#recordSet(records).then((recordSet) => this.#cutRecordSet(batch, recordSet, window, budget));
+    return recordSetOf(records, this.#compressor).then((recordSet) =>
+      this.#cutRecordSet(batch, recordSet, window, budget),
+    );
   }
 
   /** Decompresses the batch where it is compressed, and finds its records. */
   async open(batch: LoadedBatch): Promise<OpenBatch> {
-    return this.#open(batch, await this.#recordSet(batch.records));
+    return this.#open(batch, await recordSetOf(batch.records, this.#compressor));
   }
 
   #cutRecordSet(
@@ -133,24 +134,6 @@ export class SliceCutter {
         return { ...windowSlice(batch, content, window), codec, payload };
       },
     };
-  }
-
-  async #recordSet(records: StoredRecords): Promise<Uint8Array> {
-    if (records.codec === Codec.none) return records.payload;
-    let recordSet: Uint8Array;
-    try {
-      recordSet = await this.#compressor.decompress(records.codec, records.payload, records.uncompressedBytes);
-    } catch (error) {
-      if (!(error instanceof CompressionError)) throw error;
-      throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be decompressed: ${error.message}`, {
-        cause: error,
-      });
-    }
-    if (recordSet.length === records.uncompressedBytes) return recordSet;
-    throw new LogboomError(
-      'DATA_CORRUPT',
-      `A stored batch has ${recordSet.length} bytes, its header says ${records.uncompressedBytes}.`,
-    );
   }
 }
 

@@ -6,14 +6,17 @@ import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../forma
 import {
   keyBegunId,
   keyFirstSeq,
+  keyMarkLsn,
   keyProducerLsn,
   Keyspace,
   keyspaceRange,
   keyStreamId,
   streamRange,
 } from '../format/keys.js';
+import { decodeMarkValue } from '../format/erasure-values.js';
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
+import { noErasures, type ErasureMark, type Erasures } from '../common/erasures.js';
 import type { TimeReset } from '../common/time-reset.js';
 import type { SealedSegment } from '../common/types.js';
 import type { SegmentTable } from './segment-table.js';
@@ -30,13 +33,14 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
   await forEachEntry(reader, Keyspace.timeResets, async (entries) => {
     for (const { key, value } of entries) resets.set(keyStreamId(key), decodeTimeResetsValue(value));
   });
+  const erasures = await loadErasures(reader);
   await forEachEntry(reader, Keyspace.cleared, async (entries) => {
     for (const { key, value } of entries) clearing.clearedBelow(keyStreamId(key), decodeNumberValue(value));
   });
   await forEachEntry(reader, Keyspace.stream, async (entries) => {
     for (let from = 0; from < entries.length; from += concurrency) {
       const loaded = await Promise.all(
-        entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry, resets)),
+        entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry, resets, erasures)),
       );
       for (const stream of loaded) {
         streams.add(stream);
@@ -52,6 +56,20 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
     for (const { key } of entries) clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key));
   });
   return lastAppendMs;
+}
+
+/** By stream id. */
+async function loadErasures(reader: StateReader): Promise<Map<number, Erasures>> {
+  const erasures = new Map<number, { lastLsn: number; marks: ErasureMark[] }>();
+  await forEachEntry(reader, Keyspace.lastErasure, async (entries) => {
+    for (const { key, value } of entries)
+      erasures.set(keyStreamId(key), { lastLsn: decodeNumberValue(value), marks: [] });
+  });
+  await forEachEntry(reader, Keyspace.erasureMark, async (entries) => {
+    for (const { key, value } of entries)
+      erasures.get(keyStreamId(key))?.marks.push({ lsn: keyMarkLsn(key), ranges: decodeMarkValue(value) });
+  });
+  return erasures;
 }
 
 /** After the streams. */
@@ -87,9 +105,15 @@ async function loadStream(
   reader: StateReader,
   entry: IndexEntry,
   resets: ReadonlyMap<number, TimeReset[]>,
+  erasures: ReadonlyMap<number, Erasures>,
 ): Promise<StreamState> {
   const id = keyStreamId(entry.key);
-  const state = { id, timeResets: resets.get(id) ?? [], ...decodeStreamValue(entry.value) };
+  const state = {
+    id,
+    timeResets: resets.get(id) ?? [],
+    erasures: erasures.get(id) ?? noErasures,
+    ...decodeStreamValue(entry.value),
+  };
   const [newest] = await reader.scanIndex({ ...streamRange(Keyspace.batch, id), reverse: true, limit: 1 });
   if (newest === undefined) return state;
   const firstSeq = keyFirstSeq(newest.key);

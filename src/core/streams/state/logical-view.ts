@@ -41,6 +41,8 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
         case Keyspace.stream:
         case Keyspace.timeResets:
         case Keyspace.begunSegment:
+        case Keyspace.erasureMark:
+        case Keyspace.lastErasure:
           return true;
         case Keyspace.batch:
           return keyFirstSeq(key) >= tailSeqOf(key);

@@ -21,6 +21,7 @@ export class SegmentTable {
   readonly #applying = new Map<number, readonly SealedSegment[]>();
   readonly #applyingBegun = new Set<number>();
   readonly #changedStreams = new Set<number>();
+  readonly #rewrittenStreams = new Set<number>();
   #hasChangedBegun = false;
   readonly #published = new Map<number, readonly SealedSegment[]>();
   readonly #publishedById = new Map<number, SealedSegment>();
@@ -47,12 +48,23 @@ export class SegmentTable {
     this.#changedStreams.add(streamId);
   }
 
+  /** Puts it in the place of the segment with the same range. */
+  replace(segment: SealedSegment): void {
+    const segments = this.applying(segment.streamId);
+    this.set(segment.streamId, segments.with(indexAbove(segments, segment.fromSeq), segment));
+    this.#rewrittenStreams.add(segment.streamId);
+  }
+
   /** Forgets the segments that end at or below `seq`, and answers whether there were any. */
   retire(streamId: number, seq: number): boolean {
     const segments = this.applying(streamId);
     const count = indexAbove(segments, seq);
     if (count > 0) this.set(streamId, segments.slice(count));
     return count > 0;
+  }
+
+  get hasBegun(): boolean {
+    return this.#applyingBegun.size > 0;
   }
 
   isBegun(id: number): boolean {
@@ -89,15 +101,25 @@ export class SegmentTable {
     this.#changedStreams.clear();
   }
 
-  /** Segments are added at the end and retired from the front, so the work does not grow with the rest. */
+  /** Segments are added at the end and retired from the front, so the work does not grow with the rest, unless one was replaced. */
   #publish(streamId: number): void {
     const [before, now] = [this.of(streamId), this.applying(streamId)];
-    for (const segment of before.slice(0, indexAbove(before, now[0]?.fromSeq ?? Infinity))) {
+    const keptFrom = indexAbove(before, now[0]?.fromSeq ?? Infinity);
+    const retired = before.slice(0, keptFrom);
+    const sealed = now.slice(indexAbove(now, before.at(-1)?.toSeq ?? 0));
+    if (this.#rewrittenStreams.delete(streamId)) {
+      before.slice(keptFrom).forEach((segment, at) => {
+        if (now[at] === segment) return;
+        retired.push(segment);
+        sealed.push(...now.slice(at, at + 1));
+      });
+    }
+    for (const segment of retired) {
       this.#publishedById.delete(segment.id);
       this.#news.retired.push(segment);
       this.#addFileBytes(streamId, -segment.fileBytes);
     }
-    for (const segment of now.slice(indexAbove(now, before.at(-1)?.toSeq ?? 0))) {
+    for (const segment of sealed) {
       this.#publishedById.set(segment.id, segment);
       this.#news.sealed.push(segment);
       this.#addFileBytes(streamId, segment.fileBytes);

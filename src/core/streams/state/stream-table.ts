@@ -15,6 +15,7 @@ import type { StreamBounds, StreamView } from '../common/types.js';
 export type StreamState = { -readonly [Field in keyof StreamValue]: StreamValue[Field] } & {
   readonly id: number;
   timeResets: StreamView['timeResets'];
+  erasures: StreamView['erasures'];
 };
 
 export class StreamTable {
@@ -149,6 +150,7 @@ export function viewOf(state: StreamState): StreamView {
     createdMs: state.createdMs,
     lastAppendMs: state.lastAppendMs,
     timeResets: state.timeResets,
+    erasures: state.erasures,
     producerCount: state.producerCount,
     sharding: state.sharding,
   };

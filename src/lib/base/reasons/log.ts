@@ -81,6 +81,11 @@ export const logReasons = {
     retryable: false,
     explanation: 'The stream was deleted and re-created, or restored from a snapshot, since the caller last saw it.',
   },
+  ERASURE_PENDING: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'Earlier erasures of the stream must be done first. `logboom erase list` shows what they wait for.',
+  },
   SEQ_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -11,6 +11,7 @@ import {
   appendCommand,
   encodeCommand,
   expectResult,
+  asSent,
   findSealedRepeat,
   historyReader,
   parseRecordBatch,
@@ -254,12 +255,9 @@ export class Appender {
           'The stream was sealed while a repeated batch was looked up; try again.',
         );
       }
-      const repeat = await findSealedRepeat(
-        historyReader(replica, { signal }),
-        streamId,
-        result,
-        producer?.firstRecordNumber ?? 0,
-      );
+      const history = historyReader(replica, { signal });
+      const found = await findSealedRepeat(history, streamId, result, producer?.firstRecordNumber ?? 0);
+      const repeat = await asSent(history, found, command);
       ({ result } = await replica.propose(this.#encode({ ...command, repeat })));
     }
     return result;

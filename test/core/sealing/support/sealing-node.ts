@@ -131,6 +131,7 @@ export class SealingNode {
       partitionId: asPartitionId(1),
       replicaId: asReplicaId(1),
       files: await SegmentFiles.open(environment, '/data/1.segments'),
+      batchTools: environment,
       cache: new SegmentCache(this.clock, this.codec),
       coldCache: new ColdCache(environment, uncachedOptions, '/data/cold-cache'),
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),

@@ -8,6 +8,7 @@ import type {
 } from '../../../../src/lib/base/ports/segment-codec.js';
 import { loadPiece } from '../../../../src/core/sealing/piece.js';
 import {
+  asSent,
   expectResult,
   findSealedRepeat,
   historyReader,
@@ -16,6 +17,7 @@ import {
 } from '../../../../src/core/streams/index.js';
 import { MemoryStore } from './memory-store.js';
 import { TestPartition } from './partition.js';
+import { tools } from './records.js';
 
 function tableOf(headers: BatchHeader[]) {
   const last = headers.at(-1)!;
@@ -65,7 +67,11 @@ export class SealedPartition extends TestPartition {
   };
 
   get history() {
-    return historyReader({ machine: this.machine, reader: this.store, segments: { reads: this.#reads } });
+    return historyReader({
+      machine: this.machine,
+      reader: this.store,
+      segments: { reads: this.#reads, batchTools: tools },
+    });
   }
 
   /** Begins a segment of the oldest unsealed batches, and answers the command that seals it. */
@@ -80,9 +86,11 @@ export class SealedPartition extends TestPartition {
       weightMax: Infinity,
       batchesMax,
       spanMsMax: Infinity,
+      marks: stream.erasures.marks,
     };
     const draft = { add: (added: TailBatch[]) => batches.push(...added) };
-    const { facts } = await loadPiece(this.store, bounds, draft as never, new AbortController().signal);
+    const parts = { replica: { reader: this.store }, environment: tools };
+    const { facts } = await loadPiece(parts as never, bounds, draft as never, new AbortController().signal);
     this.files.set(id, batches);
     const file = { id, sha256: id.toString(16).padStart(64, '0'), fileBytes: 1 };
     return {
@@ -107,7 +115,7 @@ export class SealedPartition extends TestPartition {
     const result = this.run(command);
     if (result.type !== 'maybe-sealed') return result;
     const repeat = await findSealedRepeat(this.history, command.streamId, result, command.producer!.firstRecordNumber);
-    return this.run({ ...command, repeat });
+    return this.run({ ...command, repeat: await asSent(this.history, repeat, command) });
   }
 
   /** The next step of physical deletion, to be carried out by the caller. */

@@ -157,7 +157,12 @@ export class SealedBench {
     const draft = codec.draft({ topic: 'web', blockBytes: how === 'plain' ? undefined : blockBytes });
     const range = { streamId: stream.id, fromSeq: this.sealed.at(-1)?.toSeq ?? stream.firstSeq, toSeq: stream.nextSeq };
     const bounds = { ...range, weightMax: Infinity, batchesMax, spanMsMax: Infinity };
-    const { facts } = await loadPiece(partition.store, bounds, draft, signal);
+    const { facts } = await loadPiece(
+      { replica: { reader: partition.store } } as never,
+      { ...bounds, marks: [] },
+      draft,
+      signal,
+    );
     const { bytes, search } = await draft.finish(id, signal);
     const file = { id, sha256: await sha256(bytes), fileBytes: bytes.length, sealLsn: 0, generation: 0 };
     const segment = {

@@ -82,6 +82,8 @@ export interface Record {
   readonly attributes: readonly Attribute[];
   /** Only with CODEC_ZSTD_LABELS: which of the batch's label sets it has, counted from 1; 0 for none. */
   readonly labelSet: number;
+  /** Its content was erased. It keeps its seq, and has no other field. */
+  readonly erased: boolean;
 }
 
 /** Attributes that describe a source and are shared by its records. */
@@ -665,7 +667,7 @@ export interface GetContextResponse {
 }
 
 function createBaseRecord(): Record {
-  return { value: Buffer.alloc(0), timestampUnixNanos: undefined, attributes: [], labelSet: 0 };
+  return { value: Buffer.alloc(0), timestampUnixNanos: undefined, attributes: [], labelSet: 0, erased: false };
 }
 
 export const Record: MessageFns<Record> = {
@@ -681,6 +683,9 @@ export const Record: MessageFns<Record> = {
     }
     if (message.labelSet !== 0) {
       writer.uint32(32).uint32(message.labelSet);
+    }
+    if (message.erased !== false) {
+      writer.uint32(40).bool(message.erased);
     }
     return writer;
   },
@@ -730,6 +735,14 @@ export const Record: MessageFns<Record> = {
             message.labelSet = reader.uint32();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.erased = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -751,6 +764,7 @@ export const Record: MessageFns<Record> = {
     message.timestampUnixNanos = object.timestampUnixNanos ?? undefined;
     message.attributes = object.attributes?.map((e) => Attribute.fromPartial(e)) || [];
     message.labelSet = object.labelSet ?? 0;
+    message.erased = object.erased ?? false;
     return message;
   },
 };

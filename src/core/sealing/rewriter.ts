@@ -1,0 +1,154 @@
+/** The leader's part of an erasure: it writes each segment anew that has marked records, one at a time. */
+import { backoffMs } from '../../lib/async/backoff.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { LogRate } from '../../lib/base/log-rate.js';
+import { headerAt, type SegmentDraft } from '../../lib/base/ports/segment-codec.js';
+import { topicOfStream } from '../../lib/base/shards.js';
+import {
+  batchCountOf,
+  markedSegment,
+  requireStreamById,
+  type ErasureMark,
+  type SealedSegment,
+} from '../streams/index.js';
+import { addErased } from './piece.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, type Intent } from './seal.js';
+import type { ReplicaSealingParts } from './types.js';
+
+/** One read of the old file. Other readers of sealed segments wait for it. */
+const readMax = { bytes: 2 ** 21, batches: 1024 };
+const retryIntervalsMax = 30;
+const logEveryMs = 60_000;
+
+export class Rewriter {
+  /** Of the segment that is under way. */
+  intent: Intent | undefined;
+  readonly #parts: ReplicaSealingParts;
+  /** By stream id. */
+  readonly #failures = new Map<
+    number,
+    { readonly count: number; readonly retryAtMs: number; readonly problem: string }
+  >();
+  readonly #logRate = new LogRate(logEveryMs);
+  /** The applied LSN at which there was nothing to do. */
+  #settledLsn: number | undefined;
+
+  constructor(parts: ReplicaSealingParts) {
+    this.#parts = parts;
+  }
+
+  /** Why some segment could not be written anew; empty if all could. A first failure is mostly a race with retention or an election. */
+  get problem(): string {
+    return [...this.#failures.values()].findLast(({ count }) => count > 1)?.problem ?? '';
+  }
+
+  forgetFailures(): void {
+    this.#failures.clear();
+  }
+
+  /** One call at a time. It may take hours. @throws LogboomError while the replica cannot be read */
+  async round(signal: AbortSignal): Promise<void> {
+    const { replica, environment } = this.#parts;
+    while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
+      const marked = this.#firstMarked();
+      if (marked.size === 0) this.#settledLsn = replica.lsns.applied;
+      for (const streamId of this.#failures.keys()) if (!marked.has(streamId)) this.#failures.delete(streamId);
+      const nowMs = environment.clock.monotonicMs();
+      const due = [...marked.values()].filter(
+        ({ streamId }) => (this.#failures.get(streamId)?.retryAtMs ?? 0) <= nowMs,
+      );
+      if (due.length === 0) return;
+      for (const segment of due) if (!signal.aborted) await this.#tryToRewrite(segment, signal);
+    }
+  }
+
+  /** By stream id. */
+  #firstMarked(): Map<number, SealedSegment> {
+    const { machine } = this.#parts.replica;
+    const marked = new Map<number, SealedSegment>();
+    for (const streamId of machine.segments.streamIds()) {
+      for (const mark of machine.streamById(streamId)?.erasures.marks ?? []) {
+        const segment = markedSegment(mark, machine.segments.of(streamId));
+        if (segment === undefined) continue;
+        marked.set(streamId, segment);
+        break;
+      }
+    }
+    return marked;
+  }
+
+  async #tryToRewrite(old: SealedSegment, signal: AbortSignal): Promise<void> {
+    const parts = this.#parts;
+    try {
+      const segment = await this.#build(old, signal);
+      await copyToQuorum(parts, segment, signal);
+      await commitSegment(parts, segment);
+      this.#failures.delete(old.streamId);
+      parts.metrics.count('rewrites');
+    } catch (error) {
+      if (error instanceof InvariantViolation) throw error;
+      if (!signal.aborted) this.#failed(old, error);
+    } finally {
+      this.intent = undefined;
+    }
+  }
+
+  async #build(old: SealedSegment, signal: AbortSignal): Promise<SealedSegment> {
+    const parts = this.#parts;
+    const { replica, builds, room } = parts;
+    await room.require(old.fileBytes);
+    // The repository may hang, and sealing must go on.
+    if (replica.segments.reads.isRemote(old)) await this.#read(old, [0], signal);
+    return builds.run(async () => {
+      const { name, erasures } = requireStreamById(replica.machine, old.streamId);
+      const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes: old.search?.blockBytes });
+      await this.#load(old, draft, erasures.marks, signal);
+      const intent: Intent = { id: undefined, afterLsn: replica.lsns.applied };
+      this.intent = intent;
+      intent.id = await beginSegment(parts, old.streamId, erasures.lastLsn);
+      return buildSegment(parts, intent.id, { draft, facts: old, generation: old.generation + 1 }, signal);
+    });
+  }
+
+  /** It reads the file itself, because that may begin below the stream's first seq. */
+  async #load(
+    old: SealedSegment,
+    draft: SegmentDraft,
+    marks: readonly ErasureMark[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { replica, environment } = this.#parts;
+    const table = await replica.segments.reads.table(old, signal);
+    for (let next = 0; next < batchCountOf(table);) {
+      const indexes: number[] = [];
+      for (let bytes = 0; next < batchCountOf(table) && bytes < readMax.bytes && indexes.length < readMax.batches;) {
+        bytes += table.uncompressedBytes[next] as number;
+        indexes.push(next++);
+      }
+      const payloads = await this.#read(old, indexes, signal);
+      const batches = indexes.map((index, at) => ({
+        header: headerAt(table, index),
+        payload: payloads[at] as Uint8Array,
+      }));
+      await addErased(draft, batches, marks, environment);
+    }
+  }
+
+  /** The payloads are compact, because a plain file keeps them as they are. */
+  #read(old: SealedSegment, indexes: readonly number[], signal: AbortSignal): Promise<Uint8Array[]> {
+    return this.#parts.replica.segments.reads.payloads(old, { indexes, isCompact: true }, signal);
+  }
+
+  #failed({ id, streamId }: SealedSegment, error: unknown): void {
+    const { replica, environment, options } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const count = (this.#failures.get(streamId)?.count ?? 0) + 1;
+    const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);
+    const problem = `segment ${id} cannot be written anew for an erasure: ${(error as Error).message}`;
+    this.#failures.set(streamId, { count, retryAtMs: nowMs + waitMs, problem });
+    const heldBack = count > 1 ? this.#logRate.take(nowMs) : undefined;
+    if (heldBack === undefined) return;
+    const facts = { partition: replica.partitionId, segment: id, error, heldBack };
+    environment.logger.warn('a segment cannot be written anew for an erasure; its records stay hidden', facts);
+  }
+}

@@ -1,0 +1,106 @@
+/** The commands of erasure. They change no batch: readers and the sealer go by the marks. */
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import { refused, streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { EraseRecordsCommand, ForgetErasedCommand } from './commands.js';
+import { erasureLimits } from '../common/erasures.js';
+import type { RefusedResult, StreamsResult } from '../common/types.js';
+import { encodeMarkValue } from '../format/erasure-values.js';
+import { encodeNumberValue } from '../format/index-values.js';
+import { erasureMarkKey, lastErasureKey } from '../format/keys.js';
+import { hasBytes } from '../state/marked-bytes.js';
+import type { StreamState } from '../state/stream-table.js';
+
+export const eraseRecordsType = 23;
+export const forgetErasedType = 24;
+export const erasureCommandVersion = 1;
+
+export const encodeEraseRecords = (command: EraseRecordsCommand): readonly HeaderField[] => [
+  command.streamId,
+  command.ranges,
+];
+export const encodeForgetErased = (command: ForgetErasedCommand): readonly HeaderField[] => [
+  command.streamId,
+  command.lsn,
+];
+
+export function decodeEraseRecords(header: HeaderReader): EraseRecordsCommand {
+  return { type: 'erase-records', streamId: header.integer(), ranges: header.integers() };
+}
+
+export function decodeForgetErased(header: HeaderReader): ForgetErasedCommand {
+  return { type: 'forget-erased', streamId: header.integer(), lsn: header.integer() };
+}
+
+export function applyEraseRecords(command: EraseRecordsCommand, context: ApplyContext): StreamsResult {
+  const { lsn, streams, segments, transaction } = context;
+  const stream = streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  const refusal = refusalOf(command.ranges, stream);
+  if (refusal !== undefined) return refusal;
+  // No query finds what retention has deleted, but a segment holds it until its last record expires, and so may one that is being built.
+  const mayHoldExpired = segments.hasBegun || (segments.applying(stream.id)[0]?.fromSeq ?? Infinity) < stream.firstSeq;
+  const ranges = joined(
+    mayHoldExpired && stream.firstSeq > 0 ? [0, stream.firstSeq, ...command.ranges] : command.ranges,
+  );
+  const { marks } = stream.erasures;
+  stream.erasures = { lastLsn: lsn, marks: ranges.length > 0 ? [...marks, { lsn, ranges }] : marks };
+  if (ranges.length > 0) transaction.putIndex(erasureMarkKey(stream.id, lsn), encodeMarkValue(ranges));
+  transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
+  streams.changed(stream);
+  return { type: 'records-erased', lsn };
+}
+
+function refusalOf(ranges: readonly number[], { name, nextSeq, erasures }: StreamState): RefusedResult | undefined {
+  const { rangesMax, marksMax } = erasureLimits;
+  if (isSystemStream(name)) return refused('INVALID_ARGUMENT', 'Records of a system stream cannot be erased.');
+  const isAscending = ranges.every((seq, at) => at === 0 || seq >= (ranges[at - 1] as number) + (at % 2));
+  if (ranges.length % 2 !== 0 || ranges.length > 2 * rangesMax || !isAscending)
+    return refused('INVALID_ARGUMENT', `An erasure takes up to ${rangesMax} ascending ranges of seqs at a time.`);
+  const endSeq = ranges.at(-1) ?? 0;
+  if (endSeq > nextSeq) {
+    return refused('SEQ_BEYOND_END', `Seq ${endSeq - 1} cannot be erased: the stream ends below ${nextSeq}.`, {
+      seq: endSeq - 1,
+      next_seq: nextSeq,
+    });
+  }
+  if (erasures.marks.length < marksMax) return undefined;
+  return refused(
+    'ERASURE_PENDING',
+    `Stream ${JSON.stringify(name)} has too many erased records whose bytes are not removed yet. ` +
+      'Wait until `logboom erase list` shows the earlier erasures as done, and ask again.',
+    { marks_max: marksMax },
+  );
+}
+
+/** @param ranges their beginnings ascend */
+function joined(ranges: readonly number[]): number[] {
+  const apart: number[] = [];
+  for (let at = 0; at < ranges.length; at += 2) {
+    const [from, to, end] = [ranges[at] as number, ranges[at + 1] as number, apart.at(-1) ?? -1];
+    if (from > end) apart.push(from, to);
+    else apart[apart.length - 1] = Math.max(end, to);
+  }
+  return apart;
+}
+
+/** A mark whose records are still in the logical state stays, whatever the caller believes: they would come back. */
+export function applyForgetErased({ streamId, lsn }: ForgetErasedCommand, context: ApplyContext): StreamsResult {
+  const { streams, segments, transaction } = context;
+  const stream = streams.applyingById(streamId);
+  if (stream === undefined) return streamGone(streamId);
+  const { lastLsn, marks } = stream.erasures;
+  const forgotten = marks.filter((mark) => mark.lsn <= lsn);
+  if (forgotten.some((mark) => hasBytes(mark, stream, segments.applying(streamId))))
+    return refused('ERASURE_PENDING', 'The erased records are not rewritten yet.');
+  for (const mark of forgotten) transaction.deleteIndex(erasureMarkKey(streamId, mark.lsn));
+  stream.erasures = { lastLsn, marks: marks.slice(forgotten.length) };
+  streams.changed(stream);
+  return { type: 'erased-forgotten' };
+}
+
+export function removeErasures({ id, erasures }: StreamState, { transaction }: ApplyContext): void {
+  for (const mark of erasures.marks) transaction.deleteIndex(erasureMarkKey(id, mark.lsn));
+  if (erasures.lastLsn > 0) transaction.deleteIndex(lastErasureKey(id));
+}

@@ -1,0 +1,37 @@
+/** Where the logical state still has the bytes of marked records: in a stream's tail, or in segments that are older than the mark. */
+import { markedFrom, type ErasureMark } from '../common/erasures.js';
+import type { SealedSegment, StreamView } from '../common/types.js';
+import { indexAbove, type PublishedSegments } from './segment-table.js';
+
+/** The first segment that must be written anew for the mark. */
+export function markedSegment(mark: ErasureMark, segments: readonly SealedSegment[]): SealedSegment | undefined {
+  for (let seq = markedFrom(mark, segments[0]?.fromSeq ?? Infinity); ;) {
+    const segment = segments[indexAbove(segments, seq)];
+    if (segment === undefined || segment.id < mark.lsn) return segment;
+    seq = markedFrom(mark, segment.toSeq);
+  }
+}
+
+export function hasBytes(
+  mark: ErasureMark,
+  { firstSeq }: { readonly firstSeq: number },
+  segments: readonly SealedSegment[],
+): boolean {
+  const tailSeq = segments.at(-1)?.toSeq ?? firstSeq;
+  return markedFrom(mark, tailSeq) < Infinity || markedSegment(mark, segments) !== undefined;
+}
+
+/** Whether the partition's logical state has no bytes left of what was marked at or below `lsn`. The caller waits until that is applied. */
+export function isRewritten(
+  machine: { streams(): Iterable<StreamView>; readonly segments: PublishedSegments },
+  lsn: number,
+): boolean {
+  // A segment that was begun earlier may still be sealed with records that retention has deleted since.
+  for (const id of machine.segments.begun) if (id < lsn) return false;
+  for (const stream of machine.streams()) {
+    const isLeft = (mark: ErasureMark): boolean =>
+      mark.lsn <= lsn && hasBytes(mark, stream, machine.segments.of(stream.id));
+    if (stream.erasures.marks.some(isLeft)) return false;
+  }
+  return true;
+}
