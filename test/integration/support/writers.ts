@@ -22,6 +22,11 @@ export interface WriterOptions {
   readonly pendingRecordsMax?: number;
   /** Pause after each append, so that a test of many rounds does not fill the disk. */
   readonly pauseMs?: number;
+  /**
+   * After so many records, each append has half as many, and then ever fewer. Appends stay as frequent. A test whose steps copy the state
+   * would otherwise get slower the longer it has run, and on a busy machine never end.
+   */
+  readonly halvedAfter?: number;
 }
 
 /** What an acknowledgement said. */
@@ -199,7 +204,7 @@ export class Writer {
     const { pendingRecordsMax = 100, pauseMs = 1 } = this.options;
     let failure: Error | undefined;
     while (!isOver() && failure === undefined) {
-      while (appender.pendingRecords < pendingRecordsMax) {
+      while (appender.pendingRecords < this.#tapered(pendingRecordsMax)) {
         const number = this.#next++;
         appender.append(valueOf(this.options, number)).then(
           ({ seq, lsn, appendTimeMs }) => this.#acknowledge(number, { seq, lsn, appendTimeMs }),
@@ -217,7 +222,7 @@ export class Writer {
   async #appendUnary(): Promise<void> {
     const { stream, codec, batchRecordsMax = 20, pauseMs = 1 } = this.options;
     while (!this.#stopping.signal.aborted) {
-      const count = this.#random.between(1, batchRecordsMax);
+      const count = this.#random.between(1, this.#tapered(batchRecordsMax));
       const first = this.#takeNumbers(count);
       const values = Array.from({ length: count }, (_, index) => valueOf(this.options, first + index));
       await this.#settle(first, count, () => this.#client.append(stream, values, { codec }));
@@ -246,6 +251,11 @@ export class Writer {
         await pauseFor(pauseMs);
       }
     }
+  }
+
+  #tapered(records: number): number {
+    const { halvedAfter = Infinity } = this.options;
+    return Math.min(records, Math.max(2, Math.ceil(records / (1 + (this.acknowledged.size / halvedAfter) ** 2))));
   }
 
   #takeNumbers(count: number): number {

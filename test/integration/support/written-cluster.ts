@@ -72,7 +72,7 @@ export class WrittenCluster {
     this.cluster = cluster;
     this.client = client;
     this.writers = writerOptions.map(({ pauseMs, ...options }, index) => {
-      const own = { ...options, index, pauseMs: pauseMs * pauseTimes };
+      const own = { ...options, index, pauseMs: pauseMs * pauseTimes, halvedAfter: rounds(800, 2000) };
       return new Writer(cluster.client(patient, 1 + (index % 3)), own, seed);
     });
     this.#failure = Promise.race(this.writers.map((writer) => (writer.run(), writer.failure)));
