@@ -34,6 +34,10 @@ export const onlyInSoak = [
   'integration/cluster/{cluster-formation,cluster-local,divergence,rolling-restart,rolling-upgrade}.long',
   'integration/cluster/{groups,kafka-groups,kafka-records,topic-reads}.long',
   'integration/cluster/{http-search,search-command,search-index,sql}.long',
+  'integration/cluster/{http-ingest,queries,topic-appends}.long',
+  'integration/node/{loghub,tails}',
+  'integration/third-party/{logrotate,postgres-dialect,ripgrep}',
+  'services/sql/segments',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
