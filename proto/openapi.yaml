@@ -1002,6 +1002,18 @@ paths:
               schema: { $ref: '#/components/schemas/Cluster' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/growth:
+    get:
+      operationId: getGrowth
+      summary: The topics and sources that grow fastest
+      responses:
+        '200':
+          description: Has only the topics on which the token has a permission, and the sources of those that it may read.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Growth' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/openapi.json:
     get:
       operationId: getOpenApi
@@ -1628,6 +1640,32 @@ components:
                   properties:
                     name: { type: string }
                     value: { type: string }
+    Growth:
+      type: object
+      description: DescribeGrowthResponse of cluster.proto, which explains its fields.
+      required: [topics, sources, window_ms, topics_problem, sources_problem]
+      properties:
+        topics:
+          type: array
+          items:
+            type: object
+            properties:
+              topic: { type: string }
+              growth_bytes_per_second: { type: integer, format: int64 }
+              appended_bytes_per_second: { type: integer, format: int64 }
+              disk_bytes: { type: integer, format: int64 }
+        sources:
+          type: array
+          items:
+            type: object
+            properties:
+              topic: { type: string }
+              labels: { type: object, additionalProperties: { type: string } }
+              bytes_per_second: { type: integer, format: int64 }
+              records: { type: integer, format: int64 }
+        window_ms: { type: integer }
+        topics_problem: { type: string }
+        sources_problem: { type: string }
     Cluster:
       type: object
       description: The messages of cluster.proto, which explains all of their fields.
@@ -1649,6 +1687,13 @@ components:
               version: { type: string }
               advertised_addresses: { type: array, items: { type: string } }
               disk_free_bytes: { type: integer, format: int64 }
+              disk_forecast:
+                type: object
+                description: Missing while the disk is not filling.
+                properties:
+                  fill_bytes_per_second: { type: integer, format: int64 }
+                  full_in_ms: { type: integer, format: int64 }
+                  observed_ms: { type: integer }
         leaders:
           type: array
           items:

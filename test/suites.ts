@@ -67,7 +67,7 @@ export const slow = [
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
   'node/{given-up-history,many-partitions,node-lifecycle,node-limits,repository-findings}',
-  'server/api/{admin/diagnose-without-node-ca,agents/simulated-cluster}',
+  'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{remote-reads,sealed-appends,sealed-reads}',
   'server/api/{local-api,streams/checkpoints,topics/local-limits,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',

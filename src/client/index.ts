@@ -27,6 +27,7 @@ export type {
   CreatedSnapshot,
   Diagnosis,
   Finding,
+  Growth,
   Limits,
   MemberInfo,
   Membership,

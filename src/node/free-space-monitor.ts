@@ -1,8 +1,10 @@
 /** Watches the free space of the data directory: below the low-water mark appends are refused, until there is space. */
 import type { Environment } from '../lib/base/ports/environment.js';
 import { Rounds } from '../lib/async/rounds.js';
+import type { DiskForecast } from '../lib/proto/generated/logboom/v1/cluster.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
 import { resumeMarkBytes } from '../server/cluster/common/partition-options.js';
+import { DiskTrend } from './disk-trend.js';
 
 export interface FreeSpaceMonitorOptions {
   readonly directory: string;
@@ -18,6 +20,8 @@ export class FreeSpaceMonitor {
   readonly #options: FreeSpaceMonitorOptions;
   readonly #admission: Pick<AppendAdmission, 'setDiskFull'>;
   readonly #rounds: Rounds;
+  readonly #trend = new DiskTrend();
+  #forecast: DiskForecast | undefined;
   #freeBytes = 0;
   #full = false;
 
@@ -34,6 +38,11 @@ export class FreeSpaceMonitor {
 
   get freeBytes(): number {
     return this.#freeBytes;
+  }
+
+  /** Undefined while the disk is not filling. */
+  get forecast(): DiskForecast | undefined {
+    return this.#forecast;
   }
 
   get isFull(): boolean {
@@ -62,6 +71,7 @@ export class FreeSpaceMonitor {
     metrics
       .gauge('logboom_disk_free_bytes', 'Free bytes of the file system of the data directory.')
       .set(this.#freeBytes);
+    this.#followTrend();
     this.#options.onChecked?.({ freeBytes: this.#freeBytes, lowWaterMarkBytes });
     const wasFull = this.#full;
     if (this.#freeBytes < lowWaterMarkBytes) this.#full = true;
@@ -78,5 +88,17 @@ export class FreeSpaceMonitor {
       this.#admission.setDiskFull(undefined);
       logger.info('the disk has space again: appends are accepted', fields);
     }
+  }
+
+  #followTrend(): void {
+    const { clock, metrics } = this.#environment;
+    this.#trend.add(clock.monotonicMs(), this.#freeBytes);
+    this.#forecast = this.#trend.forecast(this.#options.lowWaterMarkBytes);
+    metrics
+      .gauge(
+        'logboom_disk_full_in_seconds',
+        'Time until appends are rejected, at the trend of the free disk space; +Inf while the disk is not filling.',
+      )
+      .set((this.#forecast?.fullInMs ?? Number.POSITIVE_INFINITY) / 1000);
   }
 }

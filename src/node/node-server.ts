@@ -201,6 +201,8 @@ export class NodeServer {
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
+    services.streamGrowth.run();
+    this.#stops.push(() => services.streamGrowth.stop());
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
     const { walHealth } = this.#openedManager();
@@ -347,6 +349,7 @@ export class NodeServer {
       dataDirectory,
       advertisedAddresses: this.#advertised,
       diskFreeBytes: this.#freeSpace?.freeBytes ?? 0,
+      diskForecast: this.#freeSpace?.forecast,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),

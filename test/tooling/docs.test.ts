@@ -63,6 +63,7 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ExecuteSql' || name === 'TestRule') return ['read'];
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
   if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
+  if (name === 'DescribeGrowth') return ['any valid token'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;

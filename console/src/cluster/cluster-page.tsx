@@ -11,6 +11,7 @@ import { Await, Notice, type Tone } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
 import { nameOf, type Cluster, type Finding, type Node } from './cluster.js';
+import { GrowthCards } from './growth-cards.js';
 import { PartitionsCard } from './partitions-card.js';
 
 export function ClusterPage(): JSX.Element {
@@ -28,6 +29,7 @@ export function ClusterPage(): JSX.Element {
             <Card title="Nodes" flush>
               <Table label="Nodes" items={cluster.nodes} columns={nodeColumns(cluster)} />
             </Card>
+            <GrowthCards />
             <PartitionsCard cluster={cluster} />
           </div>
         )}
@@ -109,6 +111,11 @@ function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
       cell: ({ id }) => partitions.filter(({ replicas }) => replicas.some((each) => each.node_id === id)).length,
     },
     reported('Disk free', (node) => formatBytes(node.disk_free_bytes)),
+    {
+      title: 'Full in',
+      class: 'number wide-only',
+      cell: ({ disk_forecast: forecast }) => (forecast ? formatDuration(forecast.full_in_ms) : none),
+    },
     reported('WAL', (node) => formatBytes(node.wal_bytes)),
     reported('Memory', (node) => formatBytes(node.memory_rss_bytes)),
     reported('Up for', (node) => formatDuration((node.clock_unix_ms || Date.now()) - node.started_unix_ms)),

@@ -10,6 +10,8 @@ export interface Node {
   readonly started_unix_ms: number;
   readonly clock_unix_ms: number;
   readonly disk_free_bytes: number;
+  /** Missing while the disk is not filling. */
+  readonly disk_forecast?: { readonly full_in_ms: number };
   readonly wal_bytes: number;
   readonly memory_rss_bytes: number;
   readonly state: string;

@@ -1,20 +1,22 @@
 import type { Command } from 'commander';
-import type { ClusterInfo, Diagnosis, LogboomClient, StreamInfo } from '../../client/index.js';
+import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
 import { diagnoseCluster, findingsText, requireNoLoss } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { formatBytes, formatDuration, formatFields, formatTime, plural } from '../common/format.js';
 import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
 import { unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
 import { streamTable } from './stream.js';
 
 const examples = `
 Shows the nodes, the LSNs of their partitions (trim point <= persisted <=
-applied <= commit <= durable), each replica's lag in entries, and the positions
-of the streams. Problems are listed with their cause and what to do. The exit
-code is 1 if no sound copy of some records is found.
+applied <= commit <= durable), each replica's lag in entries, the positions of
+the streams, the topics and sources that grow fastest, and when a disk that is
+filling will be full. Problems are listed with their cause and what to do. The
+exit code is 1 if no sound copy of some records is found.
 
 Examples:
   logboom status
@@ -36,12 +38,16 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const { signal } = context;
-    const [look, streams] = await Promise.all([diagnoseCluster(client, signal), streamsOf(client, signal)]);
+    const [look, streams, growth] = await Promise.all([
+      diagnoseCluster(client, signal),
+      streamsOf(client, signal),
+      growthOf(client, signal),
+    ]);
     if (options.output === 'json') {
       const { cluster, partitions, findings } = look;
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
-      await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams }));
-    } else await context.output.write(statusText(context, look, streams));
+      await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
+    } else await context.output.write(statusText(context, look, streams, growth));
     requireNoLoss(look.findings);
   });
 }
@@ -63,10 +69,12 @@ function statusText(
   { palette, columns }: CommandContext,
   { cluster, partitions, findings }: Diagnosis,
   streams: readonly StreamInfo[] | string,
+  growth: Growth | undefined,
 ): string {
   const parts = cluster.nodes.map((node) => nodeText(node, palette));
   const table = `${partitionTable(partitions, columns)}${recoveryPointText(partitions)}`;
   parts.push(`${palette.bold('partitions')}\n${table}${findingsText(findings, palette)}`);
+  if (growth !== undefined) parts.push(...growthSections(growth, palette, columns));
   if (typeof streams === 'string') parts.push(`${palette.bold('streams')}\nnot known: ${streams}\n`);
   else if (streams.length === 0) parts.push(`${palette.bold('streams')}\nnone yet\n`);
   else {
@@ -88,6 +96,11 @@ function recoveryPointText(partitions: Diagnosis['partitions']): string {
   return `oldest unarchived record: ${known}${unknown > 0 ? `; not known of ${plural(unknown, 'partition')}` : ''}\n`;
 }
 
+function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]): string[][] {
+  if (forecast === undefined || forecast.fullInMs === 0) return [];
+  return [['disk full in', `${formatDuration(forecast.fullInMs)}, at ${formatBytes(forecast.fillBytesPerSecond)}/s`]];
+}
+
 function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string {
   const state = node.state === 'ok' ? palette.green('ok') : palette.red(node.state);
   const upMs = Math.max(0, Date.now() - node.startedUnixMs);
@@ -99,6 +112,7 @@ function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string 
         ['version', node.version],
         ['addresses', node.advertisedAddresses.join(', ')],
         ['data directory', `${node.dataDirectory} (${formatBytes(node.diskFreeBytes)} free)`],
+        ...forecastRows(node),
         ['write-ahead log', `${formatBytes(node.walBytes)} in ${plural(node.walSegments, 'segment')}`],
         ['streams', String(node.streamCount)],
         ['memory', formatBytes(node.memoryRssBytes)],

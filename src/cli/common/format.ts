@@ -1,20 +1,6 @@
 /** Numbers, sizes and times for people. */
 
-export { formatBytes, formatCount, plural } from '../../lib/base/format.js';
-
-/** `0.25 s`, `12 s`, `3m 05s`, `2h 10m`, `4d 3h` */
-export function formatDuration(durationMs: number): string {
-  const seconds = durationMs / 1000;
-  if (seconds < 10) return `${seconds.toFixed(2)} s`;
-  if (seconds < 60) return `${Math.round(seconds)} s`;
-  const whole = Math.round(seconds);
-  const minutes = Math.floor(whole / 60);
-  if (minutes < 60) return `${minutes}m ${String(whole % 60).padStart(2, '0')}s`;
-  const hours = Math.floor(minutes / 60);
-  return hours < 24
-    ? `${hours}h ${String(minutes % 60).padStart(2, '0')}m`
-    : `${Math.floor(hours / 24)}d ${hours % 24}h`;
-}
+export { formatBytes, formatCount, formatDuration, plural } from '../../lib/base/format.js';
 
 /** `2026-01-31T12:00:00.000Z` */
 export function formatTime(timeMs: number): string {

@@ -13,6 +13,7 @@ export type PartitionInfo = messages.Partition;
 
 export type Cause = messages.Cause;
 export type Finding = messages.Finding;
+export type Growth = messages.DescribeGrowthResponse;
 
 export type SnapshotInfo = messages.Snapshot;
 export type CreatedSnapshot = messages.CreateSnapshotResponse;
@@ -121,6 +122,22 @@ export class Cluster {
     if (!cluster?.limits) throw new ClientError('PROTOCOL', 'a diagnosis without a description of the cluster');
     const { slotPartitions: _slots, ...described } = cluster;
     return { cluster: { ...described, limits: cluster.limits }, partitions, membership, findings };
+  }
+
+  /**
+   * The topics and sources that have grown fastest in the last minutes, of those that the token may see.
+   *
+   * @throws LogboomError UNIMPLEMENTED from a server before 0.3.0
+   */
+  growth(options: CallOptions = {}): Promise<Growth> {
+    return this.#connection
+      .unary(methods.DescribeGrowth, {}, { ...options, idempotent: true })
+      .catch((error: unknown) => {
+        if (!isUnknownMethod(error)) throw error;
+        throw new LogboomError('UNIMPLEMENTED', 'the server has no method DescribeGrowth: upgrade it', {
+          cause: error,
+        });
+      });
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Text for people: rounded sizes and counts, and cells of spreadsheets. */
+/** Text for people: rounded sizes, counts and durations, and cells of spreadsheets. */
 
 const binaryUnits = ['KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
@@ -13,6 +13,20 @@ export function formatBytes(bytes: number): string {
     unit = next;
   }
   return `${value.toFixed(value < 99.95 ? 1 : 0)} ${unit}`;
+}
+
+/** `0.25 s`, `12 s`, `3m 05s`, `2h 10m`, `4d 3h` */
+export function formatDuration(durationMs: number): string {
+  const seconds = durationMs / 1000;
+  if (seconds < 10) return `${seconds.toFixed(2)} s`;
+  if (seconds < 60) return `${Math.round(seconds)} s`;
+  const whole = Math.round(seconds);
+  const minutes = Math.floor(whole / 60);
+  if (minutes < 60) return `${minutes}m ${String(whole % 60).padStart(2, '0')}s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 24
+    ? `${hours}h ${String(minutes % 60).padStart(2, '0')}m`
+    : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
 /** `1,234,567` */

@@ -425,6 +425,12 @@ export const methodTable: MethodTable = {
     route: routes.thisNode,
     handle: ({ diagnosis }, _request, context) => diagnosis.diagnose(context),
   },
+  DescribeGrowth: {
+    // It lists the topics on which the token has any right, and the sources of those that it may read.
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ growth }, _request, context) => growth.describe(context),
+  },
   VerifyPartition: {
     requires: onCluster('admin'),
     handle: ({ verification }, request, sink, context) => verification.verify(request, sink, context),

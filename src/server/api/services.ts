@@ -14,8 +14,10 @@ import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
+import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
+import { StreamGrowth } from './admin/stream-growth.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
 import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
@@ -126,6 +128,8 @@ interface TopicServices {
 interface AdminServices {
   readonly cluster: ClusterMethods;
   readonly diagnosis: DiagnoseMethod;
+  readonly streamGrowth: StreamGrowth;
+  readonly growth: GrowthMethod;
   readonly snapshots: SnapshotMethods;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
@@ -281,8 +285,16 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     leaders,
     ...accepted,
   });
+  const streamGrowth = new StreamGrowth({ clock: environment.clock, router, sealing: parts.sealing });
   return {
     cluster,
+    streamGrowth,
+    growth: new GrowthMethod({
+      clock: environment.clock,
+      streams: streamGrowth,
+      others: nodes,
+      queries: parts.queries,
+    }),
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
     transfers: new TransferMethod({

@@ -37,6 +37,7 @@ export interface NodeFacts {
   readonly dataDirectory: string;
   readonly advertisedAddresses: readonly string[];
   readonly diskFreeBytes: number;
+  readonly diskForecast?: messages.DiskForecast | undefined;
   readonly walStats: WalStats;
   readonly memoryRssBytes: number;
   /** What keeps the node from accepting appends; undefined: nothing. */
@@ -127,6 +128,7 @@ export class ClusterMethods {
               retentionPausedMs: facts.retentionPausedMs,
               dataDirectory: facts.dataDirectory,
               diskFreeBytes: facts.diskFreeBytes,
+              diskForecast: facts.diskForecast,
               walBytes: facts.walStats.bytes,
               walSegments: facts.walStats.segments,
               streamCount,

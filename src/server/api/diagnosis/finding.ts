@@ -4,6 +4,7 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.
 export type FindingCode =
   | 'NODE_UNREACHABLE'
   | 'NODE_REFUSES_APPENDS'
+  | 'DISK_FILLING'
   | 'PEER_DISCONNECTED'
   | 'CERTIFICATE_USAGE_MISSING'
   | 'LOG_FILLS_DISK'

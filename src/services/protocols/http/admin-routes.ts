@@ -53,6 +53,7 @@ export function adminRoutes(api: Api): Route[] {
       await api.call('DeleteTopic', { name, expectedEpoch: query.count('expected_epoch') }, context);
       return [204, undefined];
     }),
+    route('GET', '/v1/growth', [], async ({ context }) => [200, await api.call('DescribeGrowth', {}, context)]),
     route('GET', '/v1/cluster', [], async ({ context }) => {
       const { cluster, partitions, findings, membership } = await api.call('Diagnose', {}, context);
       const lacking = withoutRepository(cluster?.nodes ?? [], partitions.map(leaderOf));

@@ -115,7 +115,11 @@ export interface HeartbeatRequest {
   readonly tag: string;
   /** How long to wait while the tag stays the same; capped at 30,000. */
   readonly waitMs: number;
-  readonly progress: AgentProgress | undefined;
+  readonly progress:
+    | AgentProgress
+    | undefined;
+  /** The agent knows `mask` and `drop`. One that does not is not given pipelines that have them, so it stops their earlier versions. */
+  readonly redacts: boolean;
 }
 
 export interface HeartbeatResponse {
@@ -1189,7 +1193,17 @@ export const AgentProgress: MessageFns<AgentProgress> = {
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { group: "", id: "", host: "", programVersion: "", pipelines: [], tag: "", waitMs: 0, progress: undefined };
+  return {
+    group: "",
+    id: "",
+    host: "",
+    programVersion: "",
+    pipelines: [],
+    tag: "",
+    waitMs: 0,
+    progress: undefined,
+    redacts: false,
+  };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -1217,6 +1231,9 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.progress !== undefined) {
       AgentProgress.encode(message.progress, writer.uint32(66).fork()).join();
+    }
+    if (message.redacts !== false) {
+      writer.uint32(72).bool(message.redacts);
     }
     return writer;
   },
@@ -1298,6 +1315,14 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.progress = AgentProgress.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.redacts = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1325,6 +1350,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.progress = (object.progress !== undefined && object.progress !== null)
       ? AgentProgress.fromPartial(object.progress)
       : undefined;
+    message.redacts = object.redacts ?? false;
     return message;
   },
 };

@@ -54,6 +54,45 @@ export interface Finding_DetailsEntry {
   readonly value: string;
 }
 
+export interface DescribeGrowthRequest {
+}
+
+export interface DescribeGrowthResponse {
+  /** At most 10, the fastest first. Topics without recent appends are left out. */
+  readonly topics: readonly TopicGrowth[];
+  /** At most 10, the fastest first. */
+  readonly sources: readonly SourceGrowth[];
+  /** The rates are averages over this time: five minutes, or less after a start. */
+  readonly windowMs: number;
+  /** Why a list may lack some; empty if it is complete. */
+  readonly topicsProblem: string;
+  readonly sourcesProblem: string;
+}
+
+/** Its rates count stored bytes, as retention does, over all shards and for one replica of each. */
+export interface TopicGrowth {
+  readonly topic: string;
+  /** What is appended, less what retention deletes; 0 if it deletes as much or more. */
+  readonly growthBytesPerSecond: number;
+  readonly appendedBytesPerSecond: number;
+  /** As in Stream. */
+  readonly diskBytes: number;
+}
+
+export interface SourceGrowth {
+  readonly topic: string;
+  readonly labels: { [key: string]: string };
+  /** Of the records' values, before compression. */
+  readonly bytesPerSecond: number;
+  /** The records within the window. */
+  readonly records: number;
+}
+
+export interface SourceGrowth_LabelsEntry {
+  readonly key: string;
+  readonly value: string;
+}
+
 export interface TransferLeadershipRequest {
   /** 0 is the partition of the cluster's metadata. */
   readonly partition: number;
@@ -291,6 +330,17 @@ export interface Node {
   readonly disconnectedPeers: readonly number[];
   /** snapshots.repository is not set on it. False from servers before 0.3.0. */
   readonly lacksRepository: boolean;
+  /** Not set while the disk is not filling. */
+  readonly diskForecast: DiskForecast | undefined;
+}
+
+/** The trend of a disk's free space. */
+export interface DiskForecast {
+  readonly fillBytesPerSecond: number;
+  /** The time until appends are refused, at this rate. */
+  readonly fullInMs: number;
+  /** For how long the disk has been seen to fill at this rate: 2 to 128 minutes. */
+  readonly observedMs: number;
 }
 
 /** The limits in effect, which clients use to size their batches. */
@@ -1027,6 +1077,412 @@ export const Finding_DetailsEntry: MessageFns<Finding_DetailsEntry> = {
   },
   fromPartial(object: DeepPartial<Finding_DetailsEntry>): Finding_DetailsEntry {
     const message = createBaseFinding_DetailsEntry() as any;
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseDescribeGrowthRequest(): DescribeGrowthRequest {
+  return {};
+}
+
+export const DescribeGrowthRequest: MessageFns<DescribeGrowthRequest> = {
+  encode(_: DescribeGrowthRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeGrowthRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeGrowthRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DescribeGrowthRequest>): DescribeGrowthRequest {
+    return DescribeGrowthRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<DescribeGrowthRequest>): DescribeGrowthRequest {
+    const message = createBaseDescribeGrowthRequest() as any;
+    return message;
+  },
+};
+
+function createBaseDescribeGrowthResponse(): DescribeGrowthResponse {
+  return { topics: [], sources: [], windowMs: 0, topicsProblem: "", sourcesProblem: "" };
+}
+
+export const DescribeGrowthResponse: MessageFns<DescribeGrowthResponse> = {
+  encode(message: DescribeGrowthResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.topics) {
+      TopicGrowth.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.sources) {
+      SourceGrowth.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.windowMs !== 0) {
+      writer.uint32(24).uint64(message.windowMs);
+    }
+    if (message.topicsProblem !== "") {
+      writer.uint32(34).string(message.topicsProblem);
+    }
+    if (message.sourcesProblem !== "") {
+      writer.uint32(42).string(message.sourcesProblem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeGrowthResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeGrowthResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topics.push(TopicGrowth.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.sources.push(SourceGrowth.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.windowMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.topicsProblem = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.sourcesProblem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DescribeGrowthResponse>): DescribeGrowthResponse {
+    return DescribeGrowthResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeGrowthResponse>): DescribeGrowthResponse {
+    const message = createBaseDescribeGrowthResponse() as any;
+    message.topics = object.topics?.map((e) => TopicGrowth.fromPartial(e)) || [];
+    message.sources = object.sources?.map((e) => SourceGrowth.fromPartial(e)) || [];
+    message.windowMs = object.windowMs ?? 0;
+    message.topicsProblem = object.topicsProblem ?? "";
+    message.sourcesProblem = object.sourcesProblem ?? "";
+    return message;
+  },
+};
+
+function createBaseTopicGrowth(): TopicGrowth {
+  return { topic: "", growthBytesPerSecond: 0, appendedBytesPerSecond: 0, diskBytes: 0 };
+}
+
+export const TopicGrowth: MessageFns<TopicGrowth> = {
+  encode(message: TopicGrowth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.growthBytesPerSecond !== 0) {
+      writer.uint32(16).uint64(message.growthBytesPerSecond);
+    }
+    if (message.appendedBytesPerSecond !== 0) {
+      writer.uint32(24).uint64(message.appendedBytesPerSecond);
+    }
+    if (message.diskBytes !== 0) {
+      writer.uint32(32).uint64(message.diskBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TopicGrowth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTopicGrowth() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.growthBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.appendedBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.diskBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TopicGrowth>): TopicGrowth {
+    return TopicGrowth.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TopicGrowth>): TopicGrowth {
+    const message = createBaseTopicGrowth() as any;
+    message.topic = object.topic ?? "";
+    message.growthBytesPerSecond = object.growthBytesPerSecond ?? 0;
+    message.appendedBytesPerSecond = object.appendedBytesPerSecond ?? 0;
+    message.diskBytes = object.diskBytes ?? 0;
+    return message;
+  },
+};
+
+function createBaseSourceGrowth(): SourceGrowth {
+  return { topic: "", labels: {}, bytesPerSecond: 0, records: 0 };
+}
+
+export const SourceGrowth: MessageFns<SourceGrowth> = {
+  encode(message: SourceGrowth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    globalThis.Object.entries(message.labels).forEach(([key, value]: [string, string]) => {
+      SourceGrowth_LabelsEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
+    });
+    if (message.bytesPerSecond !== 0) {
+      writer.uint32(24).uint64(message.bytesPerSecond);
+    }
+    if (message.records !== 0) {
+      writer.uint32(32).uint64(message.records);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SourceGrowth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSourceGrowth() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            const entry2 = SourceGrowth_LabelsEntry.decode(reader, reader.uint32());
+            if (entry2.value !== undefined) {
+              message.labels[entry2.key] = entry2.value;
+            }
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.records = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SourceGrowth>): SourceGrowth {
+    return SourceGrowth.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SourceGrowth>): SourceGrowth {
+    const message = createBaseSourceGrowth() as any;
+    message.topic = object.topic ?? "";
+    message.labels = (globalThis.Object.entries(object.labels ?? {}) as [string, string][]).reduce(
+      (acc: { [key: string]: string }, [key, value]: [string, string]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    message.bytesPerSecond = object.bytesPerSecond ?? 0;
+    message.records = object.records ?? 0;
+    return message;
+  },
+};
+
+function createBaseSourceGrowth_LabelsEntry(): SourceGrowth_LabelsEntry {
+  return { key: "", value: "" };
+}
+
+export const SourceGrowth_LabelsEntry: MessageFns<SourceGrowth_LabelsEntry> = {
+  encode(message: SourceGrowth_LabelsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SourceGrowth_LabelsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSourceGrowth_LabelsEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SourceGrowth_LabelsEntry>): SourceGrowth_LabelsEntry {
+    return SourceGrowth_LabelsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SourceGrowth_LabelsEntry>): SourceGrowth_LabelsEntry {
+    const message = createBaseSourceGrowth_LabelsEntry() as any;
     message.key = object.key ?? "";
     message.value = object.value ?? "";
     return message;
@@ -3077,6 +3533,7 @@ function createBaseNode(): Node {
     certificateProblems: [],
     disconnectedPeers: [],
     lacksRepository: false,
+    diskForecast: undefined,
   };
 }
 
@@ -3148,6 +3605,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.lacksRepository !== false) {
       writer.uint32(168).bool(message.lacksRepository);
+    }
+    if (message.diskForecast !== undefined) {
+      DiskForecast.encode(message.diskForecast, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -3343,6 +3803,14 @@ export const Node: MessageFns<Node> = {
             message.lacksRepository = reader.bool();
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.diskForecast = DiskForecast.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3385,6 +3853,88 @@ export const Node: MessageFns<Node> = {
     message.certificateProblems = object.certificateProblems?.map((e) => Cause.fromPartial(e)) || [];
     message.disconnectedPeers = object.disconnectedPeers?.map((e) => e) || [];
     message.lacksRepository = object.lacksRepository ?? false;
+    message.diskForecast = (object.diskForecast !== undefined && object.diskForecast !== null)
+      ? DiskForecast.fromPartial(object.diskForecast)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskForecast(): DiskForecast {
+  return { fillBytesPerSecond: 0, fullInMs: 0, observedMs: 0 };
+}
+
+export const DiskForecast: MessageFns<DiskForecast> = {
+  encode(message: DiskForecast, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fillBytesPerSecond !== 0) {
+      writer.uint32(8).uint64(message.fillBytesPerSecond);
+    }
+    if (message.fullInMs !== 0) {
+      writer.uint32(16).uint64(message.fullInMs);
+    }
+    if (message.observedMs !== 0) {
+      writer.uint32(24).uint64(message.observedMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiskForecast {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiskForecast() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.fillBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fullInMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.observedMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DiskForecast>): DiskForecast {
+    return DiskForecast.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskForecast>): DiskForecast {
+    const message = createBaseDiskForecast() as any;
+    message.fillBytesPerSecond = object.fillBytesPerSecond ?? 0;
+    message.fullInMs = object.fullInMs ?? 0;
+    message.observedMs = object.observedMs ?? 0;
     return message;
   },
 };
@@ -5228,6 +5778,15 @@ export const ClusterServiceDefinition = {
       requestType: DiagnoseRequest as typeof DiagnoseRequest,
       requestStream: false,
       responseType: DiagnoseResponse as typeof DiagnoseResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** The topics and sources that have grown fastest in the last minutes, of those that the token may see. Any node answers. */
+    describeGrowth: {
+      name: "DescribeGrowth",
+      requestType: DescribeGrowthRequest as typeof DescribeGrowthRequest,
+      requestStream: false,
+      responseType: DescribeGrowthResponse as typeof DescribeGrowthResponse,
       responseStream: false,
       options: {},
     },
