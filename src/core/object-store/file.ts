@@ -8,6 +8,7 @@
  * race for a name the file system picks one. `exists` is answered only after the directory was synced here too: the one who
  * made the name may not have come that far.
  */
+import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { isDiskError, type Disk, type DiskFile } from '../../lib/base/ports/disk.js';
@@ -15,7 +16,14 @@ import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { pieces } from './parts.js';
-import { ObjectStoreError, type GetOptions, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
+import {
+  ObjectStoreError,
+  type GetOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+  type UnfinishedUpload,
+} from './types.js';
 
 /** Not a name of an object: its first part begins with a dot. */
 const stagingName = '.staging';
@@ -116,6 +124,31 @@ export class FileObjectStore implements ObjectStore {
         options.signal?.throwIfAborted();
         await this.#delete(this.#pathOf(name));
       }
+      // A power loss must not bring back what a purge has deleted.
+      for (const folder of new Set(names.map((name) => parentOf(this.#pathOf(name))))) {
+        await this.#disk.syncDirectory(folder).catch((error: unknown) => {
+          if (!isDiskError(error, 'ENOENT')) throw error;
+        });
+      }
+    });
+  }
+
+  /** Earlier releases did not say in a staging file's name what it is for, so those count for every folder. */
+  unfinished(folder: string, options: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
+    return this.#run(options, async () => {
+      await this.#checkPresent();
+      const tag = tagOf(folder);
+      const names = (await this.#disk.list(this.#staging)).filter(
+        (name) => name.startsWith(tag) || !name.includes('_'),
+      );
+      return names.map((name) => ({
+        name: `${stagingName}/${name}`,
+        discard: (discarding = {}) =>
+          this.#run(discarding, async () => {
+            await this.#delete(`${this.#staging}/${name}`);
+            await this.#disk.syncDirectory(this.#staging);
+          }),
+      }));
     });
   }
 
@@ -130,7 +163,7 @@ export class FileObjectStore implements ObjectStore {
       await this.#makeDurable(path);
       return 'exists';
     }
-    const staging = await this.#stage(parts, signal);
+    const staging = await this.#stage(name, parts, signal);
     try {
       return await this.#publish(staging, path, name, signal);
     } finally {
@@ -139,8 +172,8 @@ export class FileObjectStore implements ObjectStore {
   }
 
   /** Answers the path of a synced file that has no other name yet. */
-  async #stage(parts: readonly Uint8Array[], signal?: AbortSignal): Promise<string> {
-    const file = await this.#createStagingFile();
+  async #stage(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<string> {
+    const file = await this.#createStagingFile(name);
     try {
       let position = 0;
       for (const piece of pieces(parts, writeBytesMax)) {
@@ -159,10 +192,10 @@ export class FileObjectStore implements ObjectStore {
   }
 
   /** The directory is not made again when it is gone: a file system that was unmounted would be continued below its mount point. */
-  async #createStagingFile(): Promise<DiskFile> {
+  async #createStagingFile(name = ''): Promise<DiskFile> {
     const identity = (): string => nextIdentity(this.#random).toString(36);
     try {
-      return await this.#disk.open(`${this.#staging}/${identity()}-${identity()}`, 'create');
+      return await this.#disk.open(`${this.#staging}/${tagOf(name)}${identity()}-${identity()}`, 'create');
     } catch (error) {
       if (isDiskError(error, 'ENOENT')) throw this.#vanished(error);
       throw error;
@@ -424,6 +457,12 @@ interface WalkRequest {
   readonly limit: number;
   readonly signal: AbortSignal | undefined;
   readonly found: ObjectEntry[];
+}
+
+/** How the name of a staging file begins. It stands for the folder of the object. */
+function tagOf(name: string): string {
+  const folder = name.slice(0, name.lastIndexOf('/') + 1);
+  return `${createHash('sha256').update(folder).digest('hex').slice(0, 16)}_`;
 }
 
 function parentOf(path: string): string {

@@ -13,6 +13,7 @@ import {
   DeleteObjectsCommand,
   GetObjectCommand,
   HeadObjectCommand,
+  ListMultipartUploadsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
@@ -43,6 +44,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type UnfinishedUpload,
 } from './types.js';
 
 const checksumKey = 'logboom-crc32';
@@ -51,6 +53,8 @@ const namesAPage = 1000;
 const namesADeletion = 1000;
 /** The HTTP status for a range that begins beyond the object's end. */
 const rangeNotSatisfiable = 416;
+/** The HTTP status of a store that lacks a request. */
+const notImplemented = 501;
 /** S3 refuses smaller parts, but for the last. */
 const partBytesMin = 5 * 1024 * 1024;
 /** S3 refuses a request whose time is a quarter of an hour off. */
@@ -192,6 +196,31 @@ export class S3ObjectStore implements ObjectStore {
         },
         (error) => this.#judge(what, error, { checksum: true }),
       );
+    }
+  }
+
+  /** A store that cannot list its uploads leaves them to the bucket's rule for incomplete ones. */
+  async unfinished(folder: string, { signal }: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
+    const attempts = this.#begin(signal);
+    checkNameBeginning('prefix', folder);
+    const found: UnfinishedUpload[] = [];
+    let after = {};
+    for (;;) {
+      const input = { Bucket: this.#bucket, Prefix: this.#above + folder, ...after };
+      const page = await attempts.run(
+        (abortSignal) =>
+          this.#client.send(new ListMultipartUploadsCommand(input), { abortSignal }).catch((error: unknown) => {
+            if (describeS3Error(error).status !== notImplemented) throw error;
+          }),
+        (error) => this.#judge(`list the unfinished uploads of ${folder} (s3:ListBucketMultipartUploads)`, error),
+      );
+      for (const { Key = '', UploadId = '' } of page?.Uploads ?? []) {
+        const name = Key.slice(this.#above.length);
+        if (Key.startsWith(input.Prefix))
+          found.push({ name, discard: (options) => this.#discardUpload(this.#begin(options?.signal), name, UploadId) });
+      }
+      if (page?.IsTruncated !== true) return found;
+      after = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
     }
   }
 
@@ -377,13 +406,19 @@ export class S3ObjectStore implements ObjectStore {
   async #abortUpload(name: string, UploadId: string): Promise<void> {
     const { attemptTimeoutMs } = this.#limits;
     const limits = { ...this.#limits, overallTimeoutMs: attemptTimeoutMs, attemptsMax: 2 };
+    const attempts = new Attempts({ ...this.#options, limits, signal: undefined });
+    await this.#discardUpload(attempts, name, UploadId).catch(() => {});
+  }
+
+  async #discardUpload(attempts: Attempts, name: string, UploadId: string): Promise<void> {
     const command = new AbortMultipartUploadCommand({ ...this.#object(name), UploadId });
-    await new Attempts({ ...this.#options, limits, signal: undefined })
-      .run(
-        (abortSignal) => this.#client.send(command, { abortSignal }),
-        (error) => this.#judge(`abort the upload of ${name}`, error),
-      )
-      .catch(() => {});
+    await attempts.run(
+      (abortSignal) =>
+        this.#client.send(command, { abortSignal }).catch((error: unknown) => {
+          if (!describeS3Error(error).codes.includes('NoSuchUpload')) throw error;
+        }),
+      (error) => this.#judge(`abort the upload of ${name}`, error),
+    );
   }
 
   async #readBody(

@@ -39,7 +39,19 @@ export interface ObjectStore {
   ): Promise<ObjectEntry[]>;
   /** No error for those that are not there. */
   delete(names: readonly string[], options?: ObjectOptions): Promise<void>;
+  /**
+   * The uploads to a folder (a prefix that ends with `/`) that are in progress or were interrupted, and whose bytes no listing
+   * shows. A store that keeps no such bytes lacks this.
+   */
+  unfinished?(folder: string, options?: ObjectOptions): Promise<UnfinishedUpload[]>;
   close(): Promise<void>;
+}
+
+export interface UnfinishedUpload {
+  /** For messages. */
+  readonly name: string;
+  /** An upload that is still in progress fails or begins anew. No error if it has ended. */
+  discard(options?: ObjectOptions): Promise<void>;
 }
 
 export interface ObjectOptions {

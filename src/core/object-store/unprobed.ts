@@ -5,6 +5,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type UnfinishedUpload,
 } from './types.js';
 
 /**
@@ -53,6 +54,10 @@ export class UnprobedObjectStore implements ObjectStore {
 
   delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
     return this.#store.delete(names, options);
+  }
+
+  async unfinished(folder: string, options: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
+    return this.#store.unfinished?.(folder, options) ?? [];
   }
 
   close(): Promise<void> {

@@ -3,6 +3,7 @@ export { PartitionArchive } from './archive.js';
 export { unlessUnusable } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory } from './gc/collector.js';
+export { needsSweep, sweep, takeInventory } from './gc/sweep.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';
 export {
   localSegmentsOf,

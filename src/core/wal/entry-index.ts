@@ -42,6 +42,11 @@ export class EntryIndex {
     return this.runs[0]?.segment;
   }
 
+  /** The last entry in the segments below this sequence number; undefined if they have none. */
+  lastBelow(sequence: number): Lsn | undefined {
+    return this.runs.findLast(({ segment }) => segment.sequence < sequence)?.last;
+  }
+
   /** Whether entries from `first` on can be appended without a gap. They replace any entries at or above `first`. */
   accepts(first: Lsn): boolean {
     return this.empty || first <= this.last + 1;

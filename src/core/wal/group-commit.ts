@@ -56,6 +56,8 @@ export class GroupCommit {
   private lazyTimer: Timer | undefined;
   private flushing = false;
   private ended = false;
+  /** The sequence number of a segment that takes no more groups, although it has room. */
+  private leftSequence = 0;
   /** When the write in progress began. */
   private writingSinceMs: number | undefined;
   private arena = Buffer.allocUnsafeSlow(64 * 1024);
@@ -109,6 +111,12 @@ export class GroupCommit {
     }
   }
 
+  /** Goes on to the next segment, unless this one has been left already. */
+  rollFrom(sequence: number): void {
+    this.leftSequence = sequence;
+    this.start();
+  }
+
   /** Starts the first segment with no operations, so that a new log is on disk before it accepts any. */
   async begin(): Promise<void> {
     if (this.segment === undefined) await this.writeGroup();
@@ -160,8 +168,13 @@ export class GroupCommit {
     this.host.onFailure(error);
   }
 
+  private get mustRoll(): boolean {
+    return this.segment?.sequence === this.leftSequence;
+  }
+
   private hasWork(): boolean {
     if (this.ended) return false;
+    if (this.mustRoll) return true;
     if (this.queueHead === this.queue.length) {
       this.flushing = false;
       return false;
@@ -172,7 +185,7 @@ export class GroupCommit {
   /** Deliberately not `async`: promises are a main cost of a small group. */
   private writeGroup(): Promise<void> {
     const { segment } = this;
-    const pieces = segment === undefined ? [] : this.plan(segment.room - reservedBytes);
+    const pieces = segment === undefined || this.mustRoll ? [] : this.plan(segment.room - reservedBytes);
     if (segment !== undefined && pieces.length > 0) return this.write(segment, pieces, undefined);
     return this.beginSegment(segment);
   }
@@ -272,7 +285,8 @@ export class GroupCommit {
     segment.endOffset = offset + bytes;
     segment.lastGroup = number;
     this.segment = segment;
-    this.tailGuarded = pieces.length === 0;
+    // The state of the partitions at a segment's start may soon be its only copy.
+    this.tailGuarded = pieces.length === 0 && roll?.previous === undefined;
     this.report(segment, offset, bytes, pieces);
     if (roll !== undefined) this.host.onRolled(segment, roll.previous);
     this.host.onSynced();

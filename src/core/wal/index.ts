@@ -1,3 +1,4 @@
 export { Wal } from './wal.js';
 export { defaultWalOptions, type WalOptions } from './options.js';
 export type * from './types.js';
+export { isWalFile } from './segment.js';

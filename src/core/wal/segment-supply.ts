@@ -37,9 +37,15 @@ const fillLookMs = 20;
 const fillSyncBytes = { calm: fillChunkBytes, hurried: 4 * fillChunkBytes };
 
 export class SegmentSupply {
+  /** The segments up to this sequence number may hold bytes that a purge removes. */
+  oldThrough = 0;
   private readonly host: SupplyHost;
   /** Names of full-size files that need no fill: dropped segments, and new files whose rename failed. */
   private readonly spares: string[];
+  /** Names of the files that are about to become spares, and of the spare that is about to become a segment. */
+  private readonly moving = new Set<string>();
+  /** Those of the spare and the moving files that a purge has yet to delete or to fill with zeros. */
+  private readonly old = new Set<string>();
   private ready: Segment | undefined;
   private waiter: ((segment: Segment | undefined) => void) | undefined;
   private readonly stopping = new AbortController();
@@ -98,10 +104,12 @@ export class SegmentSupply {
 
   /** Takes back a segment that nothing needs any more. Call in ascending order. */
   recycle(segment: Segment): void {
+    const name = fileNames.spare(segment.sequence);
+    this.moving.add(name);
+    if (segment.sequence <= this.oldThrough) this.old.add(name);
     void this.changeDirectory(async () => {
       const { environment, directory, openSegments, options } = this.host;
       await openSegments.close(segment);
-      const name = fileNames.spare(segment.sequence);
       const sparesMax = Math.max(options.spareSegments, this.currentSpace === 'low' ? 1 : 0);
       const isWanted = this.spares.length < sparesMax && segment.sizeBytes === options.segmentBytes;
       // The rename must be durable before the file gets a new header. Otherwise a crash could leave the new header
@@ -109,9 +117,35 @@ export class SegmentSupply {
       const isKept = isWanted && (await this.renameIfRoom(segment.path, `${directory}/${name}`));
       if (!isKept) await environment.disk.removeFile(segment.path);
       await environment.disk.syncDirectory(directory);
+      this.moving.delete(name);
       if (isKept) this.spares.push(name);
+      else this.old.delete(name);
       this.wakeRetry?.();
     }).catch((error: unknown) => this.host.onFailure(error));
+  }
+
+  /** @param sequence at least that of the segment which is ready or being prepared */
+  markOld(sequence: number): void {
+    this.oldThrough = sequence;
+    for (const name of [...this.spares, ...this.moving]) this.old.add(name);
+  }
+
+  get hasOldFiles(): boolean {
+    return this.old.size > 0;
+  }
+
+  /** Until the next segment is ready, it may need a spare, because a full disk has no room for a new file. */
+  deleteOldSpares(): void {
+    if (!this.isReady) return;
+    const { environment, directory } = this.host;
+    for (const name of this.spares.filter((spare) => this.old.has(spare))) {
+      this.spares.splice(this.spares.indexOf(name), 1);
+      void this.changeDirectory(async () => {
+        await environment.disk.removeFile(`${directory}/${name}`);
+        await environment.disk.syncDirectory(directory);
+        this.old.delete(name);
+      }).catch((error: unknown) => this.host.onFailure(error));
+    }
   }
 
   async stop(): Promise<void> {
@@ -169,9 +203,11 @@ export class SegmentSupply {
     const spare = this.spares.pop();
     const staging = spare ?? fileNames.filling(sequence);
     const segment = new Segment(path, sequence, newSegmentId(environment), this.host.options.segmentBytes);
+    if (spare !== undefined) this.moving.add(spare);
     try {
-      if (!(await this.fill(`${directory}/${staging}`, spare !== undefined, segment))) return undefined;
+      if (!(await this.fill(staging, spare !== undefined, segment))) return undefined;
     } catch (error) {
+      this.moving.delete(staging);
       if (spare !== undefined) this.spares.push(spare);
       throw error;
     }
@@ -180,25 +216,30 @@ export class SegmentSupply {
         await environment.disk.rename(`${directory}/${staging}`, path);
       } catch (error) {
         // The file is complete, so the next attempt uses it as a spare.
+        this.moving.delete(staging);
         this.spares.push(staging);
         throw error;
       }
       await environment.disk.syncDirectory(directory);
     });
+    // If it was marked too late to be filled with zeros, it is old as a segment now.
+    this.moving.delete(staging);
+    this.old.delete(staging);
     await openSegments.with(segment, () => Promise.resolve());
     metrics.segmentsMade.add(1, { from: spare === undefined ? 'new' : 'recycled' });
     return segment;
   }
 
   /** Prepares a segment under its staging name: allocates its space, unless it is a spare, and syncs its header. */
-  private async fill(path: string, isSpare: boolean, segment: Segment): Promise<boolean> {
+  private async fill(name: string, isSpare: boolean, segment: Segment): Promise<boolean> {
     const { environment, directory } = this.host;
+    const path = `${directory}/${name}`;
     const { sizeBytes: segmentBytes, sequence, id } = segment;
     if (!isSpare) await this.checkFreeBytes();
     const file = await environment.disk.open(path, isSpare ? 'read-write' : 'create');
     let isWhole = isSpare;
     try {
-      const writtenBytes = isSpare ? segmentBytes : await this.allocate(file);
+      const writtenBytes = isSpare && !this.old.has(name) ? segmentBytes : await this.allocate(file, !isSpare);
       if (writtenBytes === undefined) return false;
       segment.reservedFrom = writtenBytes;
       // The header's sync also makes a space reservation durable.
@@ -227,16 +268,16 @@ export class SegmentSupply {
    * Allocates a new segment's space. Returns the number of zero-filled bytes, or undefined if stopped meanwhile.
    *
    * Zeros make small groups faster (`zeroedGroupBytes`), but take as much of the disk's bandwidth as the WAL does. So
-   * once groups are large, the rest is only reserved, where the disk can do that.
+   * once groups are large, the rest is only reserved, where the disk can do that. A used file is always overwritten.
    */
-  private async allocate(file: DiskFile): Promise<number | undefined> {
+  private async allocate(file: DiskFile, isNew: boolean): Promise<number | undefined> {
     const { clock } = this.host.environment;
     const { segmentBytes, zeroFillBytesPerSecond, zeroedGroupBytes } = this.host.options;
     const zeros = Buffer.alloc(Math.min(fillChunkBytes, segmentBytes));
     const startMs = clock.monotonicMs();
     let unsynced = 0;
     let isHurried = false;
-    let mayReserve = true;
+    let mayReserve = isNew;
     for (let at = 0; at < segmentBytes;) {
       if (mayReserve && this.host.meanGroupBytes() >= zeroedGroupBytes) {
         mayReserve = false;

@@ -22,6 +22,9 @@ export const fileNames = {
   isFilling: (name: string): boolean => fillingName.test(name),
 };
 
+export const isWalFile = (name: string): boolean =>
+  [segmentName, spareName, fillingName].some((pattern) => pattern.test(name));
+
 function numberIn(pattern: RegExp, name: string): number | undefined {
   const match = pattern.exec(name);
   return match === null ? undefined : Number(match[1]);

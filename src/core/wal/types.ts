@@ -73,6 +73,13 @@ export interface WalStats {
   readonly reclaimableBytes: number;
 }
 
+export interface WalPurge {
+  /** No file has any byte of an entry that was written before the purge began. */
+  readonly isDone: boolean;
+  /** The partitions that it waits for, and the LSN that each must trim and persist. */
+  readonly holders: ReadonlyMap<PartitionId, Lsn>;
+}
+
 export interface WriteAheadLog {
   /** The log of a partition that was recovered at startup or created since. */
   partition(id: PartitionId): PartitionLog | undefined;
@@ -105,6 +112,10 @@ export interface WriteAheadLog {
    * "A failed write is not retried in place").
    */
   readonly failed: Promise<Error>;
+  /** Marks all files as old. They are deleted or overwritten with zeros when no partition needs them. A restart forgets this. */
+  beginPurge(): void;
+  /** Takes the next step of the purge. To be called until it is done. */
+  continuePurge(): WalPurge;
   /** Writes and syncs pending operations, then closes. Operations that are waiting for disk space are abandoned. */
   stop(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 /** Assembles a node's write-ahead log from its components. */
 import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import type { PartitionId, ReplicaId } from '../../lib/base/ids.js';
+import type { Lsn, PartitionId, ReplicaId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { ConfState } from '../raft/types.js';
@@ -20,7 +20,7 @@ import { OpenSegments, type Segment } from './segment.js';
 import { encodeFooter, headerBlockBytes } from './segment-format.js';
 import { PositionMemory } from './segment-index.js';
 import { SegmentSupply } from './segment-supply.js';
-import type { PartitionLog, WalStats, WriteAheadLog } from './types.js';
+import type { PartitionLog, WalPurge, WalStats, WriteAheadLog } from './types.js';
 
 /**
  * The write-ahead log that all partitions of a node share. Invariants:
@@ -223,6 +223,30 @@ export class Wal implements WriteAheadLog {
 
   get writeAgeMs(): number {
     return Math.max(this.groupCommit.writeAgeMs, this.space === 'low' ? 0 : this.supply.stepAgeMs);
+  }
+
+  beginPurge(): void {
+    // The next segment may be a recycled file, with old entries beyond its end.
+    this.supply.markOld((this.segments.at(-1)?.sequence ?? 0) + 1);
+  }
+
+  continuePurge(): WalPurge {
+    const holders = new Map<PartitionId, Lsn>();
+    if (this.failure !== undefined || this.stopping !== undefined) return { isDone: false, holders };
+    const { oldThrough } = this.supply;
+    const newest = this.segments.at(-1)?.sequence ?? 0;
+    // Appends never wait for this roll.
+    if (newest <= oldThrough && this.supply.isReady) this.groupCommit.rollFrom(newest);
+    this.dropSegments();
+    this.supply.deleteOldSpares();
+    // Partitions that trim before the last roll must do so twice, which only the space for that roll is worth.
+    if (newest > oldThrough || this.space === 'low') {
+      for (const { partitionId, index } of this.partitions.values()) {
+        const lsn = index.lastBelow(Math.min(newest, oldThrough + 1));
+        if (lsn !== undefined) holders.set(partitionId, lsn);
+      }
+    }
+    return { isDone: (this.segments[0]?.sequence ?? 0) > oldThrough && !this.supply.hasOldFiles, holders };
   }
 
   stop(): Promise<void> {

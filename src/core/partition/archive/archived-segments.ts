@@ -3,9 +3,10 @@
  * place of an object that it finds damaged. The leader also reads all of them, slowly and all the time.
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asLsn } from '../../../lib/base/ids.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { ArchivedNames, type Names } from './archived-names.js';
 import { noRepository } from './archiver.js';
@@ -101,6 +102,18 @@ export class ArchivedSegments {
     }
   }
 
+  /**
+   * Whether the newest snapshot shows that the log has retired a segment, which this replica or a reader may not know yet. A purge
+   * deletes the object at once.
+   *
+   * @param sealedLsn an LSN at which the segment was sealed
+   */
+  async isRetired(id: number, sealedLsn: number, signal: AbortSignal): Promise<boolean> {
+    const [newest] = await this.archive.candidates(asLsn(sealedLsn), { signal });
+    const manifest = newest && (await this.archive.read(newest.name, { signal }).catch(unlessUnusable));
+    return manifest?.segments.every((segment) => segment.id !== id) ?? false;
+  }
+
   /** About once a second, unless the replica is fetching a snapshot. */
   tick(): void {
     const { environment, options, replica, repository, committed, signal } = this.#parts;
@@ -170,8 +183,9 @@ export class ArchivedSegments {
   }
 
   async #repair(segment: ManifestSegment): Promise<void> {
-    const { environment, options, segments, signal } = this.#parts;
+    const { environment, options, segments, committed, signal } = this.#parts;
     if (await this.archive.isSound(segment, signal)) return;
+    if (await this.isRetired(segment.id, committed.state.archivedLsn, signal)) return;
     const bytes = await segments.load(segment, signal);
     let untilMs = this.#unsettledUntilMs.get(segment.id) ?? 0;
     this.#unsettledUntilMs.set(segment.id, Infinity);

@@ -116,10 +116,21 @@ export class Archiver {
     return this.#begin();
   }
 
-  #begin(): Promise<ArchiveState> {
+  /** Takes a snapshot that begins after this call, and has no batch that was deleted or sealed before. @throws as `snapshot` does */
+  async snapshotOfLive(): Promise<ArchiveState> {
+    while (this.#job !== undefined) await this.#job.done.catch(() => {});
+    return this.#begin(true);
+  }
+
+  /** Begins a snapshot even if they are not automatic, unless one is in progress or has just failed. */
+  demand(): void {
+    if (this.#job === undefined && !this.#waitsToRetry) void this.#begin().catch(() => {});
+  }
+
+  #begin(isOnlyLive = false): Promise<ArchiveState> {
     const abort = new AbortController();
     const signal = AbortSignal.any([abort.signal, this.#parts.signal]);
-    const done = this.#run(signal).finally(() => {
+    const done = this.#run(signal, isOnlyLive).finally(() => {
       this.#job = undefined;
       this.#underWay = undefined;
     });
@@ -131,14 +142,14 @@ export class Archiver {
     return this.#failure !== undefined && this.#parts.environment.clock.monotonicMs() < this.#failure.retryAtMs;
   }
 
-  async #run(signal: AbortSignal): Promise<ArchiveState> {
+  async #run(signal: AbortSignal, isOnlyLive: boolean): Promise<ArchiveState> {
     const { environment, replica, metrics, throttle, schedule } = this.#parts;
-    const ended = throttle.begin(() => schedule.owedBytes);
+    const ended = throttle.begin(() => (isOnlyLive ? Number.POSITIVE_INFINITY : schedule.owedBytes));
     const startedMs = environment.clock.monotonicMs();
     this.#underWay = { lsn: undefined, progress: undefined };
     schedule.onBegun();
     try {
-      const archived = await this.#archiveState(signal);
+      const archived = await this.#archiveState(signal, isOnlyLive);
       this.#failure = undefined;
       metrics.snapshotDone((environment.clock.monotonicMs() - startedMs) / 1000);
       return archived;
@@ -167,7 +178,7 @@ export class Archiver {
     });
   }
 
-  async #archiveState(signal: AbortSignal): Promise<ArchiveState> {
+  async #archiveState(signal: AbortSignal, isOnlyLive: boolean): Promise<ArchiveState> {
     const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
     if (repository === undefined) throw noRepository(this.#parts.partitionId);
     const archive = repository.archive(this.#parts.partitionId);
@@ -195,6 +206,7 @@ export class Archiver {
           share: () => throttle.share,
           // Reuse only the archived snapshot: an unconfirmed one may come from a diverged replica.
           mayReuse: (name) => name === committed.state.manifest,
+          isOnlyLive,
           onProgress: (progress) => (this.#underWay = { lsn, progress }),
         });
         name = written.name;

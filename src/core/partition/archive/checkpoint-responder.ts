@@ -34,8 +34,9 @@ export class CheckpointResponder {
       // Accept reports from members only, so that the group's size bounds the stored reports.
       if (replica.isLeader && membersOf(replica.confState).includes(from))
         this.#parts.agreement.reports.add(from, message, environment.clock.monotonicMs());
-    } else if (message?.type === 'short-of-space') {
-      if (membersOf(replica.confState).includes(from)) this.#parts.pressure.onAsked(message.lsn);
+    } else if (message?.type === 'short-of-space' || message?.type === 'purging') {
+      if (membersOf(replica.confState).includes(from))
+        this.#parts.pressure.onAsked(message.lsn, message.type === 'purging');
     } else if (message !== undefined) {
       this.#answer(from, message);
     }

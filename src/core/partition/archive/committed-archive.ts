@@ -75,7 +75,7 @@ export class CommittedArchive {
   }
 
   /** Reads an archived snapshot back. If it is missing or corrupt, a new snapshot becomes due. @throws LogboomError */
-  async verify(repository: RepositoryAccess, { archivedLsn, manifest }: ArchiveState): Promise<void> {
+  async verify(repository: RepositoryAccess, { archivedLsn, manifest }: ArchiveState): Promise<Manifest> {
     const { signal } = this.#parts;
     const archived = repository.archive(this.#parts.partitionId);
     try {
@@ -85,6 +85,7 @@ export class CommittedArchive {
       // No replica asks the leader to probe the repository, so clear here any miss that it recorded as a follower.
       repository.noteArchived(this.#parts.partitionId, true);
       if (manifest === this.#state.manifest) this.onRead?.(manifest, found);
+      return found;
     } catch (error) {
       const isLost = isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
       if (isLost) {

@@ -84,6 +84,11 @@ export class RemoteReads implements RemoteSegments {
       return await segments.fetch(segment, signal);
     } catch (error) {
       if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+      if (await archived.isRetired(segment.id, segment.sealLsn, signal).catch(() => false)) {
+        const facts = { partition: partitionId, ...factsOf(segment) };
+        const message = `${recordsOf(segment)} have just been rewritten or deleted; try again.`;
+        throw new LogboomError('SEGMENT_UNAVAILABLE', message, { facts, retryAfterMs: 1000 });
+      }
       archived.noteLost(segment.id, error.message);
       throw new LogboomError(
         'DATA_CORRUPT',

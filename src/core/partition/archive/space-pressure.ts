@@ -1,23 +1,27 @@
 /**
  * Whether a node of the group is running out of disk space that the partition's log holds. The leader then takes its
  * snapshot at once and at full speed, and trims without the delay and the margin. That node need not be the leader's.
+ * A purge asks for the same, and gets its snapshot even where they are not automatic.
  */
 import { asLsn, noReplica, type Lsn } from '../../../lib/base/ids.js';
 import type { ArchivingContext } from './archiving-context.js';
 
 const askEveryMs = 5000;
+const askToPurgeEveryMs = 900;
 /** A few requests may be lost before the leader relaxes. */
 const lastsMs = 3 * askEveryMs;
 
 export class SpacePressure {
   readonly #parts: ArchivingContext;
-  readonly #onPressed: () => void;
+  readonly #onPressed: (demandedLsn: number) => void;
+  #askedToPurgeMs = Number.NEGATIVE_INFINITY;
+  #purgedLsn = asLsn(0);
   #askedMs = Number.NEGATIVE_INFINITY;
   #neededLsn = asLsn(0);
   #pressedMs = Number.NEGATIVE_INFINITY;
 
-  /** @param onPressed called on the leader, for each request */
-  constructor(parts: ArchivingContext, onPressed: () => void) {
+  /** @param onPressed called on the leader, for each request, with the LSN that a purge needs archived, or 0 */
+  constructor(parts: ArchivingContext, onPressed: (demandedLsn: number) => void) {
     this.#parts = parts;
     this.#onPressed = onPressed;
   }
@@ -46,11 +50,23 @@ export class SpacePressure {
     else agreement.send(leader, { type: 'short-of-space', lsn: applied });
   }
 
-  onAsked(appliedLsn: Lsn): void {
+  /** Tells the leader that a purge waits for a snapshot and a trim at or above the LSN. To be called for as long as it does. */
+  askToPurge(lsn: Lsn): void {
+    const { environment, replica, agreement } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const { leader } = replica.raftStatus;
+    this.#purgedLsn = asLsn(Math.max(this.#purgedLsn, lsn));
+    if (leader === noReplica || nowMs - this.#askedToPurgeMs < askToPurgeEveryMs) return;
+    this.#askedToPurgeMs = nowMs;
+    if (replica.isLeader) this.onAsked(this.#purgedLsn, true);
+    else agreement.send(leader, { type: 'purging', lsn: this.#purgedLsn });
+  }
+
+  onAsked(appliedLsn: Lsn, isDemand = false): void {
     const { environment, replica, signal } = this.#parts;
     if (!replica.isLeader || signal.aborted) return;
     this.#pressedMs = environment.clock.monotonicMs();
     this.#neededLsn = asLsn(Math.max(this.#neededLsn, appliedLsn));
-    this.#onPressed();
+    this.#onPressed(isDemand ? appliedLsn : 0);
   }
 }

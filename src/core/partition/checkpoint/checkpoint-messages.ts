@@ -6,6 +6,7 @@
  * compare  u8 version = 1 | u8 4 | as a request
  * disputed u8 version = 1 | u8 3 | u64 lsn
  * short    u8 version = 1 | u8 5 | u64 lsn
+ * purging  u8 version = 1 | u8 6 | u64 lsn
  * report   u8 version = 1 | u8 2 | u64 lsn | u8 known | known: u32 low, u32 high | u64 applied | u64 persisted | text repository id
  * ```
  */
@@ -15,7 +16,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
 const version = 1;
-const kinds = { request: 1, report: 2, disputed: 3, compare: 4, 'short-of-space': 5 } as const;
+const kinds = { request: 1, report: 2, disputed: 3, compare: 4, 'short-of-space': 5, purging: 6 } as const;
 
 /** Sent by the leader: asks for a replica's state hash at a checkpoint. */
 export interface CheckpointRequest {
@@ -50,10 +51,16 @@ interface ShortOfSpace {
   readonly lsn: Lsn;
 }
 
-export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace;
+/** Sent to the leader: a purge on the replica's node waits for a snapshot and a trim at or above the LSN. */
+interface Purging {
+  readonly type: 'purging';
+  readonly lsn: Lsn;
+}
+
+export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace | Purging;
 
 export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array {
-  if (message.type === 'disputed' || message.type === 'short-of-space')
+  if (message.type === 'disputed' || message.type === 'short-of-space' || message.type === 'purging')
     return new LayoutWriter(version, 10).uint8(kinds[message.type]).uint64(message.lsn).finish();
   const hash = message.type === 'report' ? message.hashBefore : message.agreed;
   const id = encodeUtf8(message.type === 'report' ? message.repositoryId : '');
@@ -76,9 +83,10 @@ export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | 
     const reader = new LayoutReader('checkpoint message', bytes, version);
     const kind = reader.uint8();
     const lsn = asLsn(reader.uint64());
-    if (kind === kinds.disputed || kind === kinds['short-of-space']) {
+    const type = (['disputed', 'short-of-space', 'purging'] as const).find((each) => kinds[each] === kind);
+    if (type !== undefined) {
       reader.end();
-      return { type: kind === kinds.disputed ? 'disputed' : 'short-of-space', lsn };
+      return { type, lsn };
     }
     const hash = reader.uint8() === 1 ? { low: reader.uint32(), high: reader.uint32() } : undefined;
     if (kind === kinds.request || kind === kinds.compare) {

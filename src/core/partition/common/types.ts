@@ -1,6 +1,7 @@
 /** The server's view of a partition replica. */
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
@@ -200,6 +201,11 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * @throws LogboomError NOT_LEADER
    */
   trim(options: { readonly dryRun: boolean }): Promise<TrimOutcome>;
+  /**
+   * On the leader. Done when the log is trimmed to the LSN, and the repository has nothing that the partition had hidden by then:
+   * no older snapshot, and no object that only those named or that nothing names. To be called until then.
+   */
+  purgeArchive(lsn: Lsn): PurgeProgress;
   /** Stops the replica, after a broken invariant. */
   fail(error: unknown): void;
 }

@@ -1,8 +1,9 @@
 /** The set of replicas that a node runs: opens, adds, finds, removes and stops them, on one write-ahead log. */
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { WireMessage } from '../../raft/types.js';
@@ -13,6 +14,7 @@ import { shuttingDown } from '../common/errors.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { isFencing } from '../common/state-errors.js';
 import type { Replica } from '../replica/replica.js';
+import { LogPurge } from './log-purge.js';
 import type { PartitionManagerOptions, ReplicaPlacement } from './partition-manager-options.js';
 import { awaitReplay } from './replay.js';
 import { ReplicaFactory } from './replica-factory.js';
@@ -33,6 +35,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   readonly #factory: ReplicaFactory<Result, Machine>;
   readonly #scheduler: ReplicaScheduler<Result, Machine>;
   readonly #trimWarnings: TrimWarnings;
+  readonly #logPurge: LogPurge<Result, Machine>;
   readonly #turnQueue = new TurnQueue();
   readonly #replicas = new Map<PartitionId, Replica<Result, Machine>>();
   /** Serializes additions and removals of replicas. */
@@ -64,6 +67,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     // A write counts as hung after one election timeout.
     this.walHealth = new WalHealth(wal, replicaOptions.electionTicks * tickMs, environment.logger);
     this.#trimWarnings = new TrimWarnings(environment.clock, environment.logger);
+    const place = { disk: environment.disk, directory: storage.directory };
+    this.#logPurge = new LogPurge({ ...place, wal, replicas: this.#replicas, flushScheduler });
     this.#scheduler = new ReplicaScheduler({
       environment,
       tickMs,
@@ -153,6 +158,15 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
    */
   get failed(): Promise<Error> {
     return this.#wal.failed;
+  }
+
+  /**
+   * Done when no file of the write-ahead log holds an entry that was written before this node's replicas had applied these LSNs,
+   * and none of them has left an older state in the repository. To be called until then, after the leaders' `purgeArchive`.
+   */
+  purgeLog(lsns: ReadonlyMap<PartitionId, Lsn>): PurgeProgress {
+    if (this.#stopping !== undefined) return { isDone: false, waitsFor: 'the node is stopping' };
+    return this.#logPurge.progress(lsns);
   }
 
   /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. */
@@ -260,6 +274,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     const log = await this.#storage.openLog(placement);
     const replica = await this.#factory.open(log, this.#hostOf(log));
     this.#replicas.set(id, replica);
+    this.#logPurge.onReplicaAdded();
     this.#scheduler.added(replica);
     if (this.#logFailure !== undefined) replica.fail(this.#logFailure);
     const fence = this.#storage.fenced.of(id, replica.replicaId);
@@ -307,6 +322,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       flushScheduler: this.#flushScheduler,
       scheduler: this.#scheduler,
     });
+    this.#logPurge.tick();
     // The first failure of this write was already logged.
     this.#storage.fenced.catchUp().catch(() => {});
   }

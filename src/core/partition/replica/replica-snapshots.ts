@@ -9,6 +9,7 @@ import type { StateMachine, StateReader } from '../../../lib/base/state-machine.
 import { isQuorum } from '../../raft/index.js';
 import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
+import { ArchivePurge } from '../archive/archive-purge.js';
 import { ArchivedSegments } from '../archive/archived-segments.js';
 import { RemoteReads } from '../archive/remote-reads.js';
 import { Archiver, type PinnedCheckpoint } from '../archive/archiver.js';
@@ -50,6 +51,7 @@ import { PendingProposals } from './replica-proposals.js';
 
 export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly remoteSegments: RemoteReads;
+  readonly purge: ArchivePurge;
   readonly #parts: ReplicaParts<Result, Machine>;
   readonly #replica: SnapshotHost;
   readonly #agreement: StateAgreement;
@@ -112,7 +114,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#bootstrapHolds = new BootstrapHolds(options.archiving.bootstrapHoldMs);
     this.#age = new UnarchivedAge({ ...context, log, timeOf: (command) => machine.timeOf?.(command) });
     if (repository !== undefined) this.#age.beginAt(reader.appliedLsn);
-    this.#pressure = new SpacePressure(context, () => this.#onPressed());
+    this.#pressure = new SpacePressure(context, (demandedLsn) => this.#onPressed(demandedLsn));
     this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
     this.#schedule = new SnapshotSchedule({
       ...context,
@@ -140,6 +142,14 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       pressure: this.#pressure,
       bootstrapHolds: this.#bootstrapHolds,
       recordedRepository: parts.recordedRepository,
+    });
+    this.purge = new ArchivePurge({
+      ...context,
+      archiver: this.#archiver,
+      trimProposer: this.#trimProposer,
+      pressure: this.#pressure,
+      awaitLinearizable: (waiting) => replica.awaitLinearizable(waiting),
+      flushAndTrim: () => replica.flushAndTrim(),
     });
     this.#comparison = new StateComparison({
       partitionId,
@@ -279,7 +289,12 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#pressure.ask();
   }
 
-  #onPressed(): void {
+  askToPurge(lsn: Lsn): void {
+    this.#pressure.askToPurge(lsn);
+  }
+
+  #onPressed(demandedLsn: number): void {
+    if (demandedLsn > this.archive.archivedLsn) this.#archiver.demand();
     // The archived snapshot, or the one in progress, may free enough.
     if (!this.#archiver.isBusy && this.#pressure.neededLsn > this.archive.archivedLsn) this.#schedule.request();
     // A quiesced replica is rarely ticked.
@@ -396,7 +411,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
     const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder, this.#age];
-    const others = [this.#archivedSegments, this.#comparison, this.#bootstrap, this.#sender];
+    const others = [this.#archivedSegments, this.#comparison, this.#bootstrap, this.#sender, this.purge];
     // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
     await Promise.all([
       Promise.allSettled(archiving.map((part) => part.ended())),

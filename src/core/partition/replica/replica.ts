@@ -2,6 +2,7 @@
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { membersOf } from '../../raft/index.js';
 import type { ConfChange, ConfState, Entry, LogStart, RaftStatus, WireMessage } from '../../raft/types.js';
@@ -176,6 +177,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       proposals: this.#proposals,
       processor: this.#processor,
       isStopped: () => this.#fault !== undefined,
+      awaitLinearizable: (signal) => this.awaitLinearizable(signal),
       trim: () => this.#trimming.trim(),
       installed: (from) => this.#installed(from),
       fail: (error) => this.fail(error),
@@ -456,6 +458,20 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   /** Has the leader archive and trim as soon as it safely can, because this node's disk is running out. */
   askForSpace(): void {
     this.#group.report(() => this.#snapshots.askForSpace());
+  }
+
+  /** Has the leader archive and trim up to the LSN as soon as it safely can. */
+  askToPurge(lsn: Lsn): void {
+    this.#group.report(() => this.#snapshots.askToPurge(lsn));
+  }
+
+  purgeArchive(lsn: Lsn): PurgeProgress {
+    return this.#snapshots.purge.onLeader(lsn, this.status);
+  }
+
+  /** See {@link ArchivePurge.onReplica}. */
+  purgeUploads(lsn: Lsn): PurgeProgress {
+    return this.#snapshots.purge.onReplica(lsn);
   }
 
   /** Bytes applied since the newest snapshot, as far as this process knows. */

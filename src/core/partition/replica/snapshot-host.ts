@@ -20,6 +20,7 @@ export interface SnapshotHostParts {
   readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
   readonly processor: Pick<Processor<unknown>, 'appliedBytes' | 'lastStore' | 'replaceStore'>;
   readonly isStopped: () => boolean;
+  readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
   /** Called when the archived LSN or the trim point may have advanced. */
   readonly trim: () => void;
   /** State and log begin at `start`. */
@@ -91,6 +92,16 @@ export class SnapshotHost {
 
   trim(): void {
     this.#parts.trim();
+  }
+
+  awaitLinearizable(signal: AbortSignal): Promise<void> {
+    return this.#parts.awaitLinearizable(signal);
+  }
+
+  /** The store reports a failed flush by itself. */
+  flushAndTrim(): void {
+    this.store.flush().catch(() => {});
+    this.#parts.group.report(this.#parts.trim);
   }
 
   /** Resolves when all pending log writes are durable, or the replica has stopped. */

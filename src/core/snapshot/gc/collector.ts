@@ -33,6 +33,9 @@
  * or a later one, and a writer takes it up only if it sees none after t. The newest confirmation stays, so again all observations
  * are later than t. A lost segment is stored again under its name, but only while a manifest references it, as in case 2.
  *
+ * A purge deletes manifests sooner (sweep.ts), but only below an archived one, from which all later writers take their chunks.
+ * A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as unreferenced.
+ *
  * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
  * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
  * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
@@ -135,7 +138,7 @@ export async function collectGarbage(
   const unreadableManifests = left.filter((name) => run.isUnreadable(name));
   const hasArchived = options.archived === undefined || left.includes(options.archived);
   const useless =
-    unreadableManifests.length === 0
+    unreadableManifests.length === 0 && !run.hasMissedManifest
       ? unreferenced(run.collectable(chunks, hasArchived), [memory.named.chunks.keys()])
       : new Set<string>();
   const deleted = observe(memory.chunks, useless, beganMs);
@@ -157,6 +160,8 @@ export async function collectGarbage(
 
 /** Holds one manifest in memory at a time: a large partition may have thousands, of several megabytes each. */
 class CollectionRun {
+  /** A manifest was deleted between its listing and its reading. */
+  hasMissedManifest = false;
   readonly #archive: ArchivedObjects;
   readonly #options: ObjectOptions;
   readonly #named: NamedChunks;
@@ -245,7 +250,10 @@ class CollectionRun {
         this.#flawed.set(name, 'damaged');
       return true;
     } catch (error) {
-      if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return false;
+      if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) {
+        this.hasMissedManifest = true;
+        return false;
+      }
       const isUnreadable =
         isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
       if (!isUnreadable) throw error;

@@ -17,10 +17,17 @@ export class FreshChunks {
   readonly #clock: Clock;
   readonly #ageMsMax: number;
   readonly #chunks = new Map<string, FreshChunk>();
+  #term = 0;
 
   constructor({ clock, graceMs }: { clock: Clock; graceMs: number }) {
     this.#clock = clock;
     this.#ageMsMax = graceMs / 4;
+  }
+
+  /** Another leader may have swept away the chunks of an earlier term (gc/sweep.ts). */
+  beginAttempt(term: number): void {
+    if (term !== this.#term) this.forget();
+    this.#term = term;
   }
 
   get(sha256: string): FreshChunk | undefined {

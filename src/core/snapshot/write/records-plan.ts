@@ -50,8 +50,9 @@ export class RecordsPlan {
     live.bytes += recordsEntryBytes(valueBytes);
   }
 
-  steps(): RecordsStep[] {
-    const isRewritten = this.#rewritten();
+  /** @param isOnlyLive a chunk is reused only if all of its values are live */
+  steps(isOnlyLive = false): RecordsStep[] {
+    const isRewritten = this.#rewritten(isOnlyLive);
     const steps: RecordsStep[] = [];
     let run: { from: Lsn; live: Live } | undefined;
     const endRun = (to: Lsn): void => {
@@ -73,12 +74,12 @@ export class RecordsPlan {
     return steps;
   }
 
-  #rewritten(): boolean[] {
+  #rewritten(isOnlyLive: boolean): boolean[] {
     const isRewritten = this.#live.map(({ entries, bytes }, element) => {
       const chunk = this.#chunkAt(element);
       if (chunk === undefined) return entries > 0;
       // A chunk with fewer entries than the index expects is inconsistent, so it is rewritten too.
-      return entries > chunk.entries || 2 * bytes < chunk.bytes;
+      return entries > chunk.entries || 2 * bytes < chunk.bytes || (isOnlyLive && entries < chunk.entries);
     });
     const withLive = [...this.#live.keys()].filter((element) => (this.#live[element]?.entries ?? 0) > 0);
     const isJoined = (element: number | undefined): boolean =>

@@ -50,6 +50,8 @@ export interface WriteSnapshotParts extends ObjectOptions, SegmentSources {
    * false unless it is known to be correct. Default: true.
    */
   readonly mayReuse?: (manifestName: string) => boolean;
+  /** No chunk is reused that holds a batch which has since been deleted or sealed. Default: false. */
+  readonly isOnlyLive?: boolean;
 }
 
 const pageEntries = 1000;
@@ -126,10 +128,11 @@ export class SnapshotWriter {
   async #write(): Promise<WrittenSnapshot> {
     const { facts } = this.#parts;
     const { sizes } = this.#archive.tools;
+    this.#fresh.beginAttempt(facts.term);
     const usable = await this.#findEarlier();
     const plan = new RecordsPlan(recordsChunksOf(usable), facts.lsn, sizes.recordsChunkBytes);
     const digest = await this.#writeIndex(plan);
-    const steps = plan.steps();
+    const steps = plan.steps(this.#parts.isOnlyLive);
     this.#bytesTotal = this.#bytesDone + steps.reduce((sum, step) => sum + bytesOf(step), fileBytesOf(this.#sealed));
     // The segments go first, because they last from one attempt to the next.
     const segments = await this.#writeSegments();

@@ -1,0 +1,134 @@
+/**
+ * Removes from the repository whatever a partition had hidden up to an LSN. src/core/snapshot/gc/sweep.ts shows why this needs
+ * no grace period. The trim is the usual one, as for a disk that runs out.
+ */
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
+import { needsSweep, sweep, takeInventory } from '../../snapshot/index.js';
+import { leadershipLost } from '../common/errors.js';
+import { holdsText } from '../common/trim-holds.js';
+import type { ReplicaStatus } from '../common/types.js';
+import { noRepository, type Archiver } from './archiver.js';
+import type { ArchivingContext } from './archiving-context.js';
+import { PurgeRounds } from './purge-rounds.js';
+import type { RepositoryAccess } from './repository-access.js';
+import type { SpacePressure } from './space-pressure.js';
+import type { TrimProposer } from './trim-proposer.js';
+
+export interface ArchivePurgeParts extends ArchivingContext {
+  readonly archiver: Pick<Archiver, 'ended' | 'snapshotOfLive' | 'lastFailure'>;
+  readonly trimProposer: Pick<TrimProposer, 'holds'>;
+  readonly pressure: Pick<SpacePressure, 'onAsked' | 'askToPurge'>;
+  /** Resolves when this replica has applied all that the group had committed before the call. */
+  readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
+  /** Has the store flushed, and the log trimmed as far as that allows. */
+  readonly flushAndTrim: () => void;
+}
+
+const lookEveryMs = 250;
+
+/** What an operator must change before this replica's log can be trimmed at all; undefined if nothing. */
+export function trimObstacle({ partitionId, trimHolds }: ReplicaStatus): string | undefined {
+  const has = (code: string): boolean => trimHolds.some((hold) => hold.code === code);
+  const keeps = `partition ${partitionId} keeps its whole Raft log`;
+  if (has('MODE_NONE')) return `${keeps}, because trim.mode is none: set it to auto on every node, and restart them`;
+  if (!has('NO_REPOSITORY') && !has('SECOND_NODE')) return undefined;
+  return `${keeps}, because a cluster trims only to snapshots: set snapshots.repository on every node, and trim.mode to auto`;
+}
+
+export class ArchivePurge {
+  readonly #parts: ArchivePurgeParts;
+  readonly #ofLeader: PurgeRounds;
+  readonly #ofLateUploads: PurgeRounds;
+
+  constructor(parts: ArchivePurgeParts) {
+    this.#parts = parts;
+    this.#ofLeader = new PurgeRounds(parts, (_, say) => this.#replaceSnapshots(say));
+    this.#ofLateUploads = new PurgeRounds(parts, (lsn, say) => this.#sweepAgain(lsn, say));
+  }
+
+  /** See `PartitionReplica.purgeArchive`. */
+  onLeader(lsn: Lsn, status: ReplicaStatus): PurgeProgress {
+    const { partitionId, replica, repository, trims } = this.#parts;
+    const waits = (waitsFor: string): PurgeProgress => ({ isDone: false, waitsFor });
+    if (!replica.isLeader) return waits(`partition ${partitionId} waits for its leader`);
+    const progress = repository === undefined ? undefined : this.#ofLeader.progress(lsn);
+    if (progress?.isDone === false) return progress;
+    const isTrimmed = (trims ? status.groupTrimPoint : status.trimPoint) >= lsn;
+    if (isTrimmed) return { isDone: true, waitsFor: '' };
+    const obstacle = trimObstacle(status);
+    if (obstacle === undefined) this.#parts.flushAndTrim();
+    return waits(obstacle ?? `partition ${partitionId} is flushing its state store`);
+  }
+
+  /**
+   * A deposed leader may have uploaded an older state after its successor had looked. It does so no more once it has applied the
+   * LSN, so each replica then looks for itself.
+   */
+  onReplica(lsn: Lsn): PurgeProgress {
+    return this.#parts.repository === undefined ? { isDone: true, waitsFor: '' } : this.#ofLateUploads.progress(lsn);
+  }
+
+  /** Resolves when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await Promise.all([this.#ofLeader.ended(), this.#ofLateUploads.ended()]);
+  }
+
+  async #replaceSnapshots(say: (waitsFor: string) => void): Promise<Lsn> {
+    const { partitionId, replica, committed, archiver, pressure, trims, signal } = this.#parts;
+    // Snapshots that begin from now on upload nothing that is hidden by now.
+    const purgedLsn = replica.raftStatus.applied;
+    await archiver.ended().catch(() => {});
+    const archive = this.#repository.archive(partitionId);
+    const inventory = await takeInventory(archive, { signal });
+    // A node that trims without snapshots, and has never taken one, is not given a second copy of its records.
+    const isUnused = !trims && committed.state.archivedLsn === 0;
+    if (isUnused && !(await needsSweep(archive, inventory, { keptLsn: asLsn(Number.MAX_SAFE_INTEGER), signal })))
+      return purgedLsn;
+    if (archiver.lastFailure === '') say('is taking a snapshot');
+    const archived = await archiver.snapshotOfLive();
+    const { archivedLsn } = archived;
+    while (trims && committed.state.trimPoint < archivedLsn) {
+      if (!replica.isLeader) throw leadershipLost();
+      pressure.onAsked(archivedLsn);
+      const holds = this.#parts.trimProposer.holds.filter(({ code }) => code !== 'DELAY' && code !== 'MARGIN');
+      say(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
+      await this.#pause();
+    }
+    say('is deleting its older snapshots');
+    const manifest = await committed.verify(this.#repository, archived);
+    await sweep(archive, inventory, { keptLsn: archivedLsn, signal }, manifest);
+    return purgedLsn;
+  }
+
+  async #sweepAgain(lsn: Lsn, say: (waitsFor: string) => void): Promise<Lsn> {
+    const { partitionId, replica, committed, archiver, pressure, signal } = this.#parts;
+    await archiver.ended().catch(() => {});
+    const archive = this.#repository.archive(partitionId);
+    const inventory = await takeInventory(archive, { signal });
+    const rule = { keptLsn: lsn, signal };
+    if (!(await needsSweep(archive, inventory, rule))) return lsn;
+    say('waits for its leader to take a snapshot');
+    await this.#parts.awaitLinearizable(signal);
+    const afterInventory = asLsn(Math.max(lsn, replica.raftStatus.applied) + 1);
+    while (committed.state.archivedLsn < afterInventory) {
+      pressure.askToPurge(afterInventory);
+      await this.#pause();
+    }
+    await sweep(archive, inventory, rule, await archive.readBack(committed.state.manifest, { signal }));
+    return lsn;
+  }
+
+  get #repository(): RepositoryAccess {
+    const { repository, partitionId } = this.#parts;
+    if (repository === undefined) throw noRepository(partitionId);
+    return repository;
+  }
+
+  async #pause(): Promise<void> {
+    const { environment, signal } = this.#parts;
+    await sleep(environment.clock, lookEveryMs, signal);
+    signal.throwIfAborted();
+  }
+}

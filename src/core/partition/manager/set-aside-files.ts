@@ -1,0 +1,67 @@
+/** Finds the copies of a log or a state in the data directory that the node does not use. Only an operator may delete them. */
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
+import { isWalFile } from '../../wal/index.js';
+
+interface SetAside {
+  readonly path: string;
+  /** Undefined if it may hold records of any. */
+  readonly partitionId?: number;
+}
+
+export class SetAsideFiles {
+  readonly #disk: Disk;
+  readonly #directory: string;
+  /** The files of the last look, or why it failed. */
+  #found: readonly SetAside[] | string | undefined;
+  #looking: Promise<void> | undefined;
+
+  constructor(disk: Disk, directory: string) {
+    this.#disk = disk;
+    this.#directory = directory;
+  }
+
+  /** The next answer is from a new look. */
+  forget(): void {
+    this.#found = undefined;
+    this.#look();
+  }
+
+  progress(partitions: ReadonlyMap<PartitionId, unknown>): PurgeProgress {
+    const found = this.#found ?? 'the node is looking through its data directory';
+    const waitsFor = typeof found === 'string' ? found : adviceOn(found, partitions);
+    if (waitsFor !== '') this.#look();
+    return { isDone: waitsFor === '', waitsFor };
+  }
+
+  #look(): void {
+    this.#looking ??= this.#find()
+      .catch((error: unknown) => `the data directory cannot be listed: ${String(error)}`)
+      .then((found) => {
+        this.#found = found;
+        this.#looking = undefined;
+      });
+  }
+
+  async #find(): Promise<SetAside[]> {
+    const directory = this.#directory;
+    const names = await this.#disk.list(directory);
+    const logs = names.filter((name) => /^wal[^a-z]/i.test(name));
+    const segments = (await this.#disk.list(`${directory}/wal`)).filter(
+      (name) => /\.wal/.test(name) && !isWalFile(name),
+    );
+    const states = names.includes('diverged') ? await this.#disk.list(`${directory}/diverged`) : [];
+    return [
+      ...logs.map((name) => ({ path: `${directory}/${name}` })),
+      ...segments.map((name) => ({ path: `${directory}/wal/${name}` })),
+      ...states.map((name) => ({ path: `${directory}/diverged/${name}`, partitionId: Number.parseInt(name, 10) })),
+    ];
+  }
+}
+
+function adviceOn(found: readonly SetAside[], partitions: ReadonlyMap<number, unknown>): string {
+  const paths = found.filter(({ partitionId }) => partitionId === undefined || partitions.has(partitionId));
+  if (paths.length === 0) return '';
+  return `files that were set aside may hold the records: delete ${paths.map(({ path }) => path).join(', ')}`;
+}

@@ -1,0 +1,118 @@
+/**
+ * Deletes a partition's older snapshots and unnamed objects without the grace period, for a purge. An order of events takes
+ * the place of time: the caller makes an inventory, then waits until the group has archived a snapshot A whose checkpoint
+ * came after the inventory, and only then sweeps.
+ *
+ * Claim: no snapshot that is archived after A names an object that the sweep deletes, however late the request arrives.
+ *
+ * Proof. The archived LSN never decreases, so that snapshot is above A, and its writer has applied A's archive entry. It
+ * takes its chunks from three places:
+ *
+ * 1. From the archived manifest. By induction these are A's, which stay, or were uploaded after the inventory.
+ * 2. From its own uploads. They follow its checkpoint, and so the inventory, and no two uploads have the same name.
+ * 3. From failed attempts of its process. It forgets those when the term changes and when it has written a manifest, so they
+ *    followed A.
+ *
+ * A segment's object is deleted only if it was uploaded for a snapshot up to A, and A has no segment of its id. The log has then
+ * retired that id, which never returns. Further objects of a segment that A has are left to the collector: they hold the same
+ * bytes as the named one, and may be its only sound copy.
+ *
+ * Readers of a deleted snapshot fail. A replica then installs a newer one, and a restore must be begun again.
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Lsn } from '../../../lib/base/ids.js';
+import type { ObjectOptions, UnfinishedUpload } from '../../object-store/types.js';
+import { onObject } from '../common/failures.js';
+import type { Manifest } from '../common/types.js';
+import { parseManifestName, parseSegmentName } from '../format/names.js';
+import type { ArchivedObjects } from '../read/archived-objects.js';
+
+const deletionObjects = 1000;
+
+/** What a partition had in the repository at one time. */
+export interface Inventory {
+  readonly chunks: readonly string[];
+  readonly segments: readonly string[];
+  readonly uploads: readonly UnfinishedUpload[];
+}
+
+export interface SweepRule extends ObjectOptions {
+  /** The snapshots at or above it stay. */
+  readonly keptLsn: Lsn;
+}
+
+/** Unfinished uploads come first, because one may become an object meanwhile. */
+export async function takeInventory(archive: ArchivedObjects, options: ObjectOptions): Promise<Inventory> {
+  const { prefixes, tools } = archive;
+  const uploads: UnfinishedUpload[] = [];
+  for (const folder of [prefixes.chunks, prefixes.segments])
+    uploads.push(...(await onObject(tools.store, folder, async () => tools.store.unfinished?.(folder, options) ?? [])));
+  const chunks = [...(await archive.sizesBelow(prefixes.chunks, options)).keys()];
+  const segments = [...(await archive.sizesBelow(prefixes.segments, options)).keys()];
+  return { chunks, segments, uploads };
+}
+
+/** Whether a sweep might delete anything. An object of a snapshot that is being written counts too. */
+export async function needsSweep(archive: ArchivedObjects, inventory: Inventory, rule: SweepRule): Promise<boolean> {
+  return inventory.uploads.length > 0 || (await findGarbage(archive, inventory, rule, undefined)).length > 0;
+}
+
+/** @param archived the snapshot A, at or above `keptLsn`, which the caller has just read back */
+export async function sweep(
+  archive: ArchivedObjects,
+  inventory: Inventory,
+  rule: SweepRule,
+  archived: Manifest,
+): Promise<void> {
+  const { store } = archive.tools;
+  const garbage = await findGarbage(archive, inventory, rule, archived);
+  const options = rule.signal === undefined ? {} : { signal: rule.signal };
+  const isManifest = (name: string): boolean => name.startsWith(archive.prefixes.manifests);
+  // The manifests go first, so that an interruption leaves no snapshot that looks whole and is not.
+  for (const objects of [garbage.filter(isManifest), garbage.filter((name) => !isManifest(name))]) {
+    for (let at = 0; at < objects.length; at += deletionObjects) {
+      const names = objects.slice(at, at + deletionObjects);
+      await onObject(store, names[0] ?? '', () => store.delete(names, options));
+    }
+  }
+  for (const upload of inventory.uploads) await onObject(store, upload.name, () => upload.discard(options));
+}
+
+/** The whole names of the objects. */
+async function findGarbage(
+  archive: ArchivedObjects,
+  inventory: Inventory,
+  { keptLsn, signal }: SweepRule,
+  archived: Manifest | undefined,
+): Promise<string[]> {
+  const { prefixes } = archive;
+  const options = signal === undefined ? {} : { signal };
+  const chunks = new Set(inventory.chunks);
+  const segmentIds = new Set<number>();
+  const keep = (manifest: Manifest | undefined): void => {
+    for (const { name } of manifest?.chunks ?? []) chunks.delete(name);
+    for (const { id } of manifest?.segments ?? []) segmentIds.add(id);
+  };
+  keep(archived);
+  const manifests = await archive.manifests(options);
+  for (const { name, lsn } of manifests)
+    if (lsn >= keptLsn) keep(await archive.read(name, options).catch(unlessGoneOrDamaged));
+  const isOld = (name: string): boolean => (parseManifestName(name)?.lsn ?? Infinity) < keptLsn;
+  const isRetired = (name: string): boolean => {
+    const parsed = parseSegmentName(name);
+    return parsed !== undefined && parsed.snapshotLsn <= keptLsn && !segmentIds.has(parsed.id);
+  };
+  const below = (prefix: string, names: readonly string[]): string[] => names.map((name) => `${prefix}${name}`);
+  return [
+    ...below(prefixes.manifests, manifests.map(({ name }) => name).filter(isOld)),
+    ...below(prefixes.confirmations, [...(await archive.confirmations(options))].filter(isOld)),
+    ...below(prefixes.chunks, [...chunks]),
+    ...below(prefixes.segments, inventory.segments.filter(isRetired)),
+  ];
+}
+
+/** A manifest in a newer format is not passed over, because it is of use to others. */
+function unlessGoneOrDamaged(error: unknown): undefined {
+  if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND') || isLogboomError(error, 'SNAPSHOT_CORRUPT')) return undefined;
+  throw error;
+}
