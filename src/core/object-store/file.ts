@@ -124,8 +124,8 @@ export class FileObjectStore implements ObjectStore {
         options.signal?.throwIfAborted();
         await this.#delete(this.#pathOf(name));
       }
-      // A power loss must not bring back what a purge has deleted.
-      for (const folder of new Set(names.map((name) => parentOf(this.#pathOf(name))))) {
+      // A power loss must not bring back what a purge has deleted, under its staging name neither.
+      for (const folder of new Set([...names.map((name) => parentOf(this.#pathOf(name))), this.#staging])) {
         await this.#disk.syncDirectory(folder).catch((error: unknown) => {
           if (!isDiskError(error, 'ENOENT')) throw error;
         });

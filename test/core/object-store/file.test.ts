@@ -121,6 +121,26 @@ test('of several nodes that race one creates, whatever the disk makes of their t
 describe('staging files', () => {
   const staged = (disk: SimulatedDisk): string[] => disk.paths().filter((path) => path.includes('/.staging/'));
 
+  test('of one folder are found and discarded for good, as are its deleted objects', async () => {
+    await simulated(1, async ({ disk, open }) => {
+      const store = await open();
+      await store.putIfAbsent('a/whole', [content(1)]);
+      disk.intercept = ({ kind }) =>
+        kind === 'link' || kind === 'removeFile' ? { kind: 'fail', code: 'EIO' } : undefined;
+      for (const name of ['a/cut', 'b/cut']) await expect(store.putIfAbsent(name, [content(2)])).rejects.toThrow();
+      disk.intercept = undefined;
+      disk.putFile(`${directory}/.staging/of-an-earlier-release`, content(3));
+      const uploads = await store.unfinished('a/');
+      expect(uploads).toHaveLength(2);
+      for (const upload of [...uploads, ...uploads]) await upload.discard();
+      await store.delete(['a/whole']);
+      disk.powerLoss();
+      const left = await (await open()).unfinished('b/');
+      expect(disk.paths()).toEqual(left.map(({ name }) => `${directory}/${name}`));
+      expect(left).toHaveLength(1);
+    });
+  });
+
   test('are gone after every put, also after one that failed or was aborted', async () => {
     await simulated(1, async ({ disk, open }) => {
       const store = await open();

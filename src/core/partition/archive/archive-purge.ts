@@ -91,7 +91,7 @@ export class ArchivePurge {
     const { archivedLsn } = archived;
     while (trims && committed.state.trimPoint < archivedLsn) {
       if (!replica.isLeader) throw leadershipLost();
-      pressure.onAsked(archivedLsn);
+      pressure.onAsked(archivedLsn, true);
       const holds = this.#parts.trimProposer.holds.filter(({ code }) => code !== 'DELAY' && code !== 'MARGIN');
       say(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
       await this.#pause();

@@ -294,7 +294,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   #onPressed(demandedLsn: number): void {
-    if (demandedLsn > this.archive.archivedLsn) this.#archiver.demand();
+    if (demandedLsn > (this.#committed.isLost ? 0 : this.archive.archivedLsn)) this.#archiver.demand();
     // The archived snapshot, or the one in progress, may free enough.
     if (!this.#archiver.isBusy && this.#pressure.neededLsn > this.archive.archivedLsn) this.#schedule.request();
     // A quiesced replica is rarely ticked.

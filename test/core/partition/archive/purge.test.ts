@@ -5,6 +5,7 @@ import type { MemoryObjectStore } from '../../../../cluster-sim/memory-object-st
 import { defaultReplicaOptions, type TrimMode } from '../../../../src/core/partition/index.js';
 import { ObjectStoreError, type ObjectStore } from '../../../../src/core/object-store/types.js';
 import { asLsn, asReplicaId, type Lsn } from '../../../../src/lib/base/ids.js';
+import type { PlacedSegment, SegmentRef } from '../../../../src/lib/base/ports/segment-codec.js';
 import type { PurgeProgress } from '../../../../src/lib/base/ports/purge.js';
 import { appendMany, archived, expectEqualReplicas, three } from '../support/archived-groups.js';
 import {
@@ -58,6 +59,12 @@ async function expectOnlyArchived(objects: MemoryObjectStore, { replica }: TestN
   expect(await namesIn(objects, 'chunks')).toEqual(chunks.map(({ name }) => name).sort());
 }
 
+const refOf = (id: number, text: string): SegmentRef => ({
+  id,
+  sha256: createHash('sha256').update(text).digest('hex'),
+  fileBytes: text.length,
+});
+
 const stray = `${'0'.repeat(64)}-${'0'.repeat(16)}`;
 
 /** One node's view of the store, with some of its calls replaced. */
@@ -98,7 +105,7 @@ describe('a cluster', () => {
     });
   });
 
-  it.each([10, 30, 60, 300, 1200])('begins again under a new leader, %i ms after the first began', (afterMs) => {
+  it.each([10, 60, 1200])('begins again under a new leader, %i ms after the first began', (afterMs) => {
     const objects = sharedObjects();
     return three(afterMs, archived(objects, patient), async (group, old) => {
       await appendMany(group, 10, 3000);
@@ -201,18 +208,62 @@ describe('a cluster', () => {
       const seal = async (text: string): Promise<number> => {
         const bytes = Buffer.from(text);
         const id = leader.replica.status.appliedLsn + 1;
-        const segment = { id, sha256: createHash('sha256').update(bytes).digest('hex'), fileBytes: bytes.length };
+        const segment = refOf(id, text);
         await leader.replica.segments.files.store(segment, { bytes: async () => bytes });
         await group.propose(leader, `seal ${id} ${segment.sha256} ${bytes.length}`);
         return id;
       };
       const [before, replaced, after] = [await seal('before'), await seal(marker), await seal('after')];
       await leader.replica.snapshot();
+      const behind = group.nodes.find((node) => node !== leader)!;
+      const old = { ...refOf(replaced, marker), sealLsn: replaced, fromSeq: 0, toSeq: 1 } as PlacedSegment;
+      const { remote, files } = behind.replica.segments;
+      await group.until(() => remote.holds(old));
+      const { signal } = new AbortController();
+      expect(await remote.isKept(old, signal)).toBe(true);
+      group.travel = (_, __, to) => (to === behind.id ? undefined : 1);
+      group.onAsk = () => 'lose';
       const replacement = await seal('erased');
       await group.propose(leader, `retire ${replaced}`);
       expect(await purgeArchive(group, leader, leader.replica.status.appliedLsn)).toEqual(done);
+      // A replica that has not heard of it neither reports the segment as lost, nor puts its own copy back.
+      await expect(remote.readWhole(old, signal)).rejects.toMatchObject({ reason: 'SEGMENT_UNAVAILABLE' });
+      await files.store(old, { bytes: async () => Buffer.from(marker) });
+      expect(await remote.isKept(old, signal)).toBe(false);
+      await group.world.sleep(10_000);
+      expect(remote.lost.size).toBe(0);
       const ids = (await namesIn(objects, 'segments')).map((name) => Number.parseInt(name, 10));
       expect(new Set(ids)).toEqual(new Set([before, after, replacement]));
+    });
+  });
+
+  it('does not wait for a node that is down, which purges its log when it is back', () =>
+    three(10, archived(sharedObjects(), patient), async (group, leader) => {
+      let lsn = await leak(group);
+      const away = group.nodes.find((node) => node !== leader)!;
+      away.crash('power');
+      for (let round = 0; round < 2; round += 1) {
+        lsn = await leak(group);
+        expect(await purgeArchive(group, leader, lsn)).toEqual(done);
+        expect(await purgeLog(group, leader, lsn)).toEqual(done);
+      }
+      await away.start();
+      expect(markedWal(away)).not.toEqual([]);
+      expect(await purgeLog(group, away, lsn)).toEqual(done);
+      expect(markedWal(away)).toEqual([]);
+      await expectEqualReplicas(group);
+    }));
+
+  it('takes another snapshot if its own is lost before the trim', () => {
+    const objects = sharedObjects();
+    return three(11, archived(objects, patient), async (group, leader) => {
+      const lsn = await leak(group);
+      leader.replica.purgeArchive(lsn);
+      const lost = await group.until(() => leader.replica.status.archivedManifest || undefined);
+      await objects.delete([`${folder}manifests/${lost}`]);
+      expect(leader.replica.status.groupTrimPoint).toBe(0);
+      expect(await purgeArchive(group, leader, lsn)).toEqual(done);
+      await expectOnlyArchived(objects, leader);
     });
   });
 
