@@ -1181,6 +1181,7 @@ components:
         time: { type: string, description: 'The append time, in RFC 3339.' }
         value: { type: string, description: Present for valid UTF-8. }
         value_base64: { type: string, description: Present for other bytes. }
+        erased: { type: boolean, description: 'Present for an erased record, whose value is empty.' }
         timestamp_unix_nanos: { type: string, description: "The sender's own time, as a decimal number." }
         labels: { $ref: '#/components/schemas/Attributes' }
         attributes: { $ref: '#/components/schemas/Attributes' }

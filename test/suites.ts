@@ -37,7 +37,7 @@ export const onlyInSoak = [
   'integration/cluster/{http-ingest,queries,topic-appends}.long',
   'integration/node/{loghub,tails}',
   'integration/third-party/{logrotate,postgres-dialect,ripgrep}',
-  'services/sql/segments',
+  'services/{query/erasure/against-naive,sql/segments}',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -81,7 +81,7 @@ export const slow = [
   'services/protocols/{grpc/goaway,http/stalled-reader,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
-  'services/query/{in-repository,index/remote}',
+  'services/query/{erasure/readers,in-repository,index/remote}',
   'services/query/{columns/against-rows,segment/segment-file}',
   'services/sql/{against-duckdb,archive,container-memory,guard,limits,segments,tables}',
   'tooling/{layers,lint}',

@@ -4,7 +4,13 @@ import { shardIndexOf, shardName } from '../../src/lib/base/shards.js';
 import type { Stream } from '../../src/lib/proto/generated/logboom/v1/streams.js';
 import type { AlertPorts } from '../../src/services/alerts/alerts.js';
 import type { AlertQueries, Matches, Position, RulePlan, ShardEnds } from '../../src/services/alerts/common/queries.js';
-import { pageScanner, readLine, type Match, type MatchInput } from '../../src/services/alerts/search/pages.js';
+import {
+  erasedLsnReader,
+  pageScanner,
+  readLine,
+  type Match,
+  type MatchInput,
+} from '../../src/services/alerts/search/pages.js';
 import { replaySeries } from '../../src/services/alerts/search/replay.js';
 import { valuesOf } from '../clients/records.js';
 import type { MatchingRecord } from './match-book.js';
@@ -35,6 +41,7 @@ export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQuer
     narrow: (exprs, topics) => Promise.resolve(exprs.map(() => [...topics])),
     listShards: (topics, signal) => listShards(parts, topics ?? logTopics, signal),
     scan: pageScanner(parts, match),
+    erasedLsn: erasedLsnReader(parts),
     line: (query, sample, signal) =>
       readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
     async evaluate({ atMs }, { signal }) {

@@ -158,6 +158,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
   useLayoutEffect(() => void current.current?.scrollIntoView({ block: 'center' }), [context === undefined]);
   if (context === undefined) return error === undefined ? <Spinner /> : <ErrorNotice error={error} onRetry={reload} />;
   const { hits, truncated } = context;
+  if (hits.length === 0) return <Notice tone="warn">This line has been erased.</Notice>;
   const hasDate = needsDate(hits);
   const at = hits.findIndex((hit) => placeOf(hit) === place);
   const edge = (found: number, asked: number, word: string, counts: [number, number]): JSX.Element => (

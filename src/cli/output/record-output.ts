@@ -64,6 +64,7 @@ export class RecordPrinter {
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
     const place = shard === undefined ? record.seq : `${topic ?? ''}#${shard} ${record.seq}`;
     const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);
+    if (record.erased) return [head, Buffer.from(palette.dim('[erased]')), lineFeed];
     // The CR of a CRLF line end is stored, but is no part of the text.
     const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;
     const fields = this.#withAttributes ? fieldsText(record) : '';
@@ -99,6 +100,7 @@ export function recordJson(record: LogRecord): object {
     seq: record.seq,
     time: formatTime(record.appendTimeMs),
     ...(isUtf8(value) ? { value: value.toString('utf8') } : { valueBase64: value.toString('base64') }),
+    ...(record.erased ? { erased: true } : {}),
     // A string: JavaScript and jq would round it.
     ...(timestampNanos === undefined ? {} : { timestampUnixNanos: String(timestampNanos) }),
     ...(attributes.length === 0

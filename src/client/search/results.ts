@@ -117,7 +117,7 @@ export interface PatternList extends Answer {
 
 export interface SourceContext {
   readonly seq: number;
-  /** Ascending by seq, with the record itself. */
+  /** Ascending by seq, with the record itself. Empty if that is erased. */
   readonly hits: readonly Hit[];
   /** The server stopped looking for neighbours at `query.contextBytes`: the source may have more. */
   readonly truncated: boolean;

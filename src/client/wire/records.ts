@@ -1,5 +1,6 @@
 import { Codec, isCodec } from '../../lib/base/ports/compressor.js';
 import type { Compressor } from '../../lib/base/ports/compressor.js';
+import { isErasedRecord } from '../../lib/records/erased.js';
 import { readAttributes, RecordReader, soleValueStart } from '../../lib/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
@@ -65,6 +66,11 @@ export class LogRecord {
     const { producer, firstSeq } = this.batch;
     if (!producer) return undefined;
     return { id: producer.id, epoch: producer.epoch, recordNumber: producer.firstRecordNumber + this.seq - firstSeq };
+  }
+
+  /** An erased record keeps its position, append time and producer. Its value is empty, and it has no other time or attribute. */
+  get erased(): boolean {
+    return isErasedRecord(this.batch.bytes, this.#start, this.#end);
   }
 
   get value(): Buffer {

@@ -8,7 +8,7 @@
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../base/varint.js';
 import { RecordReader, type ErrorOf } from './reader.js';
-import { labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from './tags.js';
+import { erasedFields, labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from './tags.js';
 
 const hole = { value: 1, timestamp: 2, number: 3 } as const;
 const holesMax = 3;
@@ -171,6 +171,9 @@ export function shapeFieldsStart(bytes: Uint8Array, start: number): number {
   for (let kinds = bytes[start] ?? 0; kinds !== 0; kinds >>= 2) while ((bytes[at++] ?? 0) >= 0x80);
   return at;
 }
+
+/** An erased record has no holes, so this is all of it. */
+export const erasedShape: Uint8Array = Buffer.from([0, ...erasedFields]);
 
 /** The parts of one record at a time. */
 export interface RecordParts {

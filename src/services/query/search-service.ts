@@ -1,5 +1,6 @@
 /** Puts search together. */
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { QueryMethods } from '../../server/api/common/query-methods.js';
 import { sealingOptionsOf } from '../../server/cluster/common/partition-options.js';
@@ -15,6 +16,8 @@ import { Searcher } from './shard/searcher.js';
 export interface SearchService {
   readonly methods: QueryMethods;
   readonly index: SegmentIndex;
+  /** See `Indexer.purge`. */
+  purge(lsns: ReadonlyMap<number, number>): PurgeProgress;
   stop(): Promise<void>;
 }
 
@@ -35,6 +38,7 @@ export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchSer
       getSourceContext: sourceContexts(parts),
     },
     index,
+    purge: (lsns) => index.purge(lsns),
     stop: () => index.stop(),
   };
 }

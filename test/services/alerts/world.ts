@@ -203,6 +203,7 @@ export class AlertWorld {
         };
       },
       line: async (_query, { topic, seq }) => this.shards.get(topic)?.lines[seq] ?? '',
+      erasedLsn: async () => 0,
       evaluate: async ({ expr, atMs }) => {
         if (expr.includes('slow')) await sleep(this.clock, 20_000);
         this.evaluatedMs.push(atMs);

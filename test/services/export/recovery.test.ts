@@ -19,7 +19,7 @@ const spec: FileSpec = {
 /** Epoch 1 ended at seq 20, and epoch 2 is the present one. */
 const histories = historiesOf({ name: 't', epoch: 2, forks: [{ epoch: 1, seq: asSeq(20) }] });
 
-/** `objects` are `EPOCH:FROM-TO`, with a `?` where only the index entry is stored, and a `!` where a filter has left no row. */
+/** `objects` are `EPOCH:FROM-TO`, with a `?` where only the index entry is stored, and a `!` where a filter or an erasure has left no row. */
 test.each([
   { what: 'nothing is stored', objects: '', seq: 5 },
   { what: 'objects lie beyond the position', objects: '1:0-5 1:5-9 1:9-12', seq: 12 },
@@ -29,6 +29,7 @@ test.each([
   { what: 'that one was written again in parts', objects: '1:5-9 1:9-30? 1:9-15', seq: 15 },
   { what: 'the new epoch has objects', objects: '1:5-20! 2:20-23', seq: 23 },
   { what: 'the last range has no rows', objects: '1:5-9 1:9-12!', seq: 12 },
+  { what: 'a begun object was erased', objects: '1:5-9 1:9-12? 1:9-12!', seq: 12 },
   { what: 'a begun object was given up', objects: '1:5-9? 1:9-12', seq: 12, holes: [{ fromSeq: 5, toSeq: 9 }] },
   { what: 'a deleted export has left an entry', objects: '1:5-9? 1:5-12', seq: 12 },
   { what: 'an unknown epoch has objects', objects: '3:5-40', seq: 5 },
@@ -43,7 +44,6 @@ test.each([
     store.put(indexName(shard, { ...range, lastAppendMs: 0, checksum }), [bytes]);
     if (mark === '') store.put(objectName(spec, shard, range, 0), []);
   }
-  const filter = objects.includes('!') ? '|= "a"' : '';
-  const found = await recover(store, { ...spec, filter }, histories, 5, new AbortController().signal);
+  const found = await recover(store, spec, histories, 5, new AbortController().signal);
   expect({ seq: found.seq, intentTo: found.intent?.toSeq, holes: found.holes }).toEqual({ seq, intentTo, holes });
 });

@@ -22,6 +22,7 @@ export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers
     producerCount: stream.producerCount,
     shardCount: stream.sharding?.shardCount ?? 1,
     deleting: stream.sharding?.isDeleting ?? false,
+    ...(stream.erasures.lastLsn > 0 && { erasedLsn: stream.erasures.lastLsn }),
   };
 }
 

@@ -133,6 +133,8 @@ export interface AlertQueries {
   scan(request: ScanRequest, signal: AbortSignal): Promise<Scan>;
   /** The text of a sample, as the log query shows it; empty if the record is gone. */
   line(query: string, sample: Omit<AlertSample, 'line'>, signal: AbortSignal): Promise<string>;
+  /** The LSN of the stream's last erasure, or 0. It covers all that were acknowledged before the call. */
+  erasedLsn(stream: string, signal: AbortSignal): Promise<number>;
   /** `topics` are those that were searched. With more than `seriesMax` series, not all are answered. */
   evaluate(
     request: { readonly expr: string; readonly atMs: number; readonly seriesMax: number },

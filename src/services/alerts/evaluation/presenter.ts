@@ -2,6 +2,7 @@
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
+import { shardName } from '../../../lib/base/shards.js';
 import type { Alert, AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { cutTexts, hasTemplates } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
@@ -16,11 +17,22 @@ export interface RuleAlert {
   readonly alert: StoredAlert;
 }
 
+interface KeptLine {
+  readonly line: string;
+  readonly readMs: number;
+  /** Of its shard, as it was known before the line was read. The line is shown only while that is still the last erasure. */
+  readonly erasedLsn: number;
+}
+
+/** By stream. One that does not answer is missing, and its lines are not shown. */
+type ErasedLsns = Map<string, number>;
+
 /** An alert is shown without what takes longer. */
 const patienceMs = 5000;
 /** Then a line is read again, so that one that has been deleted is not shown for long. */
 const lineKeptMs = 10 * 60_000;
 const atOnce = 4;
+const shardsAtOnce = 32;
 /** An answer is encoded on the thread that runs consensus. */
 const answerBytesMax = 3 * 1024 * 1024;
 
@@ -35,16 +47,16 @@ export class Presenter {
   readonly values = new Map<number, ReadonlyMap<string, number>>();
   readonly #parts: EngineParts;
   readonly #annotations = new WeakMap<LabelSet, { rule: Rule; value: number; texts: LabelSet }>();
-  readonly #lines = new Map<string, { readonly line: string; readonly readMs: number }>();
+  readonly #lines = new Map<string, KeptLine>();
 
   constructor(parts: EngineParts) {
     this.#parts = parts;
   }
 
   /** For samples whose text is at hand. */
-  remember(rule: Rule, samples: readonly AlertSample[]): void {
+  remember(rule: Rule, samples: readonly AlertSample[], erasedLsn = 0): void {
     const readMs = this.#parts.environment.clock.monotonicMs();
-    for (const sample of samples) this.#lines.set(lineKey(rule, sample), { line: sample.line, readMs });
+    for (const sample of samples) this.#lines.set(lineKey(rule, sample), { line: sample.line, readMs, erasedLsn });
   }
 
   /** Forgets the lines that are old, or that no alert has. */
@@ -72,9 +84,10 @@ export class Presenter {
     const limit = { ms: patienceMs, signal };
     const valued = all.map((each) => ({ ...each, value: this.#valueOf(each.alert) }));
     const readable = all.slice(0, withLines).map(({ rule, alert }) => this.#readable(rule, alert));
+    const erasedLsns: ErasedLsns = new Map();
     await Promise.all([
       ifInTime(clock, limit, (limited) => this.#expand(valued, limited)),
-      ifInTime(clock, limit, (limited) => this.#readLines(all, readable, limited)),
+      ifInTime(clock, limit, (limited) => this.#readLines(all, readable, erasedLsns, limited)),
     ]);
     return valued.map(({ rule, alert, value }, index) => ({
       ...{ namespace: rule.namespace, group: rule.group, rule: rule.name, fingerprint: alert.fingerprint },
@@ -87,10 +100,15 @@ export class Presenter {
       value,
       samples: (alert.samples ?? []).map((sample) => ({
         ...sample,
-        line: (readable[index]?.includes(sample) && this.#lines.get(lineKey(rule, sample))?.line) || '',
+        line: (readable[index]?.includes(sample) && this.#lineOf(rule, sample, erasedLsns)) || '',
       })),
       link: linkOf(rule, alert, untilMs),
     }));
+  }
+
+  #lineOf(rule: Rule, sample: SamplePlace, erasedLsns: ErasedLsns): string | undefined {
+    const kept = this.#lines.get(lineKey(rule, sample));
+    return kept?.erasedLsn === erasedLsns.get(streamOf(sample)) ? kept?.line : undefined;
   }
 
   #valueOf(alert: StoredAlert): number {
@@ -131,17 +149,28 @@ export class Presenter {
   async #readLines(
     all: readonly RuleAlert[],
     readable: (readonly SamplePlace[])[],
+    erasedLsns: ErasedLsns,
     signal: AbortSignal,
   ): Promise<void> {
     const wanted = all.flatMap((each, index) => (readable[index] ?? []).map((sample) => ({ ...each, sample })));
-    const missing = wanted.filter(({ rule, sample }) => !this.#lines.has(lineKey(rule, sample)));
+    const { queries } = this.#parts;
+    const streams = [...new Set(wanted.map(({ sample }) => streamOf(sample)))];
+    await inParallel(streams, { width: shardsAtOnce, signal }, async (stream) => {
+      const erasedLsn = await queries.erasedLsn(stream, signal).catch(() => undefined);
+      if (erasedLsn !== undefined) erasedLsns.set(stream, erasedLsn);
+    });
+    const missing = wanted.filter(
+      ({ rule, sample }) => erasedLsns.has(streamOf(sample)) && this.#lineOf(rule, sample, erasedLsns) === undefined,
+    );
     await inParallel(missing, { width: atOnce, signal }, async ({ rule, alert, sample }) => {
       const query = rule.plan.leaves[alert.leaf ?? 0]?.query;
-      const line = query && (await this.#parts.queries.line(query, sample, signal).catch(() => undefined));
-      if (line !== undefined) this.remember(rule, [{ ...sample, line }]);
+      const line = query && (await queries.line(query, sample, signal).catch(() => undefined));
+      if (line !== undefined) this.remember(rule, [{ ...sample, line }], erasedLsns.get(streamOf(sample)));
     });
   }
 }
+
+const streamOf = ({ topic, shard }: SamplePlace): string => shardName(topic, shard);
 
 const lineKey = ({ id }: Pick<Rule, 'id'>, { topic, shard, seq, timeUnixMs }: SamplePlace): string =>
   `${id}/${shard}/${seq}/${timeUnixMs}/${topic}`;

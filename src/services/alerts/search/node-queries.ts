@@ -15,7 +15,7 @@ import { listShards } from '../../query/fan-out/shard-listing.js';
 import { failureOf } from '../../query/fan-out/shards.js';
 import { alertLimits } from '../common/limits.js';
 import type { AlertQueries, Reader } from '../common/queries.js';
-import { pageScanner, readLine, type Match, type PageParts } from './pages.js';
+import { erasedLsnReader, pageScanner, readLine, type Match, type PageParts } from './pages.js';
 import type * as tasks from './tasks.js';
 
 const planRules: TaskName<typeof tasks.planRulesTask> = { name: 'plan-rules' };
@@ -53,6 +53,7 @@ export function nodeQueries(parts: Parts): AlertQueries {
       };
     },
     scan: pageScanner(parts, match),
+    erasedLsn: erasedLsnReader(parts),
     line: (query, sample, signal) =>
       readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
     async evaluate({ expr, atMs, seriesMax }, reader) {

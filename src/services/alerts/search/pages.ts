@@ -77,6 +77,11 @@ function requireListed(end: Position, epoch: number): number {
   return epoch;
 }
 
+export function erasedLsnReader({ api, authorization }: PageParts): AlertQueries['erasedLsn'] {
+  return async (name, signal) =>
+    (await api.call('GetStream', { name }, { authorization: authorization(), signal })).stream?.erasedLsn ?? 0;
+}
+
 /** The text of one record as the query shows it; empty if it is gone, or if another record has its place. */
 export async function readLine(
   { api, authorization }: PageParts,

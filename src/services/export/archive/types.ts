@@ -47,7 +47,7 @@ export interface ArchivedShard extends SeqRange {
   readonly shard: number;
   readonly epoch: number;
   /**
-   * Batches in the stored form, by seq, a few MiB of text at a time. A filtered export has holes between batches.
+   * Batches in the stored form, by seq, a few MiB of text at a time. A filter and erasures leave holes between batches.
    *
    * @param time only narrows the feed: what cannot have an event time in it may be left out
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_UNAVAILABLE, ARCHIVE_REFUSED

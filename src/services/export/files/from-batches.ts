@@ -48,6 +48,8 @@ export function rowsOf(
       for (const field of row.fields) bytes += 8 + (field?.length ?? 0);
       if (bytes >= bytesMax) return { rows, toSeq, lastAppendMs };
     }
+    // The reader has passed over the erased records at the end of the batch.
+    toSeq = Math.max(toSeq, Math.min(range.toSeq, batch.firstSeq + batch.recordCount));
   }
   return { rows, toSeq, lastAppendMs };
 }

@@ -7,7 +7,7 @@ import type { PieceLayout } from './rows.js';
 export const indexVersion = 1;
 export const entryBytesMax = 64 * 1024 * 1024;
 
-/** Pieces follow each other without a hole. One whose records the filter left out has no rows and no bytes. */
+/** Pieces follow each other without a hole. One whose records are all erased or left out by the filter has no rows and no bytes. */
 export interface Piece extends SeqRange, PieceLayout {
   readonly offset: number;
   readonly bytes: number;

@@ -35,7 +35,7 @@ export interface ObjectToPut {
 }
 
 export interface FinishedFile extends SeqRange {
-  /** Fewer than the range has when a filter left records out. */
+  /** Fewer than the range has when a filter left records out, or some are erased. */
   readonly rows: number;
   /** Of the data object. */
   readonly bytes: number;

@@ -39,7 +39,7 @@ export async function recover(
     if (seq >= history.endSeq) continue;
     for await (const entry of entriesFrom(store, history, seq, signal)) {
       const name = objectName(spec, history, entry, entry.lastAppendMs);
-      const isStored = (await hasObject(store, name, signal)) || (await hasNoRows(store, spec, history, entry, signal));
+      const isStored = (await hasObject(store, name, signal)) || (await hasNoRows(store, history, entry, signal));
       const start = Math.min(entry.fromSeq, history.endSeq);
       const end = isStored ? Math.min(entry.toSeq, history.endSeq) : start;
       if (start > seq) holes.push({ fromSeq: seq, toSeq: start });
@@ -68,12 +68,10 @@ export async function startOfLastRange(
 /** Such a range is complete without a data object. */
 async function hasNoRows(
   store: ObjectStore,
-  { filter }: FileSpec,
   history: History,
   range: IndexedRange,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (filter === '') return false;
   const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal });
   return decodeIndexEntry(bytes, range.checksum)?.pieces.every(({ rows }) => rows === 0) ?? false;
 }

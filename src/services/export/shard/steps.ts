@@ -2,7 +2,8 @@
  * The steps of one shard's export: build a file, store the intent, put if absent, advance.
  *
  * Why each record is in exactly one object: a step is stored only on top of the revision that it began with, so all writers agree
- * on one sequence of ranges and names. A writer puts only under the name of a stored intent, and only all of its records. So a
+ * on one sequence of ranges and names. A writer puts only under the name of a stored intent, and only all of its records that are
+ * not erased. So a
  * writer that is deposed, or a request that arrives late, can at most create the object that its successor would create. The
  * position passes a range only when the object is stored, or together with a gap that reports it.
  */
@@ -100,10 +101,18 @@ export class ShardStep {
       assert(data.name === intent.name, () => `${intent.name} is uploaded as ${data.name}`);
       // An export that adopts these objects knows of this one only if the entry was there when this export was deleted.
       if (!(await this.#save(position, this.#state.progress, [], intent))) return false;
+      // The next step builds the file of this intent again.
+      if (this.#hasNewErasure) return true;
       await store.putIfAbsent(data.name, data.parts, { signal });
       this.#parts.onObject(file);
     }
     return this.#advance(position, { ...intent, bytes: file.bytes });
+  }
+
+  get #hasNewErasure(): boolean {
+    const { replica, stream } = this.#parts;
+    const now = stream && replica.machine.streamById(stream.id);
+    return now !== undefined && now.erasures.lastLsn !== stream?.erasures.lastLsn;
   }
 
   async #advance({ epoch }: Position, { toSeq, name, bytes }: Intent): Promise<boolean> {

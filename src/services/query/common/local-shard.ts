@@ -33,6 +33,7 @@ function archivedAt(replica: StreamsReplica, streamId: number, seq: number): Arc
   const { fromSeq, toSeq, fileBytes } = sealed;
   if (!cold.holds(sealed) || (historyReader(replica).sealed?.storedFrom(streamId) ?? 0) <= fromSeq) return undefined;
   return {
+    path: files.pathOf(sealed),
     fromSeq,
     toSeq,
     fileBytes,

@@ -18,6 +18,8 @@ export interface Segment extends Span {
   readonly hasText: boolean;
   /** Only these of its records are searched in it, because sealed segments have the others. */
   readonly used?: SeqRange;
+  /** Its file still has records that are erased, so only its times are of use, and its batches are scanned. */
+  readonly isMarked?: boolean;
   /** Only a sealed one has it. It counts them, and does not change when older ones are retired. */
   readonly ordinal?: number;
 }

@@ -7,6 +7,8 @@ import type { Batch, EncodedHit, SeqRange, TimeRange } from './records.js';
 
 /** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
 export interface ArchivedFile extends SeqRange {
+  /** Where it is or would be on the disk. */
+  readonly path: string;
   readonly fileBytes: number;
   /** Whether the replica has the file too. */
   readonly isLocal: boolean;

@@ -10,7 +10,7 @@ import type { PinnedShard } from './shards.js';
 
 type Parts = Pick<QueryParts, 'environment' | 'services'>;
 
-/** Whether a replica here has applied the shard's range. Stored records never change, so it need not lead. */
+/** Whether a replica here has applied the shard's range and its erasures. Nothing else changes records, so it need not lead. */
 export const holdsShard = (parts: Parts, shard: PinnedShard): boolean => streamOf(parts, shard) !== undefined;
 
 /** @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, REPLICA_LAGGING, INVALID_ARGUMENT */
@@ -32,12 +32,13 @@ export function isInRepository({ services: { router, hasReplica } }: Parts, name
   }
 }
 
-function streamOf({ services }: Parts, { stream: name, epoch, nextSeq }: PinnedShard): StreamView | undefined {
+function streamOf({ services }: Parts, shard: PinnedShard): StreamView | undefined {
+  const { stream: name, epoch, nextSeq, erasedLsn = 0 } = shard;
   const { router, hasReplica } = services;
   if (!hasReplica(router.partitionOf(name))) return undefined;
   const stream = router.replicaOfStream(name).machine.streamByName(name);
   const isThere = stream?.epoch === epoch && stream.nextSeq >= nextSeq && stream.sharding?.isDeleting !== true;
-  return isThere ? stream : undefined;
+  return isThere && stream.erasures.lastLsn >= erasedLsn ? stream : undefined;
 }
 
 /** A replica that may lag never has the last word on what is missing. */

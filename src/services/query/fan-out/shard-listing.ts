@@ -132,7 +132,13 @@ class Lister {
 
   listing(): ShardListing {
     const shards = [...this.#streams.values()]
-      .map(({ name, epoch, firstSeq, nextSeq }) => ({ ...shardOf(name), epoch, firstSeq, nextSeq }))
+      .map(({ name, epoch, firstSeq, nextSeq, erasedLsn }) => ({
+        ...shardOf(name),
+        epoch,
+        firstSeq,
+        nextSeq,
+        erasedLsn,
+      }))
       .filter(({ topic }) => !this.lacks(topic));
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))

@@ -2,14 +2,22 @@
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { SearchShardRequest, SearchShardResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
-import { allTime, type EncodedHit, type TimeRange } from '../common/records.js';
+import { allTime, type EncodedHit, type SeqRange, type TimeRange } from '../common/records.js';
 import { inMessages, messageBytes } from '../common/messages.js';
 import { noWork, type ShardResult, type ShardSearch, type Work } from '../common/shard-search.js';
 import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, type PinnedShard } from './shards.js';
 
+export type StreamFields = Pick<SearchShardRequest, 'stream' | 'epoch' | 'erasedLsn'>;
+
+export const streamFieldsOf = ({ stream, epoch, erasedLsn }: PinnedShard): StreamFields => ({
+  stream,
+  epoch,
+  erasedLsn,
+});
+
 export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<SearchShardRequest> {
-  const range = { stream: shard.stream, epoch: shard.epoch, fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+  const range = { ...streamFieldsOf(shard), fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
   switch (search.type) {
     case 'hits': {
       const { query, time, direction, after, untilNanos, limit, bytesMax } = search;
@@ -51,14 +59,9 @@ export function boundsOf({
 }
 
 /** @throws LogboomError INVALID_ARGUMENT */
-export function pinnedShardOf({
-  stream,
-  epoch,
-  fromSeq,
-  toSeq,
-}: Pick<SearchShardRequest, 'stream' | 'epoch' | 'fromSeq' | 'toSeq'>): PinnedShard {
+export function pinnedShardOf({ stream, epoch, fromSeq, toSeq, erasedLsn }: StreamFields & SeqRange): PinnedShard {
   if (toSeq < fromSeq) throw invalidField('to_seq', 'is below from_seq');
-  return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq };
+  return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq, erasedLsn };
 }
 
 /** Within this node's limits. @throws LogboomError INVALID_ARGUMENT */

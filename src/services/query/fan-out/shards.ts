@@ -17,6 +17,8 @@ export interface PinnedShard extends ShardName {
   readonly epoch: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
+  /** As in the Stream message. A replica that has not applied it would show erased records. */
+  readonly erasedLsn?: number | undefined;
 }
 
 export const shardOf = (stream: string): ShardName => ({

@@ -5,7 +5,7 @@ import type { Labels } from '../common/records.js';
 import { plainEntry } from '../pipeline/plain-entry.js';
 import { BatchReader } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
-import type { Slice } from './pages.js';
+import { noSource, type Slice } from './pages.js';
 
 /** Forward it is for the record itself and those after it, backward for those before it. */
 export interface Wanted {
@@ -41,6 +41,7 @@ export const neighboursTask: Task<NeighboursInput, Neighbours> = {
     const found = wanted.map(({ seq, count, source = sources[seq - firstSeq] }) => {
       const seqs: number[] = [];
       const step = direction === 'forward' ? 1 : -1;
+      if (source === noSource) return { source, seqs };
       let at = step === 1 ? Math.max(0, seq - firstSeq) : Math.min(sources.length, seq - firstSeq) - 1;
       for (; at >= 0 && at < sources.length && seqs.length < count; at += step) {
         if (sources[at] === source) seqs.push(firstSeq + at);
@@ -68,15 +69,18 @@ function sourcesOf(reader: BatchReader, slices: readonly Slice[]): string[] {
   const sources: string[] = [];
   for (const slice of slices) {
     const known = new Map<Labels, string>();
+    const { fromSeq, toSeq } = slice.window;
+    const first = sources.length;
+    for (let seq = fromSeq; seq < toSeq; seq += 1) sources.push(noSource);
     reader.open(slice);
-    while (reader.nextFrom(0, slice.window.fromSeq) && reader.seq < slice.window.toSeq) {
+    while (reader.nextFrom(0, fromSeq) && reader.seq < toSeq) {
       const { labels } = reader;
       // Every record has the label `topic`.
       const source =
         known.get(labels) ??
         JSON.stringify(labels.size === 1 ? slice.producerId : [...labels].sort(([a], [b]) => (a < b ? -1 : 1)));
       known.set(labels, source);
-      sources.push(source);
+      sources[first + reader.seq - fromSeq] = source;
     }
   }
   return sources;

@@ -11,6 +11,9 @@ export interface Slice extends Batch {
   readonly producerId: string;
 }
 
+/** Stands for the source of an erased record, which is nobody's neighbour and has none. */
+export const noSource = '';
+
 /** So that batches come as they are stored. */
 export const acceptCodecs = Object.values(Codec);
 

@@ -17,7 +17,7 @@ import type { QueryParts } from '../common/parts.js';
 import { isInRepository } from '../fan-out/open-shard.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
 import type * as inWorker from './neighbours-task.js';
-import { acceptCodecs, onBehalfOf, sliceOf } from './pages.js';
+import { acceptCodecs, noSource, onBehalfOf, sliceOf } from './pages.js';
 
 const neighboursTask: TaskName<typeof inWorker.neighboursTask> = { name: 'neighbours' };
 
@@ -131,6 +131,7 @@ class GroupSearch {
       const rest = methods.GetSourceContext.response.encode({ seq, truncated });
       const inOrder = [...seqs.backward.toReversed(), ...seqs.forward];
       const hits = inOrder.map((each) => ({ bytes: this.#hits.get(each) as Uint8Array }));
+      if (hits.length === 0) yield rest;
       for (const run of inMessages(hits)) yield Buffer.concat([encodeHits(run), rest]);
     }
   }
@@ -139,7 +140,8 @@ class GroupSearch {
     const { workers, configuration } = this.#parts;
     const { topic, shard } = this.#request;
     const isForward = direction === 'forward';
-    const lacking = (): Context[] => this.#contexts.filter(({ seqs }) => seqs[direction].length < count);
+    const lacking = (): Context[] =>
+      this.#contexts.filter(({ source, seqs }) => source !== noSource && seqs[direction].length < count);
     let start: Start = { fromSeq, maxBytes: firstPageBytes };
     let walkedBytes = 0;
     for (let open = lacking(); open.length > 0; open = lacking()) {

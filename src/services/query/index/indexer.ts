@@ -6,6 +6,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { LogFields } from '../../../lib/base/ports/logger.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { Rounds } from '../../../lib/async/rounds.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
@@ -19,6 +20,7 @@ import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segm
 import { combined } from './combined-segments.js';
 import { EndPace } from './end-pace.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
+import { Purges, type PurgeOrder } from './purges.js';
 import { SealForecast, type ForecastParts } from './seal-forecast.js';
 import { SealedChecks } from './sealed-checks.js';
 import { sealedViewOf, type SealedView } from './sealed-view.js';
@@ -82,6 +84,7 @@ export class Indexer implements SegmentIndex {
   readonly #streamParts: StreamIndexParts;
   readonly #forecastParts: ForecastParts;
   readonly #sealedChecks = new SealedChecks();
+  readonly #purges = new Purges();
   readonly #root: string;
   readonly #intervalMs: number;
   readonly #growthBytes: number;
@@ -150,6 +153,14 @@ export class Indexer implements SegmentIndex {
     return this.#inTurn(true);
   }
 
+  /** It is done when no derived file can hold a record that was erased, had expired or was deleted at the LSN of its partition. */
+  purge(lsns: ReadonlyMap<number, number>): PurgeProgress {
+    const wasAsked = this.#purges.isAsked;
+    const progress = this.#purges.ask(lsns, this.#parts.router.replicas());
+    if (!wasAsked && !this.#isStopped) void this.#underWay.run(() => this.#purgeIfAsked());
+    return progress;
+  }
+
   async segmentsOf({ name, id, epoch }: StreamView): Promise<readonly Segment[]> {
     try {
       const replica = this.#parts.router.replicaOfStream(name);
@@ -210,6 +221,7 @@ export class Indexer implements SegmentIndex {
           if (this.#isStopped) return;
           this.#queue.delete(followed);
           await this.#step(followed, await this.#builds.acquire(1));
+          if (this.#purges.isAsked) await this.#purgeIfAsked();
           if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
         }
       }
@@ -275,10 +287,7 @@ export class Indexer implements SegmentIndex {
   /** Deletes the folders of what this node does not index, and notices those that somebody else has deleted. */
   async #sweep(): Promise<void> {
     const { clock, disk } = this.#parts.environment;
-    const names = await disk.list(this.#root).catch((error: unknown) => {
-      if (isDiskError(error, 'ENOENT')) return [];
-      throw error;
-    });
+    const names = await this.#folders();
     const withFolder = new Set<Followed>();
     for (const [at, name] of names.entries()) {
       if (at % streamsPerTurn === streamsPerTurn - 1) await sleep(clock, 0);
@@ -300,6 +309,42 @@ export class Indexer implements SegmentIndex {
         if (segment) this.discard(segment);
       }
     }
+  }
+
+  #folders(): Promise<string[]> {
+    return this.#parts.environment.disk.list(this.#root).catch((error: unknown) => {
+      if (isDiskError(error, 'ENOENT')) return [];
+      throw error;
+    });
+  }
+
+  /** Between two steps, so that no build begins meanwhile. One that is under way may write what it loaded before the LSN. */
+  async #purgeIfAsked(): Promise<void> {
+    while (this.#purges.isAsked && !this.#isStopped) {
+      await this.#builds.drained();
+      await this.#purges.run((orders) => this.#purgeFolders(orders));
+    }
+  }
+
+  async #purgeFolders(orders: ReadonlyMap<number, PurgeOrder>): Promise<void> {
+    const { disk } = this.#parts.environment;
+    const names = await this.#folders();
+    for (const name of names) {
+      this.#stop.signal.throwIfAborted();
+      const owner = ownerOf(name);
+      if (owner === undefined || !orders.has(owner.partition)) continue;
+      const replica = orders.get(owner.partition)?.replica;
+      const stream = replica && indexedStream({ ...owner, replica });
+      if (replica === undefined || stream === undefined) {
+        await disk.removeTree(`${this.#root}/${name}`);
+        continue;
+      }
+      const followed = this.#follow(this.#followReplica(replica), stream);
+      followed.settled = undefined;
+      this.#unsettled.add(followed);
+      await followed.index.purge(stream);
+    }
+    if (names.length > 0) await disk.syncDirectory(this.#root);
   }
 
   #followReplica(replica: StreamsReplica): FollowedReplica {

@@ -20,5 +20,8 @@ export async function originOf(
     },
   );
   if (batch?.endSeq !== toSeq) return undefined;
-  return [stream.id, stream.epoch, batch.lsn, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
+  const { lastLsn } = stream.erasures;
+  // An erasure changes records and leaves their batch as it is.
+  const lsns = lastLsn === 0 ? batch.lsn : `${batch.lsn}/${lastLsn}`;
+  return [stream.id, stream.epoch, lsns, batch.appendTimeMs, batch.bytesThrough, stream.name].join(' ');
 }

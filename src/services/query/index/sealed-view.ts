@@ -3,6 +3,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import {
   firstIndexWhere,
   indexAbove,
+  isMarked,
   isTiered,
   type SealedSegment,
   type StreamView,
@@ -31,6 +32,8 @@ export interface SealedView {
   /** That of the first of them. */
   readonly ordinal: number;
   readonly timeResets: StreamView['timeResets'];
+  /** The LSN of the stream's last erasure. */
+  readonly erasedLsn: number;
 }
 
 export const noSealedView: SealedView = {
@@ -44,6 +47,7 @@ export const noSealedView: SealedView = {
   sealed: [],
   ordinal: 0,
   timeResets: [],
+  erasedLsn: 0,
 };
 
 type Replica = Pick<StreamsReplica, 'machine' | 'segments'>;
@@ -53,9 +57,11 @@ export function sealedViewOf(replica: Replica, stream: StreamView, known = noSea
   const sealed = replica.machine.segments.of(stream.id);
   if (sealed[0] === undefined) return noSealedView;
   const last = known.sealed.at(-1);
-  const isKept =
-    last !== undefined && sealed[indexAbove(sealed, last.toSeq) - 1] === last && known.timeResets === stream.timeResets;
-  const changedSeq = isKept ? Math.min(last.toSeq, firstChangedSeq(replica, stream, known)) : 0;
+  const hasSameRecords = known.timeResets === stream.timeResets && known.erasedLsn === stream.erasures.lastLsn;
+  const isKept = last !== undefined && sealed[indexAbove(sealed, last.toSeq) - 1] === last && hasSameRecords;
+  const changedSeq = isKept
+    ? Math.min(last.toSeq, firstChangedSeq(replica, stream, known), firstReplacedSeq(sealed, known))
+    : 0;
   const localSeq = localSeqOf(replica, stream, sealed);
   const isSame = sealed === known.sealed && changedSeq === last?.toSeq;
   if (isSame && localSeq === known.localSeq) return known;
@@ -77,6 +83,19 @@ function firstChangedSeq(replica: Replica, stream: StreamView, { absent }: Seale
   }
   return seq;
 }
+
+/** Only an erasure replaces segments. @param sealed ends with the last one of the view, or goes beyond it */
+function firstReplacedSeq(sealed: readonly SealedSegment[], view: SealedView): number {
+  if (view.erasedLsn === 0 || sealed === view.sealed) return Infinity;
+  const retired = indexAbove(view.sealed, sealed[0]?.fromSeq ?? 0);
+  return sealed.find((segment, at) => segment !== view.sealed[retired + at])?.fromSeq ?? Infinity;
+}
+
+/** The ranges of the sealed segments that an erasure is about to replace. */
+export const markedRanges = (sealed: readonly SealedSegment[], stream: StreamView): SeqRange[] =>
+  stream.erasures.marks.length === 0
+    ? []
+    : sealed.filter(({ id, fromSeq, toSeq }) => isMarked(stream, fromSeq, toSeq, id));
 
 /** The oldest files leave the disk first, and come back last. */
 function localSeqOf(
@@ -133,7 +152,8 @@ function extended(view: SealedView, from: number, replica: Replica, stream: Stre
     if (search === undefined || !isSearchable(sealed, stream)) continue;
     const { minNanos, maxNanos, blockCount, weight } = search;
     const [path, ordinal] = [replica.segments.files.pathOf(sealed), view.ordinal + at];
-    const segment = { path, ordinal, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true };
+    const file = { path, ordinal, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true };
+    const segment = isMarked(stream, fromSeq, toSeq, sealed.id) ? { ...file, isMarked: true } : file;
     if (isReadable(replica, sealed)) {
       segments.push(segment);
       const before = covered.at(-1)?.toSeq === fromSeq ? covered.pop() : undefined;
@@ -151,5 +171,6 @@ function extended(view: SealedView, from: number, replica: Replica, stream: Stre
     absent,
     unsound,
     timeResets: stream.timeResets,
+    erasedLsn: stream.erasures.lastLsn,
   };
 }

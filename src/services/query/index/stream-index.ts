@@ -17,7 +17,7 @@ import { combined, usesOf } from './combined-segments.js';
 import { originOf } from './origin.js';
 import { loadPiece } from './piece.js';
 import type { Forecast } from './seal-forecast.js';
-import { noSealedView, sealedViewOf, type SealedView } from './sealed-view.js';
+import { markedRanges, noSealedView, sealedViewOf, type SealedView } from './sealed-view.js';
 import { parseSegmentName, segmentName } from './segment-name.js';
 import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
 
@@ -45,7 +45,7 @@ export interface FiledSegment extends Segment {
   readonly fileBytes: number;
 }
 
-/** The files were checked against the records as this store, with these time resets, shows them. */
+/** The files were checked against the records as this store, with these time resets and erasures, shows them. */
 interface Checked {
   readonly reader: StateReader;
   readonly stream: StreamView;
@@ -174,7 +174,7 @@ export class StreamIndex {
     if (checked !== this.#checked) throw new Interrupted();
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#dropTrimmed(stream, nowMs);
-    const left = [...forecast.left, ...this.#followSealed(stream, nowMs)];
+    const left = [...forecast.left, ...this.#followSealed(stream, nowMs), ...markedRanges(this.#sealed.sealed, stream)];
     if (this.#tidyAtMs <= nowMs) await this.#tidy(checked);
     this.#putOff = this.#putOff.filter(({ untilMs }) => untilMs > nowMs);
     const { blockBytes, signal } = this.#parts;
@@ -204,6 +204,17 @@ export class StreamIndex {
     return merged.length === 0
       ? undefined
       : this.#prepare(checked, stream, range, { endWeight: undefined, loads: [], merged });
+  }
+
+  /** Deletes every file that may hold a record which the stream has erased or deleted. No build may be under way. */
+  async purge(stream: StreamView): Promise<void> {
+    const { disk } = this.#parts.environment;
+    const checked = await this.#check(stream);
+    if (checked !== this.#checked) throw new Interrupted('the stream has changed meanwhile');
+    this.#segments = this.#segments.filter(({ fromSeq }) => fromSeq >= stream.firstSeq);
+    const kept = new Set(this.#segments.map(({ path }) => basename(path)));
+    for (const name of await this.#names()) if (!kept.has(name)) await disk.removeTree(`${this.folder}/${name}`);
+    await disk.syncDirectory(this.folder);
   }
 
   /** Lets go of the derived files whose records are sealed. Answers the sealed files that are still waited for. */
@@ -264,9 +275,11 @@ export class StreamIndex {
     }
   }
 
-  #checkedFor({ timeResets }: StreamView): Checked | undefined {
+  #checkedFor({ timeResets, erasures }: StreamView): Checked | undefined {
     const checked = this.#checked;
-    return checked?.reader === this.#replica.reader && checked.stream.timeResets === timeResets ? checked : undefined;
+    if (checked?.reader !== this.#replica.reader) return undefined;
+    const { stream } = checked;
+    return stream.timeResets === timeResets && stream.erasures.lastLsn === erasures.lastLsn ? checked : undefined;
   }
 
   async #check(stream: StreamView): Promise<Checked> {
@@ -357,7 +370,7 @@ export class StreamIndex {
     await this.#parts.requireSpace();
     const origin = await originOf(this.#replica, checked.reader, stream, toSeq);
     const now = this.#replica.machine.streamById(stream.id);
-    // The batches may be of another store, or have other times, than the origin says.
+    // The batches may be of another store, or have other times or records, than the origin says.
     if (origin === undefined || now === undefined || this.#checkedFor(now) !== checked) throw new Interrupted();
     const { folder } = this;
     const { blockBytes } = this.#parts;

@@ -1,7 +1,8 @@
-/** Shows the records of stored batches as queries see them. Runs in a worker thread. */
+/** Shows the records of stored batches as queries see them, which is without the erased ones. Runs in a worker thread. */
 import { reusedRoom } from '../../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
+import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordReader } from '../../../lib/records/reader.js';
 import { recordSetOf } from '../../../lib/zstd/sync.js';
 import type { Batch, Labels, RecordView } from '../common/records.js';
@@ -69,7 +70,8 @@ export class BatchReader implements RecordView {
   /** As `next`, but passes over records that end at or before `offset` in `bytes` or are below `seq`, without looking into them. */
   nextFrom(offset: number, seq: number): boolean {
     const { stored } = this;
-    const isFound = stored.next(seq > this.#firstSeq ? seq - this.#firstSeq : 0, offset);
+    let isFound = stored.next(seq > this.#firstSeq ? seq - this.#firstSeq : 0, offset);
+    while (isFound && isErasedRecord(this.bytes, stored.start, stored.end)) isFound = stored.next();
     this.seq = this.#firstSeq + stored.index;
     if (isFound) this.#enter(stored.start, stored.end);
     return isFound;

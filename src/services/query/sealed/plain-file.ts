@@ -7,7 +7,7 @@ import { writeHeaders, writeSpans } from '../segment/batch-table.js';
 import type { Contents, Pack } from '../segment/directory.js';
 import { FileWriter } from '../segment/file-writer.js';
 import type { PartFile } from '../segment/part-file.js';
-import { PartWriter, unreadable } from '../segment/part.js';
+import { noPart, PartWriter, unreadable } from '../segment/part.js';
 
 /** A pack ends with the batch that reaches it. */
 const packBytes = 2 ** 18;
@@ -38,6 +38,7 @@ export function encodePlain(batches: readonly StoredBatch[], name: string): Buff
     frames: file.store((out) => batches.forEach(({ payload }) => out.number(payload.length))),
     headers: file.store((out) => writeHeaders(out, headers)),
     spans: file.store((out) => writeSpans(out, headers)),
+    erased: noPart,
     packs,
     groups: [],
   });

@@ -3,14 +3,14 @@ import { crc32 } from '@node-rs/crc32';
 import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
 import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { returnedSizeOf } from '../../../lib/platform/free-bytes.js';
-import { joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
+import { erasedShape, joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { readTable } from './batch-table.js';
 import type { Contents, StoredBlock, StoredGroup } from './directory.js';
 import { findFrames, readFrame } from './frames.js';
 import type { PartFile } from './part-file.js';
 import { unreadable, type PartReader } from './part.js';
-import { GroupRows, readPlaces, rowBits } from './stored-rows.js';
+import { erasedPlace, GroupRows, readPlaces, rowBits } from './stored-rows.js';
 
 /** All batches of the file. */
 export function decodeBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
@@ -141,6 +141,7 @@ class RowsBySeq implements RecordParts {
 
   moveTo(index: number): void {
     const place = this.#places[this.first + index] as number;
+    if (place === erasedPlace) return this.#moveToErased();
     const row = (this.#row = place & rowMask);
     const { rows } = (this.#group = this.touched[place >> rowBits] ?? this.#touch(place >> rowBits));
     const { bounds, nanos, rowCount, shapes } = rows;
@@ -162,6 +163,12 @@ class RowsBySeq implements RecordParts {
 
   placeValue(at: number): void {
     (this.#group as TouchedGroup).targets[this.#row] = at;
+  }
+
+  #moveToErased(): void {
+    this.shapes = erasedShape;
+    this.shapeEnd = erasedShape.length;
+    this.shapeStart = this.valueBytes = this.ms = this.nanos = 0;
   }
 
   #touch(number: number): TouchedGroup {

@@ -2,7 +2,7 @@
 import type { SeqRange } from '../common/records.js';
 import type { Span } from '../common/segments.js';
 import { stripeCount, type FilterShape } from '../filter/bloom.js';
-import { noPart, unreadable, type Part, type PartReader, type PartWriter } from './part.js';
+import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 export const magic = 0x4c425347;
 /** Of all that gives the batches back. Sealed files are the only copy of their records, so every version stays readable. */
@@ -74,6 +74,8 @@ export interface Contents extends SeqRange {
   readonly headers: Part;
   readonly spans: Part;
   readonly frames: Part;
+  /** Empty if all records are rows, and in a plain file. */
+  readonly erased: Part;
   readonly packs: readonly Pack[];
   readonly groups: readonly StoredGroup[];
 }
@@ -98,13 +100,12 @@ export function writeDirectory(out: PartWriter, directory: Contents | Directory)
 }
 
 function writeContents(out: PartWriter, contents: Contents): void {
-  const { name, fromSeq, toSeq, hasText, headers, spans, frames, packs, groups } = contents;
+  const { name, fromSeq, toSeq, hasText, headers, spans, frames, erased, packs, groups } = contents;
   out.sized(Buffer.from(name));
   out.number(fromSeq);
   out.number(toSeq - fromSeq);
   out.number(Number(hasText));
-  // The last is reserved for a list of erased records.
-  for (const part of [headers, spans, frames, noPart]) out.part(part);
+  for (const part of [headers, spans, frames, erased]) out.part(part);
   out.number(packs.length);
   for (const { batchCount, part } of packs) {
     out.number(batchCount);
@@ -143,8 +144,7 @@ export function readContents(input: PartReader): Contents {
   const fromSeq = input.number();
   const range = { fromSeq, toSeq: fromSeq + input.atMost(recordsMax) };
   const hasText = input.atMost(1) === 1;
-  const [headers, spans, frames] = [input.part(), input.part(), input.part()];
-  if (input.part().size > 0) throw unreadable('it has erased records, which this version does not know');
+  const [headers, spans, frames, erased] = [input.part(), input.part(), input.part(), input.part()];
   const packs = Array.from({ length: input.count() }, () => ({ batchCount: input.number(), part: input.part() }));
   let rows = 0;
   const groups = Array.from({ length: input.count() }, (): StoredGroup => {
@@ -156,9 +156,10 @@ export function readContents(input: PartReader): Contents {
     rows += rowCount;
     return { blocks, parts };
   });
-  if (rows !== (packs.length > 0 ? 0 : range.toSeq - fromSeq))
+  const rowsMax = packs.length > 0 ? 0 : range.toSeq - fromSeq;
+  if (erased.size > 0 ? rows >= rowsMax : rows !== rowsMax)
     throw unreadable('its groups do not have the records of its range');
-  return { name, ...range, hasText, headers, spans, frames, packs, groups };
+  return { name, ...range, hasText, headers, spans, frames, erased, packs, groups };
 }
 
 function readBlock(input: PartReader, { fromSeq, toSeq }: SeqRange): StoredBlock {

@@ -5,13 +5,14 @@ import { stripeCount, type Filter } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeHeaders, writeSpans } from './batch-table.js';
-import { spanOf } from './directory.js';
+import { nanosOf, spanOf } from './directory.js';
+import { writeErased } from './erased-list.js';
 import { otherFields } from './field-list.js';
 import { FileWriter } from './file-writer.js';
 import { writeFrame } from './frames.js';
 import { writeGroup } from './group-writer.js';
 import { groupRows } from './grouping.js';
-import { PartWriter, type Part } from './part.js';
+import { noPart, PartWriter, type Part } from './part.js';
 import { Rows } from './rows.js';
 import { writeSummary } from './summary.js';
 
@@ -58,11 +59,14 @@ export function encodeSegment(
   };
   const groups = places.map((blocks) => writeGroup(draft, blocks));
   const spans = groups.flatMap(({ blocks }) => blocks.map(spanOf));
+  // A segment without rows matches no search, whatever its times are.
+  const emptyNanos = nanosOf(batches[0]?.facts.appendTimeMs ?? 0, 0);
+  const [first = { minNanos: emptyNanos, maxNanos: emptyNanos }] = spans;
   const facts = {
     fromSeq,
     toSeq: fromSeq + rows.count,
-    minNanos: spans.map(({ minNanos }) => minNanos).reduce((a, b) => (a < b ? a : b)),
-    maxNanos: spans.map(({ maxNanos }) => maxNanos).reduce((a, b) => (a > b ? a : b)),
+    minNanos: spans.map(({ minNanos }) => minNanos).reduce((a, b) => (a < b ? a : b), first.minNanos),
+    maxNanos: spans.map(({ maxNanos }) => maxNanos).reduce((a, b) => (a > b ? a : b), first.maxNanos),
     blockCount: spans.length,
     weight,
     hasText,
@@ -74,6 +78,7 @@ export function encodeSegment(
     frames: file.storeBytes(frames.written),
     headers: file.store((out) => writeHeaders(out, headers)),
     spans: file.store((out) => writeSpans(out, headers)),
+    erased: order.length === rows.count ? noPart : file.store((out) => writeErased(out, rows)),
     summary: file.store((out) => writeSummary(out, rows, order, listed)),
     stripes: storeStripes(file, draft.filters),
   };

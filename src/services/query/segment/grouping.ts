@@ -2,7 +2,7 @@
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { groupRowsMax } from './directory.js';
-import type { Rows } from './rows.js';
+import { erasedSource, type Rows } from './rows.js';
 
 /** Places in the order, from `from` up to `to`. */
 export interface Places {
@@ -11,7 +11,7 @@ export interface Places {
 }
 
 export interface Grouping {
-  /** The index of the record at each place. Those of one source keep their order. */
+  /** The index of the record at each place. Those of one source keep their order, and erased ones have no place. */
   readonly order: Uint32Array;
   /** The blocks of each group. */
   readonly groups: readonly (readonly Places[])[];
@@ -63,15 +63,17 @@ const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 function orderOf({ count, sources }: Rows, ranked: readonly number[]): Uint32Array {
   const places = new Uint32Array(ranked.length);
-  for (let row = 0; row < count; row += 1) (places[sources[row] as number] as number)++;
+  for (let row = 0; row < count; row += 1)
+    if (sources[row] !== erasedSource) (places[sources[row] as number] as number)++;
   let place = 0;
   for (const source of ranked) {
     const records = places[source] as number;
     places[source] = place;
     place += records;
   }
-  const order = new Uint32Array(count);
-  for (let row = 0; row < count; row += 1) order[(places[sources[row] as number] as number)++] = row;
+  const order = new Uint32Array(place);
+  for (let row = 0; row < count; row += 1)
+    if (sources[row] !== erasedSource) order[(places[sources[row] as number] as number)++] = row;
   return order;
 }
 
@@ -91,5 +93,5 @@ function cutBlocks(rows: Rows, order: Uint32Array, blockBytes: number): Places[]
     const shape = shapes[row] as number;
     bytes += (lengths[row] as number) + shapeList.end(shape) - shapeList.start(shape);
   }
-  return [...blocks, { from, to: order.length }];
+  return order.length === 0 ? [] : [...blocks, { from, to: order.length }];
 }

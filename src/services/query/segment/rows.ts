@@ -1,10 +1,15 @@
 /** The records of a segment that is to be written, taken apart. A record's index is its seq less the segment's first. */
 import { Codec } from '../../../lib/base/ports/compressor.js';
+import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordSetSplitter, type Frame } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { Dictionary } from './dictionary.js';
 
+/** In `Rows.sources`, for an erased record. It becomes no row, and has nothing in the other arrays. */
+export const erasedSource = 2 ** 30 - 1;
+
 export class Rows {
+  /** Erased records count too. */
   count = 0;
   /** The value of a record is `contents[batch][start, start + length)`. */
   readonly contents: Buffer[] = [];
@@ -43,6 +48,10 @@ export class Rows {
     const sourceOfSet: number[] = [];
     for (splitter.open(content, facts.codec === Codec.zstdLabels, facts.recordCount); splitter.next();) {
       const row = this.count++;
+      if (isErasedRecord(content, reader.start, reader.end)) {
+        this.sources[row] = erasedSource;
+        continue;
+      }
       const ms = reader.timestampMs(facts.appendTimeMs);
       this.times[row] = ms;
       this.nanos[row] = reader.nanosAfter(ms);

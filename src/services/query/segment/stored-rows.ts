@@ -1,5 +1,6 @@
 /** The columns that give the records of a segment back. They use nothing that was derived. All methods throw SegmentUnreadable. */
 import type { Contents, StoredGroup } from './directory.js';
+import { fillErased } from './erased-list.js';
 import type { PartFile } from './part-file.js';
 import { PartReader, unreadable } from './part.js';
 import { StoredValues } from './values.js';
@@ -58,10 +59,15 @@ export class GroupRows {
 
 /** A record's place has the number of its group above so many bits, and its row in them. */
 export const rowBits = 14;
+export const erasedPlace = -2;
 
 /** The place of each record, by its seq less the segment's first. */
-export function readPlaces(file: PartFile, { groups, fromSeq, toSeq }: Contents): Int32Array {
+export function readPlaces(file: PartFile, { groups, erased, fromSeq, toSeq }: Contents): Int32Array {
   const places = new Int32Array(toSeq - fromSeq).fill(-1);
+  if (erased.size > 0) {
+    const rowCount = groups.flatMap(({ blocks }) => blocks).reduce((sum, block) => sum + block.rowCount, 0);
+    fillErased(file.read(erased), places.length - rowCount, places, erasedPlace);
+  }
   const room = new Float64Array(Math.min(places.length, 2 ** rowBits));
   groups.forEach((group, number) => {
     const rowCount = readByBlock(file.read(group.parts.seqs), group, room, (input, seqs) => input.sums(seqs, 0, true));

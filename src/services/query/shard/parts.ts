@@ -63,9 +63,10 @@ export function* partsAt(range: SeqRange, segments: readonly Segment[], time: Ti
     yield* part.type === 'bundle' && touches(part, time) ? part.open() : [part];
 }
 
-function segmentPart(segment: Segment, range: SeqRange): SegmentPart {
+function segmentPart(segment: Segment, range: SeqRange): SegmentPart | BatchesPart {
   const { fromSeq, toSeq } = overlap(usedRangeOf(segment), range);
   const { minNanos, maxNanos, blockCount } = segment;
+  if (segment.isMarked === true) return batchesPart({ fromSeq, toSeq }, segment);
   return { type: 'segment', segment, fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
 }
 

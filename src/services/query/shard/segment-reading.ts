@@ -16,8 +16,11 @@ export interface ReadingParts {
 /** A reading reserves its whole file before it fetches any of it, so none waits for memory while it holds some. */
 const reservedBytesMin = 2 ** 20;
 
-export const archivedFileOf = (shard: ReadingParts['shard'], segment: Segment): ArchivedFile | undefined =>
-  segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
+/** Undefined also when an erasure has put another file in its place. */
+export function archivedFileOf(shard: ReadingParts['shard'], segment: Segment): ArchivedFile | undefined {
+  const file = segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
+  return file?.path === segment.path ? file : undefined;
+}
 
 export class SegmentReading {
   readonly #parts: ReadingParts;

@@ -6,7 +6,6 @@ import type { WantedColumns } from '../../query/scan/row-columns.js';
 import { decodeBatches } from '../common/batches.js';
 import type { BatchesPage } from '../common/messages.js';
 import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
-import { chunkRows } from './columns.js';
 
 /** The candidates whose batch is in the thread's room for decompression. */
 let roomOwner: Candidates | undefined;
@@ -27,29 +26,16 @@ export class BatchRows implements PageRows {
   }
 
   fill(): number {
-    const wanted = this.#wanted;
-    // The headers of batches have all other columns.
-    const needsRecords = wanted.time || wanted.line || wanted.attributes;
     let rows = 0;
     for (let batch = this.#batches.at(-1); batch !== undefined && hasRoomAfter(rows); batch = this.#batches.at(-1)) {
       const from = rows;
-      rows = needsRecords ? this.#decode(batch, rows) : this.#count(batch, rows);
+      rows = this.#decode(batch, rows);
       appendTimes.fill(BigInt(batch.appendTimeMs) * 1000n, from, rows);
     }
     return rows;
   }
 
-  /** This and the next add rows from `first` on, and answer how many the chunk has then. */
-  #count({ firstSeq, recordCount }: Batch, first: number): number {
-    const end = Math.min(this.#range.toSeq, firstSeq + recordCount);
-    let seq = Math.max(this.#range.fromSeq, firstSeq);
-    let row = first;
-    while (seq < end && row < chunkRows) setSeq(row++, seq++);
-    this.#range.fromSeq = seq;
-    if (seq >= end) this.#batches.pop();
-    return row;
-  }
-
+  /** Adds rows from `first` on, and answers how many the chunk has then. A header would count erased records too. */
   #decode(batch: Batch, first: number): number {
     const candidates = this.#candidates;
     const { reader } = candidates;

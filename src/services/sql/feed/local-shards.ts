@@ -56,8 +56,9 @@ export class LocalShards {
     for (const part of partsAt(request, segments, time)) {
       if (selected.length === selectedSegmentsMax) break;
       const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
+      if (!touches(part, time)) continue;
       if (part.type === 'batches') ranges.push(range);
-      else if (part.type === 'segment' && touches(part, time)) selected.push(part);
+      else if (part.type === 'segment') selected.push(part);
     }
     const found = await inParallel(selected, { width: selectedSegmentsMax, signal }, async (part, stop) => {
       const { segment, fromSeq, toSeq } = part;

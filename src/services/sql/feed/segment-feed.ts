@@ -147,7 +147,7 @@ function* planOf(
   for (const part of partsAt(range, segments, filter.time)) {
     const { fromSeq, toSeq } = part;
     const isOfTime = touches(part, filter.time);
-    if (part.type !== 'batches' && !isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };
+    if (!isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };
     else if (part.type !== 'segment' || needsFirstLines) yield { fromSeq, toSeq };
     else {
       const length = Math.ceil(recordsIn(part) / stretchRecordsMax);

@@ -10,7 +10,7 @@ import type { QueryParts } from '../../query/common/parts.js';
 import { allTime, type SeqRange } from '../../query/common/records.js';
 import { holdsShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
-import { boundsOf } from '../../query/fan-out/shard-messages.js';
+import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
 import { overlap, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
@@ -181,14 +181,7 @@ export class Tables {
     if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos)
       return yield whole;
     for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {
-      const request = {
-        stream: shard.stream,
-        epoch: shard.epoch,
-        fromSeq,
-        toSeq: whole.toSeq,
-        query,
-        ...boundsOf(time),
-      };
+      const request = { ...streamFieldsOf(shard), fromSeq, toSeq: whole.toSeq, query, ...boundsOf(time) };
       const { ranges, nextSeq } = await this.#onReplica(
         shard,
         () => this.#local.select(request, this.#context.signal, this.usage),
@@ -201,7 +194,7 @@ export class Tables {
   }
 
   #load(shard: PinnedShard, range: SeqRange): Promise<LoadShardRangeResponse> {
-    const request = { stream: shard.stream, epoch: shard.epoch, ...range };
+    const request = { ...streamFieldsOf(shard), ...range };
     return this.#onReplica(
       shard,
       () => this.#local.load(request, this.#context.signal, this.usage),
@@ -209,7 +202,7 @@ export class Tables {
     );
   }
 
-  /** Stored records never change, so a replica here need not lead. */
+  /** A replica here that holds the shard need not lead. */
   async #onReplica<Result>(
     shard: PinnedShard,
     here: () => Promise<Result>,

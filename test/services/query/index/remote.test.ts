@@ -163,7 +163,12 @@ it('of 100,000 descriptors, a seal, a retirement and a file that comes late look
   const files = { has, problemOf() {}, pathOf: ({ id }: SealedSegment) => `${id}.seg`, damaged: [] };
   const cold = { holds: ({ id }: SealedSegment) => ++looks > 0 && id < 99_900 };
   const replica = { machine: { segments: { of: () => sealed } }, segments: { files, cold } } as never;
-  const stream = { id: 1, timeResets: [], config: { localBytes: 1 } } as unknown as StreamView;
+  const stream = {
+    id: 1,
+    timeResets: [],
+    erasures: { lastLsn: 0, marks: [] },
+    config: { localBytes: 1 },
+  } as unknown as StreamView;
   let view = sealedViewOf(replica, stream);
   const bundleStarts = (): number[] => {
     const parts = [...partsOf({ fromSeq: sealed[0]!.fromSeq, toSeq: sealed.at(-1)!.toSeq }, combined(view, []))];

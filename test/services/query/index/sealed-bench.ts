@@ -1,10 +1,16 @@
 /** A replica in memory whose stream `web` is sealed into real files, with an indexer and a searcher on it. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { loadPiece } from '../../../../src/core/sealing/piece.js';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { addErased, loadPiece } from '../../../../src/core/sealing/piece.js';
 import type { SealingOptions } from '../../../../src/core/sealing/types.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
-import { expectResult, nextPhysicalDeletion, type SealedSegment } from '../../../../src/core/streams/index.js';
+import {
+  expectResult,
+  isMarked,
+  nextPhysicalDeletion,
+  type SealedSegment,
+} from '../../../../src/core/streams/index.js';
+import { headerAt } from '../../../../src/lib/base/ports/segment-codec.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
@@ -29,7 +35,8 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { FakeRepository } from './fake-repository.js';
 import { randomHex } from '../segment/support.js';
 
-const { disk, sha256 } = nodeEnvironmentParts;
+const { disk, sha256, crc32 } = nodeEnvironmentParts;
+const batchTools = { compressor: testCompressor, crc32 };
 /** No batch here is compressed. */
 const asItIs = (_: unknown, bytes: Uint8Array) => Promise.resolve(bytes);
 const codec = inProcessSegmentCodec({ disk, compressor: { ...testCompressor, compress: asItIs, decompress: asItIs } });
@@ -47,6 +54,7 @@ export class SealedBench {
   readonly builds: [number, number][] = [];
   /** By seq. */
   readonly lines: { text: string; timeMs: number }[] = [];
+  readonly erased = new Set<number>();
   readonly files: SegmentFiles;
   readonly repository: FakeRepository;
   indexer: Indexer;
@@ -58,6 +66,7 @@ export class SealedBench {
   buildsAtOnceMax = 0;
   /** Runs before each task of a search. */
   duringSearch: () => Promise<unknown> = () => Promise.resolve();
+  beforeBuild: () => Promise<unknown> = () => Promise.resolve();
   readonly #directory: string;
   readonly #replica: StreamsReplica;
   readonly #built = new Map<number, Uint8Array>();
@@ -90,7 +99,7 @@ export class SealedBench {
         return machine();
       },
       reader: partition.store,
-      segments: { files, cold, reads: cold.behind(files, readsOf(files)) },
+      segments: { files, cold, batchTools, reads: cold.behind(files, readsOf(files)) },
       get lsns() {
         return { applied: partition.log.length };
       },
@@ -110,6 +119,7 @@ export class SealedBench {
     const inline = inlineWorkers([writeSegmentTask]);
     let running = 0;
     const run = async (task: typeof writeSegmentTask, input: Parameters<typeof task.run>[0]) => {
+      await this.beforeBuild();
       this.buildsAtOnceMax = Math.max(this.buildsAtOnceMax, ++running);
       // Long enough for the next build to be loaded.
       await new Promise((resolve) => setTimeout(resolve, 2));
@@ -158,8 +168,8 @@ export class SealedBench {
     const range = { streamId: stream.id, fromSeq: this.sealed.at(-1)?.toSeq ?? stream.firstSeq, toSeq: stream.nextSeq };
     const bounds = { ...range, weightMax: Infinity, batchesMax, spanMsMax: Infinity };
     const { facts } = await loadPiece(
-      { replica: { reader: partition.store } } as never,
-      { ...bounds, marks: [] },
+      { replica: { reader: partition.store }, environment: batchTools } as never,
+      { ...bounds, marks: stream.erasures.marks },
       draft,
       signal,
     );
@@ -174,6 +184,38 @@ export class SealedBench {
     if (how !== 'absent') await this.repair(segment);
     expectResult(partition.run({ type: 'seal-segment', segment }), 'segment-sealed');
     return segment;
+  }
+
+  erase(fromSeq: number, toSeq: number): void {
+    const command = { type: 'erase-records', streamId: this.stream.id, ranges: [fromSeq, toSeq] } as const;
+    expectResult(this.partition.run(command), 'records-erased');
+    for (let seq = fromSeq; seq < toSeq; seq += 1) this.erased.add(seq);
+  }
+
+  get marked(): SealedSegment[] {
+    return this.sealed.filter(({ id, fromSeq, toSeq }) => isMarked(this.stream, fromSeq, toSeq, id));
+  }
+
+  /** Replaces the segment, and deletes its file at once. */
+  async rewrite(old: SealedSegment | undefined): Promise<void> {
+    if (old === undefined) return;
+    const { partition, stream } = this;
+    const path = `${this.#directory}/${old.id}-copy`;
+    writeFileSync(path, this.#built.get(old.id)!);
+    const table = await codec.table(path, signal);
+    const indexes = [...table.lsns.keys()];
+    const payloads = await codec.payloads(path, { indexes, isCompact: true }, signal);
+    const draft = codec.draft({ topic: 'web', blockBytes: old.search?.blockBytes });
+    const batches = indexes.map((index) => ({ header: headerAt(table, index), payload: payloads[index]! }));
+    await addErased(draft, batches, stream.erasures.marks, batchTools);
+    const { id } = expectResult(partition.run({ type: 'begin-segment', streamId: stream.id }), 'segment-begun');
+    const { bytes, search } = await draft.finish(id, signal);
+    const file = { id, sha256: await sha256(bytes), fileBytes: bytes.length, generation: old.generation + 1 };
+    const segment = { ...old, ...file, search };
+    this.#built.set(id, bytes);
+    await this.repair(segment);
+    expectResult(partition.run({ type: 'seal-segment', segment }), 'segment-sealed');
+    rmSync(this.files.pathOf(old), { force: true });
   }
 
   repair(segment: SealedSegment): Promise<void> {

@@ -257,6 +257,11 @@ const changes = {
     for (const each of before.slice(0, before.length - bench.sealed.length))
       rmSync(bench.files.pathOf(each), { force: true });
   },
+  erase(bench, at) {
+    const fromSeq = Math.floor(at * (bench.lines.length - 1));
+    bench.erase(fromSeq, Math.min(bench.lines.length, fromSeq + (Math.round(100 * at) % 3 === 0 ? 20 : 2)));
+  },
+  rewrite: (bench, at) => bench.rewrite(pick(bench.marked, at)),
   reset: (bench, at) => resetTime(bench, pick(bench.lines, at)!.timeMs),
 } satisfies Record<string, (bench: SealedBench, at: number) => unknown>;
 
@@ -270,11 +275,13 @@ async function seal(bench: SealedBench, at: number, how: Parameters<SealedBench[
 type Change = readonly [keyof typeof changes, number];
 const changeOf = (...names: Change[0][]) => fc.tuple(fc.constantFrom(...names), share);
 const step = fc.record({
-  before: fc.array(changeOf(...(Object.keys(changes) as Change[0][]), 'append', 'seal', 'seal', 'index'), {
+  before: fc.array(changeOf(...(Object.keys(changes) as Change[0][]), 'append', 'seal', 'seal', 'index', 'rewrite'), {
     minLength: 2,
     maxLength: 6,
   }),
-  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage', 'giveUp'), { maxLength: 4 }),
+  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage', 'giveUp', 'rewrite'), {
+    maxLength: 4,
+  }),
   from: share,
 });
 
@@ -283,7 +290,7 @@ async function compare(bench: SealedBench, from: number): Promise<boolean> {
   const startMs = pick(bench.lines, from / 2)!.timeMs;
   const time = { ...allTime, startNanos: nanos(startMs) };
   const retained = () => bench.lines.map((line, seq) => ({ ...line, seq })).slice(bench.stream.firstSeq);
-  const expected = () => retained().filter(({ timeMs }) => timeMs >= startMs);
+  const expected = () => retained().filter(({ seq, timeMs }) => timeMs >= startMs && !bench.erased.has(seq));
   try {
     const found: { seq: number; text: string; timeMs: number }[] = [];
     for (let page, after; page?.hasMore !== false; after = page.hits.at(-1)) {

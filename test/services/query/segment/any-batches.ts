@@ -33,6 +33,7 @@ export function contents(isOdd: boolean): fc.Arbitrary<{ content: Buffer; record
     number: fc.option(fc.tuple(fc.nat(), fc.nat(), padding)),
     setsBefore: fc.array(fc.array(attribute, { maxLength: 2 }), { maxLength: 1 }),
     padding,
+    isErased: fc.constantFrom(true, false, false, false),
     after: fc.constantFrom(...(isOdd ? [numberField(0x48, 1n)] : []), ...Array<Buffer>(20).fill(Buffer.alloc(0))),
   });
   const codecs = fc.constantFrom(Codec.none, Codec.zstd, Codec.zstdLabels, Codec.zstdLabels);
@@ -43,7 +44,7 @@ export function contents(isOdd: boolean): fc.Arbitrary<{ content: Buffer; record
       const maybePadded = (bytes: Buffer, where?: 'tag' | 'varint'): Buffer => (where ? padded(bytes, where) : bytes);
       const parts: Buffer[] = [];
       let sets = 0;
-      for (const { fields, number, setsBefore, padding: where, after } of records) {
+      for (const { fields, number, setsBefore, padding: where, isErased, after } of records) {
         const own = fields.map(([bytes, place]) => maybePadded(bytes, place));
         if (hasSets) sets += setsBefore.map((labels) => parts.push(field(0x12, Buffer.concat(labels)))).length;
         if (hasSets && number)
@@ -52,7 +53,7 @@ export function contents(isOdd: boolean): fc.Arbitrary<{ content: Buffer; record
             0,
             maybePadded(numberField(0x20, BigInt(number[0] % (sets + 1))), number[2]),
           );
-        parts.push(maybePadded(field(0x0a, Buffer.concat(own)), where), after);
+        parts.push(maybePadded(field(0x0a, isErased ? Buffer.of(0x28, 1) : Buffer.concat(own)), where), after);
       }
       if (hasSets && endsWithSet) parts.push(field(0x12, Buffer.alloc(0)));
       return { content: Buffer.concat(parts), recordCount: records.length, codec };

@@ -45,12 +45,14 @@ function jsonOf({
   labels,
   ownAttributes,
   producer,
+  erased,
 }: LogRecord): string {
   return JSON.stringify({
     shard,
     seq,
     time: new Date(appendTimeMs),
     ...(isUtf8(value) ? { value: value.toString() } : { value_base64: value.toString('base64') }),
+    erased: erased || undefined,
     // A string: most parsers of JSON would round the number.
     timestamp_unix_nanos: timestampNanos?.toString(),
     labels: objectOf(labels),

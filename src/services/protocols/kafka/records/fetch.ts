@@ -81,7 +81,7 @@ async function lookAt(
       requireCurrentEpoch(shard.leaderEpochs, wanted.currentLeaderEpoch);
       wanted.divergingEpoch = truncationOf(shard.leaderEpochs, wanted.lastFetchedEpoch, wanted.offset);
       if (wanted.divergingEpoch !== undefined) return;
-      if (kept?.shard.epoch === shard.epoch) wanted.page = kept.page;
+      if (kept?.shard.epoch === shard.epoch && kept.shard.erasedLsn === shard.erasedLsn) wanted.page = kept.page;
       if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
       if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
       wanted.shard = shard;

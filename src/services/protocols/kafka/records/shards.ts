@@ -21,6 +21,8 @@ export interface ShardState {
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly storedBytes: number;
+  /** That of its last erasure. */
+  readonly erasedLsn: number | undefined;
   /** A replica that has applied this LSN is at least as new. */
   readonly lsn: number;
 }
@@ -40,6 +42,15 @@ export async function currentState(
   const { stream, epochs, appliedLsn } = await api.call('GetStream', { name, bound }, context);
   if (stream === undefined || stream.deleting)
     throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
-  const { epoch, firstSeq, nextSeq, storedBytes } = stream;
-  return { stream: name, epoch, leaderEpochs: leaderEpochsOf(epochs), firstSeq, nextSeq, storedBytes, lsn: appliedLsn };
+  const { epoch, firstSeq, nextSeq, storedBytes, erasedLsn } = stream;
+  return {
+    stream: name,
+    epoch,
+    leaderEpochs: leaderEpochsOf(epochs),
+    firstSeq,
+    nextSeq,
+    storedBytes,
+    erasedLsn,
+    lsn: appliedLsn,
+  };
 }

@@ -3,6 +3,7 @@ import { isLogboomError } from '../../../../lib/base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../../lib/base/varint.js';
 import { ByteBuffer, reusedRoom } from '../../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../../lib/base/ports/compressor.js';
+import { isErasedRecord } from '../../../../lib/records/erased.js';
 import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../../lib/records/reader.js';
 import { recordSetOf } from '../../../../lib/zstd/sync.js';
 import { headerBytes, writeHeader } from './batch-header.js';
@@ -96,6 +97,9 @@ const records = new RecordReader();
 // Of one record, as Kafka encodes them.
 const key = new ByteBuffer(256);
 const headers = new ByteBuffer(1024);
+
+/** An erased record has an empty value and this header. A null value would be a tombstone. */
+const erasedHeader = Buffer.from('logboom.erased');
 
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
 const nullLength = zigzag(-1);
@@ -199,6 +203,10 @@ class BatchWriter implements AttributeVisitor {
     this.#exactMs = undefined;
     if (records.labelSet > 0) visitAttributes(recordSet, records.labelsStart(), records.labelsEnd(), this);
     if (records.attributesEnd > 0) visitAttributes(recordSet, records.attributesStart, records.attributesEnd, this);
+    if (isErasedRecord(recordSet, records.start, records.end)) {
+      this.#beginHeader(erasedHeader, 0, erasedHeader.length);
+      writeBytes(headers, trueText, 0, trueText.length);
+    }
     return this.#exactMs;
   }
 

@@ -294,7 +294,7 @@ export interface GetSourceContextRequest {
 /** The messages of one record follow each other; the records come in the order of the request. */
 export interface GetSourceContextResponse {
   readonly seq: number;
-  /** Ascending by seq, with the record itself. */
+  /** Ascending by seq, with the record itself. Erased records are left out, and one that is asked for has no hits. */
   readonly hits: readonly Hit[];
   /** The search for neighbours stopped at query.contextBytes: the source may have more. */
   readonly truncated: boolean;
@@ -320,6 +320,8 @@ export interface SearchShardRequest {
     | undefined;
   /** A sealed segment that cannot be read for one of these reasons is a gap, and does not fail the search. */
   readonly gapReasons: readonly string[];
+  /** As in Stream. A replica that has not applied it catches up first. */
+  readonly erasedLsn?: number | undefined;
 }
 
 export interface ShardHitsSearch {
@@ -2795,6 +2797,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     sources: undefined,
     shapes: undefined,
     gapReasons: [],
+    erasedLsn: undefined,
   };
 }
 
@@ -2835,6 +2838,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     for (const v of message.gapReasons) {
       writer.uint32(90).string(v!);
+    }
+    if (message.erasedLsn !== undefined) {
+      writer.uint32(104).uint64(message.erasedLsn);
     }
     return writer;
   },
@@ -2948,6 +2954,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.gapReasons.push(reader.string());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.erasedLsn = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2985,6 +2999,7 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
       ? ShardShapesSearch.fromPartial(object.shapes)
       : undefined;
     message.gapReasons = object.gapReasons?.map((e) => e) || [];
+    message.erasedLsn = object.erasedLsn ?? undefined;
     return message;
   },
 };

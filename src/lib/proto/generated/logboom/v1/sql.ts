@@ -112,7 +112,11 @@ export interface SelectShardRangesRequest {
   readonly query: string;
   /** As in a log query. */
   readonly startUnixNanos?: string | undefined;
-  readonly endUnixNanos?: string | undefined;
+  readonly endUnixNanos?:
+    | string
+    | undefined;
+  /** As in SearchShardRequest. */
+  readonly erasedLsn?: number | undefined;
 }
 
 export interface SelectShardRangesResponse {
@@ -128,6 +132,7 @@ export interface LoadShardRangeRequest {
   readonly epoch: number;
   readonly fromSeq: number;
   readonly toSeq: number;
+  readonly erasedLsn?: number | undefined;
 }
 
 export interface LoadShardRangeResponse {
@@ -758,7 +763,16 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
 };
 
 function createBaseSelectShardRangesRequest(): SelectShardRangesRequest {
-  return { stream: "", epoch: 0, fromSeq: 0, toSeq: 0, query: "", startUnixNanos: undefined, endUnixNanos: undefined };
+  return {
+    stream: "",
+    epoch: 0,
+    fromSeq: 0,
+    toSeq: 0,
+    query: "",
+    startUnixNanos: undefined,
+    endUnixNanos: undefined,
+    erasedLsn: undefined,
+  };
 }
 
 export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
@@ -783,6 +797,9 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     }
     if (message.endUnixNanos !== undefined) {
       writer.uint32(57).sfixed64(message.endUnixNanos);
+    }
+    if (message.erasedLsn !== undefined) {
+      writer.uint32(64).uint64(message.erasedLsn);
     }
     return writer;
   },
@@ -856,6 +873,14 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
             message.endUnixNanos = reader.sfixed64().toString();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.erasedLsn = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -880,6 +905,7 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     message.query = object.query ?? "";
     message.startUnixNanos = object.startUnixNanos ?? undefined;
     message.endUnixNanos = object.endUnixNanos ?? undefined;
+    message.erasedLsn = object.erasedLsn ?? undefined;
     return message;
   },
 };
@@ -952,7 +978,7 @@ export const SelectShardRangesResponse: MessageFns<SelectShardRangesResponse> = 
 };
 
 function createBaseLoadShardRangeRequest(): LoadShardRangeRequest {
-  return { stream: "", epoch: 0, fromSeq: 0, toSeq: 0 };
+  return { stream: "", epoch: 0, fromSeq: 0, toSeq: 0, erasedLsn: undefined };
 }
 
 export const LoadShardRangeRequest: MessageFns<LoadShardRangeRequest> = {
@@ -968,6 +994,9 @@ export const LoadShardRangeRequest: MessageFns<LoadShardRangeRequest> = {
     }
     if (message.toSeq !== 0) {
       writer.uint32(32).uint64(message.toSeq);
+    }
+    if (message.erasedLsn !== undefined) {
+      writer.uint32(40).uint64(message.erasedLsn);
     }
     return writer;
   },
@@ -1017,6 +1046,14 @@ export const LoadShardRangeRequest: MessageFns<LoadShardRangeRequest> = {
             message.toSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.erasedLsn = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1038,6 +1075,7 @@ export const LoadShardRangeRequest: MessageFns<LoadShardRangeRequest> = {
     message.epoch = object.epoch ?? 0;
     message.fromSeq = object.fromSeq ?? 0;
     message.toSeq = object.toSeq ?? 0;
+    message.erasedLsn = object.erasedLsn ?? undefined;
     return message;
   },
 };

@@ -203,6 +203,8 @@ export interface Stream {
   readonly diskBytes: number;
   /** The files of sealed segments that the answering replica reads from the snapshot repository. They are no part of disk_bytes. */
   readonly remoteBytes: number;
+  /** The LSN at which records of the stream were last erased, if any were. A copy of records from before it may be outdated. */
+  readonly erasedLsn?: number | undefined;
 }
 
 export interface CreateStreamRequest {
@@ -1308,6 +1310,7 @@ function createBaseStream(): Stream {
     sealedRecords: 0,
     diskBytes: 0,
     remoteBytes: 0,
+    erasedLsn: undefined,
   };
 }
 
@@ -1360,6 +1363,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.remoteBytes !== 0) {
       writer.uint32(128).uint64(message.remoteBytes);
+    }
+    if (message.erasedLsn !== undefined) {
+      writer.uint32(136).uint64(message.erasedLsn);
     }
     return writer;
   },
@@ -1505,6 +1511,14 @@ export const Stream: MessageFns<Stream> = {
             message.remoteBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.erasedLsn = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1540,6 +1554,7 @@ export const Stream: MessageFns<Stream> = {
     message.sealedRecords = object.sealedRecords ?? 0;
     message.diskBytes = object.diskBytes ?? 0;
     message.remoteBytes = object.remoteBytes ?? 0;
+    message.erasedLsn = object.erasedLsn ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,28 @@
+/** The part of a segment file that lists its erased records, which are no rows. */
+import { unreadable, type PartReader, type PartWriter } from './part.js';
+import { erasedSource, type Rows } from './rows.js';
+
+export function writeErased(out: PartWriter, { count, sources }: Rows): void {
+  for (let end = 0, from = sources.indexOf(erasedSource); from >= 0; from = sources.indexOf(erasedSource, end)) {
+    out.number(from - end);
+    for (end = from; end < count && sources[end] === erasedSource;) end += 1;
+    out.number(end - from);
+  }
+}
+
+/**
+ * Sets `value` at the index of each erased record.
+ *
+ * @param expected how many records of the segment are no rows
+ * @throws SegmentUnreadable
+ */
+export function fillErased(input: PartReader, expected: number, target: Int32Array, value: number): void {
+  let [end, count] = [0, 0];
+  while (input.left > 0) {
+    const from = end + input.atMost(target.length - end);
+    end = from + input.atMost(target.length - from);
+    target.fill(value, from, end);
+    count += end - from;
+  }
+  if (count !== expected) throw unreadable('its rows and its erased records are not the records of its range');
+}
