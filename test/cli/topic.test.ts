@@ -35,6 +35,16 @@ test('a topic is made, listed, described, changed and deleted', async () => {
   expect((await run(['stream', 'list', 'web'])).text).toBe('');
 });
 
+test('a rate limit is set, shown and removed', async () => {
+  await run(['topic', 'create', 'noisy', '--shards', '2', '--rate-limit', '2MiB/s']);
+  expect((await run(['topic', 'describe', 'noisy'])).text).toMatch(
+    /^rate limit +2MiB\/s \(1(\.0+)? MiB\/s per shard\)$/m,
+  );
+  expect(await json('topic', 'update', 'noisy', '--rate-limit', '5MB/s')).toMatchObject({ rate_limit: 5e6 });
+  expect((await run(['topic', 'update', 'noisy', '--rate-limit', '5MB/min'])).errors).toContain('such as 5MB/s');
+  expect((await run(['topic', 'update', 'noisy', '--rate-limit', 'none'])).text).not.toContain('rate limit');
+});
+
 test('refusals say what to do, and names are suggested and completed without shards', async () => {
   await run(['topic', 'create', 'orders', '--shards', '2']);
   const refusals: [string, number, string][] = [

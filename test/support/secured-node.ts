@@ -39,6 +39,8 @@ export interface TestToken {
   readonly cluster?: readonly string[];
   readonly agentGroups?: readonly string[];
   readonly expires?: string;
+  readonly rateLimit?: string;
+  readonly concurrentQueries?: number;
 }
 
 export type TestTokens = Readonly<Record<string, TestToken>>;

@@ -63,6 +63,8 @@ export class TestSink {
     return this.budget.acquire(bytes, signal);
   }
 
+  turn(): undefined {}
+
   refused(_protocol: string, { reason, message }: LogboomError): void {
     this.refusals.push(`${reason}: ${message}`);
   }

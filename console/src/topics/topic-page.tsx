@@ -55,6 +55,9 @@ export function TopicPage({ name }: { readonly name: string }): JSX.Element {
               <Stat label="Records" value={formatCount(recordsOf(topic.shards))} />
               <Stat label="Stored, compressed" value={formatBytes(bytesOf(topic.shards))} />
               <Stat label="Rate" value={formatRate(rates.of(topic.shards))} />
+              {topic.config.rate_limit !== undefined && (
+                <Stat label="Rate limit" value={`${formatBytes(topic.config.rate_limit)}/s`} />
+              )}
               <Stat label="Retention" value={retentionOf(topic)} />
             </div>
             {isTiered(topic) && (

@@ -21,6 +21,7 @@ export interface Topic {
     readonly retention_bytes: number;
     readonly local_age_ms?: number;
     readonly local_bytes?: number;
+    readonly rate_limit?: number;
   };
   readonly shard_count: number;
   readonly shards: readonly Shard[];

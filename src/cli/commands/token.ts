@@ -8,7 +8,8 @@ import type { TokenEntry } from '../../server/auth/tokens-file.js';
 import type { StreamPermission } from '../../server/auth/permissions.js';
 import { agentLogTopic, ledgerTopic } from '../../lib/base/shards.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
+import { formatRate } from '../../lib/base/units.js';
+import { futureTimeArgument, makeContext, positiveArgument, rateArgument, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
 import { formatTable, formatTime } from '../common/format.js';
@@ -52,6 +53,8 @@ interface CreateOptions {
   readonly cluster?: string;
   readonly agent?: readonly string[];
   readonly agentGroup?: readonly string[];
+  readonly rateLimit?: number;
+  readonly concurrentQueries?: number;
   readonly expires?: number;
   readonly addTo?: string;
   readonly output: OutputFormat;
@@ -82,6 +85,8 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
       .option('--cluster <rights>', 'rights on the cluster: read, admin, pipelines, alerts')
       .option('--agent <topics>', 'for an agent that appends to these topics', listArgument)
       .option('--agent-group <groups>', 'for an agent that gets the pipelines of these groups', listArgument)
+      .option('--rate-limit <rate>', 'what it may append on each node, such as 5MB/s', rateArgument)
+      .option('--concurrent-queries <count>', 'queries that it may have running on each node', positiveArgument)
       .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
       .option('--add-to <file>', 'tokens file to add the entry to; created if missing')
       .addHelpText('after', createHelp)
@@ -145,6 +150,8 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
     grants: grants as TokenEntry['grants'],
     cluster: (cluster === undefined ? [] : wordsOf(cluster)) as TokenEntry['cluster'],
     agentGroups,
+    rateLimit: options.rateLimit || undefined,
+    concurrentQueries: options.concurrentQueries,
   };
   // What the node would refuse is refused here.
   const problems = file.entryProblems(entry);
@@ -220,12 +227,14 @@ function describe({ palette }: CommandContext, entry: TokenEntry): string {
 const expiryOf = ({ expiresUnixMs }: TokenEntry): string =>
   expiresUnixMs === undefined ? 'never' : formatTime(expiresUnixMs);
 
-function rightsOf({ grants, cluster, agentGroups }: TokenEntry): string[] {
+function rightsOf({ grants, cluster, agentGroups, rateLimit, concurrentQueries }: TokenEntry): string[] {
   const words = (rights: readonly StreamPermission[]): string => rights.join(', ');
   return [
     ...grants.map(({ streams, rights }) => `${words(rights)} on ${streams.join(', ')}`),
     ...(cluster.length === 0 ? [] : [`${cluster.join(', ')} on the cluster`]),
     ...(agentGroups === undefined ? [] : [`be an agent of ${agentGroups.join(', ')}`]),
+    ...(rateLimit === undefined ? [] : [`send at most ${formatRate(rateLimit)}`]),
+    ...(concurrentQueries === undefined ? [] : [`run at most ${concurrentQueries} of its queries at a time`]),
   ];
 }
 

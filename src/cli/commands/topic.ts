@@ -1,9 +1,17 @@
 import { Option, type Command } from 'commander';
 import { isLogboomError, type Reason } from '../../lib/base/errors.js';
 import { topicShardsMax } from '../../lib/base/shards.js';
+import { formatRate } from '../../lib/base/units.js';
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { LogboomClient, StreamInfo, TopicInfo, UpdateTopicOptions } from '../../client/index.js';
-import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import {
+  makeContext,
+  positiveArgument,
+  rateArgument,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+} from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatFields, formatTable, plural } from '../common/format.js';
@@ -26,6 +34,7 @@ import { lastAppendText, noneText, print, sealedRows, streamTable } from './stre
 interface TopicOptions extends CommonOptions, RetentionOptions, LocalOptions {
   readonly shards?: number;
   readonly index?: 'on' | 'off';
+  readonly rateLimit?: number;
   readonly time?: string;
   readonly timeZone?: string;
   readonly ifNotExists?: boolean;
@@ -81,6 +90,7 @@ Examples:
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
     .addOption(indexOption('whether search keeps an index of it (default: on)'))
+    .addOption(rateOption())
     .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
   finish(withTime(withLocalLimits(withRetention(creating))), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
@@ -89,12 +99,19 @@ Examples:
   const updating = named('update', 'add shards to a topic, or change its settings')
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(indexOption('off deletes the search index, on builds it again'))
+    .addOption(rateOption())
     .option('--dry-run', 'only report what retention would delete, and what would return to the disks');
   finish(withTime(withLocalLimits(withRetention(updating))), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
 }
 
 const indexOption = (description: string): Option => new Option('--index <state>', description).choices(['on', 'off']);
+
+const rateOption = (): Option =>
+  new Option(
+    '--rate-limit <rate>',
+    'slow senders down to this for the whole topic, such as 5MB/s; none removes it',
+  ).argParser(rateArgument);
 
 const indexDisabledOf = ({ index }: TopicOptions): boolean | undefined =>
   index === undefined ? undefined : index === 'off';
@@ -146,6 +163,7 @@ const create: Action<string> = async (client, context, name, options) => {
     shards,
     ...config,
     ...localLimitsOf(options),
+    rateLimit: options.rateLimit,
     ifNotExists,
     signal: context.signal,
   });
@@ -211,10 +229,17 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ...sealedRows(info.shards),
     ...retentionRows(info, ' per shard'),
     ...localRows(info, ' per shard'),
+    ...rateRows(info),
     ['search index', info.indexDisabled ? 'off' : 'on'],
     ['event time', [info.time ?? 'as sent', info.timeZone].filter(Boolean).join(', ')],
   ]).join('\n');
   return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
+}
+
+function rateRows({ rateLimit, shardCount }: TopicInfo): [string, string][] {
+  if (rateLimit === undefined) return [];
+  const share = shardCount > 1 ? ` (${formatBytes(Math.ceil(rateLimit / shardCount))}/s per shard)` : '';
+  return [['rate limit', formatRate(rateLimit) + share]];
 }
 
 const updateHelp = `
@@ -231,6 +256,7 @@ Examples:
   logboom topic update web --shards 8
   logboom topic update web --retention-age 30d --dry-run
   logboom topic update web --local-age 2d --local-bytes 50GiB
+  logboom topic update web --rate-limit 5MB/s
   logboom topic update web --index off
   logboom topic update web --time auto --time-zone Europe/Berlin
 `;
@@ -243,10 +269,10 @@ const update: Action<string> = async (client, context, name, options) => {
   if (
     !changesRetention &&
     !changesLimits &&
-    (shards ?? indexDisabled ?? options.time ?? options.timeZone) === undefined
+    (shards ?? indexDisabled ?? options.rateLimit ?? options.time ?? options.timeZone) === undefined
   )
     throw new UsageError(
-      'nothing to change: give --shards, --retention-age, --retention-bytes, --local-age, --local-bytes, --index, --time or --time-zone',
+      'nothing to change: give --shards, --retention-age, --retention-bytes, --local-age, --local-bytes, --rate-limit, --index, --time or --time-zone',
     );
   const { signal } = context;
   const change = {
@@ -256,6 +282,7 @@ const update: Action<string> = async (client, context, name, options) => {
     indexDisabled,
     ...timeSettingOf(options),
     ...localLimitsOf(options),
+    rateLimit: options.rateLimit,
     signal,
   };
   // A topic that lacks a shard cannot be described, and the update mends that.

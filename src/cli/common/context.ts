@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import { parseBytes, parseDurationMs, parseRate } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
 import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
@@ -212,6 +212,10 @@ export function timeArgument(text: string): number {
 /** Milliseconds since the Unix epoch; a duration is how long from now. */
 export function futureTimeArgument(text: string): number {
   return accepted(parseTime(text, Date.now(), 'future'));
+}
+
+export function rateArgument(text: string): number {
+  return accepted(parseRate(text));
 }
 
 export function sizeArgument(text: string): number {

@@ -182,6 +182,8 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return 'Enlarge the volume or free space on it, then run the command again. Do not delete files in the data directory.';
   if (reason === 'CONFIGURATION_INVALID' && facts['setting'] === 'security.tokensFile')
     return 'See docs/operate/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
+  if (reason === 'QUEUE_FULL' && ['rate_limit', 'concurrent_queries'].includes(String(facts['limit'])))
+    return 'Try again later, or have the limit raised; see docs/operate/limits.md.';
   return hints[reason];
 }
 

@@ -1,5 +1,5 @@
 import { GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { ClientError, isCertainlyNotDone, isClientError, isRetryable } from '../common/errors.js';
+import { ClientError, isCertainlyNotDone, isClientError, isRateLimited, isRetryable } from '../common/errors.js';
 import type { Connection } from '../routing/connection.js';
 import type { AppendResponseMessage, SessionAnswer } from '../../lib/proto/hot-messages.js';
 import type { Timer } from '../../lib/base/ports/clock.js';
@@ -50,6 +50,9 @@ const standstillMs = 1000;
 /** A lost connection that is back, or a short back-pressure, before that is nobody's business. */
 const interruptionMs = 1000;
 
+/** A rate limit may be raised meanwhile, so a batch is sent after so long at the latest. */
+const throttleMsMax = 5000;
+
 /** Refusals that follow from the refusal of a batch before: its record numbers, positions or version are missing. */
 const followsFromRefusal = new Set(['PRODUCER_GAP', 'SEQ_MISMATCH', 'CHECKPOINT_MISMATCH']);
 
@@ -69,6 +72,8 @@ const followsFromRefusal = new Set(['PRODUCER_GAP', 'SEQ_MISMATCH', 'CHECKPOINT_
  *
  * While there are refused ones nothing new is sent; when every sent one has its answer, all go again.
  *
+ * Under a rate limit one batch is in flight, and the next waits as long as the server says. That is no failure, so it may last for ever.
+ *
  * A call that was opened elsewhere than where the stream's leader is now known to be still works, because nodes pass
  * appends on. The session moves: when all that was sent has its answer, what comes next goes through a call to the leader.
  */
@@ -81,6 +86,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   readonly #queue: Batch[] = [];
   #sentCount = 0;
   #refusedCount = 0;
+  /** How many batches may be in flight now. */
+  #window: number;
   /** In the call that batches go through. */
   #seat: SessionSeat | undefined;
   /** Whether that is to be a call of its own. */
@@ -105,6 +112,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#clock = connection.clock;
     this.#options = options;
     this.#events = events;
+    this.#window = options.inFlightBatchesMax;
   }
 
   /** Batches without a final answer. */
@@ -133,7 +141,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
       if (this.#sentCount > 0) return;
       this.#leaveCall();
     }
-    while (this.#sentCount < this.#queue.length && this.#sentCount < this.#options.inFlightBatchesMax) {
+    while (this.#sentCount < this.#queue.length && this.#sentCount < this.#window) {
       const batch = this.#queue[this.#sentCount] as Batch;
       const { requestId, request, payloadBytes } = batch;
       if (!request) return;
@@ -203,7 +211,21 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     if (this.#queue.length === 0) this.#watchIdleness(this.#options.idleMsMax);
     if (this.#toldInterruption) this.#events.resumed();
     this.#toldInterruption = false;
+    if (response.throttleMs) this.#throttle(response.throttleMs);
+    else this.#window = Math.min(2 * this.#window, this.#options.inFlightBatchesMax);
     this.#events.stored(batch, response);
+  }
+
+  #throttle(forMs: number): void {
+    this.#window = 1;
+    this.#failures = 0;
+    this.#progressed();
+    this.#retryTimer?.cancel();
+    this.#retryTimer = this.#clock.setAwaitedTimer(Math.min(forMs, throttleMsMax), () => {
+      this.#retryTimer = undefined;
+      this.#progressed();
+      this.pump();
+    });
   }
 
   #refused(batch: Batch, refusal: Error): void {
@@ -260,6 +282,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#stallTimer?.cancel();
     this.#stallTimer = undefined;
     if (this.#ended || this.#queue.length === 0) return;
+    if (isRateLimited(cause)) return this.#throttle(cause.retryAfterMs ?? throttleMsMax);
+    this.#retryTimer?.cancel();
     const { options } = this.#connection;
     this.#failures += 1;
     const delayMs =

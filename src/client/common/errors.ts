@@ -48,6 +48,9 @@ const certainlyNotDone: ReadonlySet<Reason> = new Set<Reason>([
 export const isCertainlyNotDone = ({ reason, facts }: LogboomError): boolean =>
   certainlyNotDone.has(reason) && facts['outcome'] !== 'unknown';
 
+export const isRateLimited = (error: unknown): error is LogboomError =>
+  isLogboomError(error, 'QUEUE_FULL') && error.facts['limit'] === 'rate_limit';
+
 /**
  * Whether to send the same request again.
  *

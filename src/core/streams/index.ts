@@ -24,7 +24,7 @@ export type { StreamsLimits } from './common/limits.js';
 export { isTiered } from './common/types.js';
 export type * from './common/types.js';
 
-export { acceptOwnBatch, parseRecordBatch, verifyBatch } from './format/record-batch.js';
+export { acceptOwnBatch, parseRecordBatch, verifyBatch, type RecordBatch } from './format/record-batch.js';
 export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';

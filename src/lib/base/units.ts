@@ -42,6 +42,13 @@ export function parseBytes(text: string | number): Quantity {
   return rounded(Number(amount) * unit, 'a byte');
 }
 
+/** Bytes a second of `5MB/s` or `5MB`. `none` is 0. */
+export function parseRate(text: string): Quantity {
+  if (text.trim().toLowerCase() === 'none') return 0;
+  const bytes = parseBytes(text.replace(/\s*\/\s*s(ec)?\s*$/i, ''));
+  return typeof bytes === 'number' ? bytes : { problem: 'is not a rate in bytes a second, such as 5MB/s, or none' };
+}
+
 /**
  * Milliseconds of `500ms`, `10min`, `1h30m` or `2 weeks`.
  *
@@ -101,6 +108,15 @@ export function formatBytes(bytes: number): string {
     if (bytes >= size && bytes % size === 0) return `${bytes / size}${unit}`;
   }
   return `${bytes}B`;
+}
+
+/** The shortest exact form: `5MB/s`, `64KiB/s`. */
+export function formatRate(bytesPerSecond: number): string {
+  const decimal = ['GB', 'MB', 'kB'].flatMap((unit) => {
+    const amount = bytesPerSecond / (byteUnits.get(unit.toLowerCase()) ?? 1);
+    return amount > 0 && Number.isInteger(amount) ? `${amount}${unit}` : [];
+  });
+  return `${[formatBytes(bytesPerSecond), ...decimal].sort((one, other) => one.length - other.length)[0]}/s`;
 }
 
 /** The shortest exact form: `10s`, `1500ms`. */

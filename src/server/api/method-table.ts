@@ -123,7 +123,7 @@ export const methodTable: MethodTable = {
   Append: {
     requires: onStream('append'),
     route: routes.appendLeader,
-    handle: ({ appender }, bytes, { signal, ownBatch }) => appender.appendUnary(bytes, signal, ownBatch),
+    handle: ({ appender }, bytes, context) => appender.appendUnary(bytes, context),
   },
   AppendSession: {
     requires: sessionRequirement,

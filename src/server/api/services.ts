@@ -28,6 +28,7 @@ import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
 import type { ExportMethods } from './common/export-methods.js';
 import type { GroupMethods } from './common/group-methods.js';
+import { QueryLimits } from './common/query-limits.js';
 import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
 import type { SqlMethods } from './common/sql-methods.js';
@@ -37,6 +38,7 @@ import { allStreams, type ListStreams } from './streams/all-streams.js';
 import { runAppendSession, type RunSession } from './streams/append-session.js';
 import { Appender, LocalAppends } from './streams/appends.js';
 import { authorizedAppends } from './streams/authorized-appends.js';
+import { RateLimits } from './streams/rate-limits.js';
 import { ReadBounds } from './streams/read-bounds.js';
 import { Pages, Reads } from './streams/reads.js';
 import { StreamMethods } from './streams/stream-service.js';
@@ -165,8 +167,9 @@ function sharedServices(parts: ServicesParts): SharedServices {
   const remoteReadBudget = new Semaphore(read.inFlightBytes / 2, waitingReads(read.waitingItems));
   const isMemoryAwaited = (): boolean => readBudget.isAwaited || remoteReadBudget.isAwaited;
   const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
+  const queryLimits = new QueryLimits(environment.metrics);
   return {
-    calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
+    calls: new Calls({ errors, clock, authenticator, queryLimits, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
     sql: parts.sql,
     groups: parts.groups,
@@ -207,8 +210,14 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
   const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
-  const appender = new Appender({ ...writing, sealing, kafkaBatchRecordsMax: configuration.kafka.batchRecords });
-  const localAppends = new LocalAppends(appender, sessionError);
+  // The largest request of a listener must pass whole, also when a debt has begun meanwhile.
+  const rateLimits = new RateLimits(environment, 2 * configuration.ingest.bodyBytes);
+  const appender = new Appender({
+    ...writing,
+    sealing,
+    rateLimits,
+    kafkaBatchRecordsMax: configuration.kafka.batchRecords,
+  });
   const sessionOptions = {
     inFlightBytesMax: append.sessionInFlightBytes,
     inFlightItemsMax: append.sessionInFlightItems,
@@ -228,6 +237,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     }),
     appender,
     runSession: (channel, context) => {
+      const localAppends = new LocalAppends(appender, sessionError, context.caller);
       const appends = authorizedAppends(context.caller, forwarding.session(localAppends, context), sessionError);
       return runAppendSession(channel, context, appends, sessionOptions);
     },

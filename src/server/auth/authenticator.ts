@@ -17,6 +17,9 @@ export interface Caller {
   readonly isUnlimited: boolean;
   /** The token's name; undefined when tokens are off. */
   readonly name?: string;
+  /** These two are the token's limits as the tokens file has them now. */
+  readonly rateLimit?: number | undefined;
+  readonly concurrentQueries?: number | undefined;
   /** Checks what the method requires. `stream`: or group, where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
   require(requirement: Requirement, stream: string): void;
   /** Whether the caller has one of the rights on the stream. Those on a shard are those on its topic. */
@@ -189,6 +192,14 @@ class TokenCaller implements Caller {
 
   get name(): string {
     return this.entry.name;
+  }
+
+  get rateLimit(): number | undefined {
+    return this.entry.rateLimit;
+  }
+
+  get concurrentQueries(): number | undefined {
+    return this.entry.concurrentQueries;
   }
 
   require(requirement: Requirement, stream: string): void {

@@ -12,6 +12,8 @@
  *         rights: [append, read]
  *     cluster: [read]                    # may be left out
  *     agentGroups: [web]                 # may be left out
+ *     rateLimit: 5MB/s                   # may be left out
+ *     concurrentQueries: 4               # may be left out
  * ```
  */
 import { parseDocument, stringify } from 'yaml';
@@ -19,6 +21,7 @@ import { z } from 'zod';
 import { parseCalendarTime } from '../../lib/base/calendar-time.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
+import { formatRate, parseRate } from '../../lib/base/units.js';
 import { clusterPermissions, streamPermissions } from './permissions.js';
 import { patternFault } from './stream-pattern.js';
 import type { ClusterPermission, StreamPermission } from './permissions.js';
@@ -40,6 +43,9 @@ export interface TokenEntry {
   readonly cluster: readonly ClusterPermission[];
   /** Patterns of the groups whose agent it may be: it sends heartbeats, and gets their pipelines. */
   readonly agentGroups?: readonly string[] | undefined;
+  /** The bytes a second that it may append on each node. This and the next are undefined without a limit. */
+  readonly rateLimit?: number | undefined;
+  readonly concurrentQueries?: number | undefined;
 }
 
 const formatVersion = '1';
@@ -78,6 +84,18 @@ const expirySchema = z.string().transform((text, context) => {
   return z.NEVER;
 });
 
+const rateSchema = z.string().transform((text, context) => {
+  const rate = parseRate(text);
+  if (typeof rate === 'number') return rate || undefined;
+  context.addIssue({ code: 'custom', message: rate.problem });
+  return z.NEVER;
+});
+
+const queriesSchema = z
+  .string()
+  .regex(/^([1-9]\d{0,8}|none)$/, 'is not a whole number from 1, or none')
+  .transform((text) => (text === 'none' ? undefined : Number(text)));
+
 const entrySchema = z.strictObject({
   name: nameSchema,
   sha256: z
@@ -88,6 +106,8 @@ const entrySchema = z.strictObject({
   grants: z.array(grantSchema).max(itemsMax).default([]),
   cluster: z.array(z.enum(clusterPermissions)).max(itemsMax).default([]),
   agentGroups: patternsSchema('group').optional(),
+  rateLimit: rateSchema.optional(),
+  concurrentQueries: queriesSchema.optional(),
 });
 
 const fileSchema = z.strictObject({
@@ -140,6 +160,8 @@ const knownFields = [
   'grants',
   'cluster',
   'agentGroups',
+  'rateLimit',
+  'concurrentQueries',
   'streams',
   'rights',
 ];
@@ -202,7 +224,8 @@ function addedTo(path: string, text: string, entry: TokenEntry): string {
   return document.toString({ lineWidth: 0 });
 }
 
-function plainEntry({ name, sha256, expiresUnixMs, grants, cluster, agentGroups }: TokenEntry): object {
+function plainEntry(entry: TokenEntry): object {
+  const { name, sha256, expiresUnixMs, grants, cluster, agentGroups, rateLimit, concurrentQueries } = entry;
   return {
     name,
     sha256,
@@ -210,5 +233,7 @@ function plainEntry({ name, sha256, expiresUnixMs, grants, cluster, agentGroups 
     ...(grants.length === 0 ? {} : { grants: grants.map(({ streams, rights }) => ({ streams, rights })) }),
     ...(cluster.length === 0 ? {} : { cluster }),
     ...(agentGroups === undefined ? {} : { agentGroups }),
+    ...(rateLimit && { rateLimit: formatRate(rateLimit) }),
+    ...(concurrentQueries && { concurrentQueries: String(concurrentQueries) }),
   };
 }

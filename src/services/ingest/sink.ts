@@ -4,16 +4,18 @@ import { shuttingDown } from '../../server/api/common/admission.js';
 import { withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
+import { sleep } from '../../lib/base/ports/clock.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { freeBytes, hasOwnMemory } from '../../lib/platform/free-bytes.js';
 import { validateStreamName } from '../../core/streams/index.js';
 import { bodyTooLarge } from './errors.js';
 import { IngestMetrics } from './ingest-metrics.js';
 import { retrying, type RetryParts } from './retrying.js';
+import { Throttles, type Flow } from './throttles.js';
 import { TopicDirectory, type Topic } from './topic-directory.js';
 import { WriteQueues } from './write-queues.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
-import type { Authenticator } from '../../server/auth/authenticator.js';
+import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { DecodedRequest } from './decode-task.js';
@@ -54,6 +56,8 @@ export interface IngestRequest<Options, Report = unknown> {
   readonly time?: TimeSetting;
   /** A random number. Writes with the same one put their records without key and labels into the same shard. */
   readonly shardChoice?: number;
+  /** Its protocol cannot refuse, so the listener waits for `turn` before it reads more, and a rate limit lets the request in. */
+  readonly isPaced?: boolean;
 }
 
 export interface IngestResult<Report = unknown> {
@@ -71,6 +75,9 @@ export interface IngestResult<Report = unknown> {
   readonly report: Report;
 }
 
+/** A sender that waits for its turn learns of a changed limit after so long. */
+const turnCheckMs = 1000;
+
 const noBytes = new Uint8Array(0);
 
 export class Sink {
@@ -81,6 +88,7 @@ export class Sink {
   readonly #budget: Semaphore;
   readonly #retry: RetryParts;
   readonly #queues: WriteQueues;
+  readonly #throttles: Throttles;
   readonly #stop = new AbortController();
   readonly #onIdle: (() => void)[] = [];
   #writeCount = 0;
@@ -95,6 +103,7 @@ export class Sink {
     this.#budget = new Semaphore(parts.inFlightBytes);
     this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
     this.#queues = new WriteQueues({ ...parts, ...this.#retry });
+    this.#throttles = new Throttles(parts.environment.clock);
     setMaxListeners(0, this.#stop.signal);
   }
 
@@ -103,14 +112,29 @@ export class Sink {
    *
    * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED, STREAM_NAME_INVALID, PERMISSION_DENIED
    */
-  authorize(topic: string, { authorization }: RequestContext): void {
+  authorize(topic: string, { authorization }: RequestContext): Pick<Caller, 'name' | 'rateLimit'> {
     const caller = this.#parts.authenticator.enter('Append', authorization, () => {});
     try {
       validateStreamName(topic);
       caller.require({ on: 'stream', anyOf: ['append'] }, topic);
+      return caller;
     } finally {
       caller.leave();
     }
+  }
+
+  /**
+   * Resolves when the rate limits let this sender go on, or when the signal aborts. The caller is to hold no memory meanwhile, because
+   * other senders need it. Undefined if nobody has to wait.
+   */
+  turn(topic: string, context: RequestContext): Promise<void> | undefined {
+    // Whatever has ended the wait, the next write meets and reports.
+    return this.#throttles.isEmpty ? undefined : this.#awaitTurn(topic, context).catch(() => {});
+  }
+
+  /** For a listener that has appended by itself, and was told to wait. */
+  throttled(topic: string, token: string | undefined, throttleMs: number): void {
+    this.#throttles.note({ topic, token }, throttleMs);
   }
 
   /**
@@ -156,15 +180,15 @@ export class Sink {
     this.#writeCount += 1;
     try {
       if (this.#isClosed) throw shuttingDown();
-      this.authorize(request.topic, context);
+      const sender = this.authorize(request.topic, context);
       if (request.body.length > this.limits.bodyBytes) throw bodyTooLarge(this.limits.bodyBytes);
       try {
-        return await this.#store(request, body, context);
+        return await this.#store(request, body, context, sender);
       } catch (error) {
         if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
         // The topic was deleted since it was looked up, and with it whatever this write had stored.
         this.#topics.forget(request.topic);
-        return await this.#store(request, body, context);
+        return await this.#store(request, body, context, sender);
       }
     } catch (error) {
       this.#metrics.refused(request.protocol, error);
@@ -205,17 +229,33 @@ export class Sink {
     this.#stop.abort(shuttingDown());
   }
 
+  async #awaitTurn(topic: string, context: RequestContext): Promise<void> {
+    const { clock } = this.#parts.environment;
+    while (!this.#isClosed && context.signal?.aborted !== true) {
+      const { name: token, rateLimit: tokenLimit } = this.authorize(topic, context);
+      if (!this.#throttles.has({ topic, token })) return;
+      const known = await this.#topics.peek(topic, { ...context, deadlineUnixMs: clock.wallMs() + turnCheckMs });
+      const waitMs = known && this.#throttles.waitMsOf({ topic, token, topicLimit: known.rateLimit, tokenLimit });
+      if (!waitMs) return;
+      await sleep(clock, Math.min(waitMs, turnCheckMs), context.signal);
+    }
+  }
+
   async #store<Options, Report>(
     request: IngestRequest<Options, Report>,
     body: Body,
     context: RequestContext,
+    sender: Pick<Caller, 'name' | 'rateLimit'>,
   ): Promise<IngestResult<Report>> {
     const { protocol, topic, producer } = request;
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
     const known = producer === undefined ? this.#topics.known(topic) : undefined;
     const destination = known ?? (await this.#lookUp(topic, producer, context));
-    const { decoded, repeated } = await this.#queue(request, body, destination, context);
+    const flow = { topic, token: sender.name, topicLimit: destination.rateLimit, tokenLimit: sender.rateLimit };
+    const leave = request.isPaced ? undefined : this.#throttles.admit(flow, body.bytes.length);
+    const queued = this.#queue(request, body, { destination, flow }, context);
+    const { decoded, repeated } = await (leave === undefined ? queued : queued.finally(leave));
     const { accepted, remarks } = decoded;
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
     this.#metrics.stored({ protocol, topic, bodyBytes: body.bytes.length, seconds }, accepted, remarks);
@@ -233,8 +273,8 @@ export class Sink {
   #lookUp(topic: string, producer: IngestProducer | undefined, context: RequestContext): Promise<Destination> {
     const find = async (attempt: RequestContext): Promise<Destination> => {
       if (producer === undefined) return this.#topics.describe(topic, attempt);
-      const { shard, time } = await this.#topics.shardOfProducer(topic, producer.id, attempt);
-      return { shardCount: shard + 1, pinnedShard: shard, time };
+      const { shard, time, rateLimit } = await this.#topics.shardOfProducer(topic, producer.id, attempt);
+      return { shardCount: shard + 1, pinnedShard: shard, time, rateLimit };
     };
     return this.#until([context.signal], (signal) => retrying(this.#retry, { ...context, signal }, find));
   }
@@ -242,7 +282,7 @@ export class Sink {
   #queue<Options, Report>(
     { topic, format, options, encodings, producer, shardChoice, time: given }: IngestRequest<Options, Report>,
     body: Body,
-    { shardCount, pinnedShard, time }: Destination,
+    { destination: { shardCount, pinnedShard, time }, flow }: { destination: Destination; flow: Flow },
     context: RequestContext,
   ): Promise<{ decoded: DecodedRequest; repeated: number }> {
     const { environment, featureLevel } = this.#parts;
@@ -274,6 +314,7 @@ export class Sink {
         onlyShards: undefined,
         onLeft: undefined,
         onAnswered: undefined,
+        onThrottled: (throttleMs) => this.#throttles.note(flow, throttleMs),
         resolve: (decoded, repeated) => answer(resolve, { decoded, repeated }),
         reject: (error) => answer(reject, error),
       };

@@ -1,4 +1,4 @@
-/** What the sink knows of topics: how many shards each has, which of them holds a producer, and the time setting. */
+/** What the sink knows of topics: how many shards each has, which of them holds a producer, the time setting and the rate limit. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
@@ -9,6 +9,7 @@ import type { TimeSetting } from './record-times.js';
 export interface Topic {
   readonly shardCount: number;
   readonly time: TimeSetting;
+  readonly rateLimit?: number | undefined;
 }
 
 interface Known extends Topic {
@@ -68,15 +69,21 @@ export class TopicDirectory {
     topic: string,
     producerId: string,
     context: RequestContext,
-  ): Promise<{ shard: number; time: TimeSetting }> {
-    const { shardCount, time } = await this.#findOrCreate(topic, context);
-    if (shardCount === 1) return { shard: 0, time };
+  ): Promise<Topic & { shard: number }> {
+    const known = await this.#findOrCreate(topic, context);
+    const { shardCount } = known;
+    if (shardCount === 1) return { ...known, shard: 0 };
     const knows = async (shard: number): Promise<boolean> =>
       (await this.#api.call('GetProducer', { stream: shardName(topic, shard), producerId }, context)).known;
     const usual = shardOfKey(producerId, shardCount);
-    if (await knows(usual)) return { shard: usual, time };
+    if (await knows(usual)) return { ...known, shard: usual };
     const found = (await Promise.all(Array.from({ length: shardCount }, (_, shard) => knows(shard)))).indexOf(true);
-    return { shard: found < 0 ? usual : found, time };
+    return { ...known, shard: found < 0 ? usual : found };
+  }
+
+  /** As `describe`, but it creates nothing, and is undefined after a failure. */
+  async peek(topic: string, context: RequestContext): Promise<Topic | undefined> {
+    return this.known(topic) ?? this.#find(topic, context).catch(() => undefined);
   }
 
   forget(topic: string): void {
@@ -98,7 +105,7 @@ export class TopicDirectory {
     const shardCount = Math.max(1, stream?.shardCount ?? 1);
     if (this.#known.size >= knownMax) this.#known.clear();
     const time = { mode: timeModes.find((mode) => mode === stream?.config?.time), zone: stream?.config?.timeZone };
-    const known = { shardCount, time, checkedMs: this.#clock.monotonicMs() };
+    const known = { shardCount, time, rateLimit: stream?.config?.rateLimit, checkedMs: this.#clock.monotonicMs() };
     this.#known.set(topic, known);
     return known;
   }

@@ -179,14 +179,14 @@ export class WriteGroup {
 
   /** Answers whether the producer had stored the batch before. */
   async #append(
-    { topic, routing, context: { authorization } }: Write,
+    { topic, routing, context: { authorization }, onThrottled }: Write,
     shard: number,
     { recordCount, uncompressedBytes, compressed, contentCrc }: GroupBatch,
     producer: IngestProducer | undefined,
   ): Promise<boolean> {
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
     const batch = { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
-    const request = { stream: shardName(topic, shard), batch, producer };
+    const request = { stream: shardName(topic, shard), batch, producer, paced: true };
     let deadlineUnixMs = 0;
     for (const write of this.#writes)
       deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);
@@ -197,6 +197,7 @@ export class WriteGroup {
       ownBatch: { contentCrc },
     };
     const stored = await retrying(this.#parts, context, (attempt) => this.#parts.api.call('Append', request, attempt));
+    if (stored.throttleMs) onThrottled(stored.throttleMs);
     return stored.repeated;
   }
 

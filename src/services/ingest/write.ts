@@ -36,6 +36,8 @@ export interface Write {
   onLeft: (() => void) | undefined;
   /** Its queue sets this, to learn of the answer before the sender does. */
   onAnswered: (() => void) | undefined;
+  /** The API has asked its sender to wait for so long. */
+  readonly onThrottled: (throttleMs: number) => void;
   /** @param repeated how many of the records the producer had stored before */
   readonly resolve: (decoded: DecodedRequest, repeated: number) => void;
   readonly reject: (error: unknown) => void;

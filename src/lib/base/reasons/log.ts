@@ -178,7 +178,8 @@ export const logReasons = {
   QUEUE_FULL: {
     status: GrpcStatus.resourceExhausted,
     retryable: true,
-    explanation: 'A queue has reached its limit; retry after the delay that the error gives.',
+    explanation:
+      'A queue is full, or a topic or token has reached one of its limits; retry after the delay that the error gives.',
   },
   DISK_FULL: {
     status: GrpcStatus.resourceExhausted,

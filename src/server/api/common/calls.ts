@@ -5,6 +5,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import { shuttingDown } from './admission.js';
 import type { CallContext } from './context.js';
 import type { ErrorReporter } from './error-reporter.js';
+import type { QueryLimits } from './query-limits.js';
 
 /** A call as its adapter sees it. */
 export interface IncomingCall extends Pick<
@@ -25,6 +26,7 @@ export interface CallsParts {
   readonly errors: ErrorReporter;
   readonly clock: Clock;
   readonly authenticator: Authenticator;
+  readonly queryLimits?: QueryLimits;
   /** How long an answer that holds memory may be on its way while others wait for memory. */
   readonly sendTimeoutMs: number;
   readonly isMemoryAwaited: () => boolean;
@@ -73,10 +75,12 @@ export class Calls {
     };
     this.#active.add(controller);
     let caller: CallContext['caller'] | undefined;
+    let endQuery: (() => void) | undefined;
     try {
       if (this.#closed) throw shuttingDown();
       const { authorization, isForwarded, isLocal, deadlineUnixMs, ownBatch } = call;
       caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
+      endQuery = this.#parts.queryLimits?.enter(name, caller);
       const { signal } = controller;
       const limitSending = (): (() => void) => this.#limitSending(call);
       return await method({
@@ -93,6 +97,7 @@ export class Calls {
     } catch (error) {
       throw this.#parts.errors.publicError(error, name);
     } finally {
+      endQuery?.();
       caller?.leave();
       this.#active.delete(controller);
       if (this.#active.size === 0) for (const resolve of this.#idle.splice(0)) resolve();

@@ -3,6 +3,7 @@ import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
 import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
@@ -13,6 +14,7 @@ import {
   expectResult,
   asSent,
   findSealedRepeat,
+  getProducer,
   historyReader,
   parseRecordBatch,
   requireCheckpointsLevel,
@@ -21,16 +23,19 @@ import {
   verifyBatch,
   verifyCheckpointChange,
 } from '../../../core/streams/index.js';
-import { decodeAppendRequest } from '../wire/requests.js';
+import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
 import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
+import type { AppendAnswer } from '../wire/responses.js';
+import type { Charge, RateLimits, Sender } from './rate-limits.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter, Histogram } from '../../../lib/base/ports/metrics.js';
 import type {
   AppendCommand,
   AppendedResult,
+  RecordBatch,
   StreamsLimits,
   StreamsResult,
   StreamView,
@@ -38,7 +43,7 @@ import type {
   VerifiedBatch,
 } from '../../../core/streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
-import type { OwnBatch } from '../common/context.js';
+import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
 import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -49,11 +54,19 @@ export interface AppenderParts {
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly sealing?: Pick<Sealing, 'admitAppend'>;
+  readonly rateLimits?: RateLimits;
   readonly limits: StreamsLimits;
   /** The records in a batch of a Kafka client. Without it, such a batch has the limit of all others. */
   readonly kafkaBatchRecordsMax?: number;
   /** The cluster's: what may be written to the log. */
   readonly featureLevel: () => number;
+}
+
+/** Where an append comes from. */
+export interface AppendOrigin {
+  readonly caller?: Sender;
+  readonly turn?: AppendTurn;
+  readonly ownBatch?: OwnBatch | undefined;
 }
 
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
@@ -68,6 +81,7 @@ export class Appender {
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #sealing: AppenderParts['sealing'];
+  readonly #rateLimits: RateLimits | undefined;
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -83,6 +97,7 @@ export class Appender {
     this.#router = parts.router;
     this.#admission = parts.admission;
     this.#sealing = parts.sealing;
+    this.#rateLimits = parts.rateLimits;
     this.#limits = parts.limits;
     this.#kafkaLimits = {
       ...parts.limits,
@@ -111,34 +126,38 @@ export class Appender {
    * @param bytes not changed as long as the append is in flight
    * @throws LogboomError
    */
-  async append(
-    bytes: Uint8Array,
-    signal: AbortSignal,
-    turn?: AppendTurn,
-    ownBatch?: OwnBatch,
-  ): Promise<AppendedResult> {
+  async append(bytes: Uint8Array, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
     const { clock } = this.#environment;
     const startedMs = clock.monotonicMs();
     let release: (() => void) | undefined;
+    let charge: Charge | undefined;
     try {
       release = this.#admission.admit(bytes.length);
-      const { recordCount, payloadBytes, result } = await this.#append(bytes, signal, turn, ownBatch);
+      const request = decodeAppendRequest(bytes);
+      if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
+      else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
+      const batch = request.batch && parseRecordBatch(request.batch);
+      charge = batch && this.#charge(request, batch, origin.caller);
+      const { recordCount, payloadBytes, result } = await this.#append(request, batch, signal, origin);
       this.#records.add(result.repeated ? 0 : recordCount);
       this.#bytes.add(result.repeated ? 0 : payloadBytes);
       this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
-      return result;
+      if (charge === undefined) return result;
+      if (result.repeated) charge.refund();
+      return { ...result, throttleMs: charge.throttleMs() };
     } catch (error) {
+      charge?.refund();
       this.#refused.add(1, { reason: isLogboomError(error) ? error.reason : 'INTERNAL' });
       throw error;
     } finally {
       release?.();
-      turn?.done();
+      origin.turn?.done();
     }
   }
 
   /** The same as a unary call. The append goes on when its caller is gone, and gives back its share when it ends. */
-  async appendUnary(bytes: Uint8Array, signal: AbortSignal, ownBatch?: OwnBatch): Promise<Buffer> {
-    return encodeAppendResponse(await orAborted(this.append(bytes, signal, undefined, ownBatch), signal));
+  async appendUnary(bytes: Uint8Array, { signal, caller, ownBatch }: CallContext): Promise<Buffer> {
+    return encodeAppendResponse(await orAborted(this.append(bytes, signal, { caller, ownBatch }), signal));
   }
 
   async fenceProducer(
@@ -154,18 +173,36 @@ export class Appender {
     return { streamEpoch };
   }
 
+  /** Before the batch is verified, so that a refusal costs little. Verifying refuses a batch whose declared size is wrong. */
+  #charge(request: AppendRequest, batch: RecordBatch, sender: Sender | undefined): Charge | undefined {
+    const replica = this.#router.replicaOfStream(request.stream);
+    const stream = replica.machine.streamByName(request.stream);
+    const limits = stream && this.#rateLimits?.limitsOf(stream, sender);
+    if (stream === undefined || limits === undefined) return undefined;
+    const { producer } = request;
+    const bytes = batch.codec === Codec.none ? batch.payload.length : batch.uncompressedBytes;
+    return this.#rateLimits?.charge(limits, {
+      stream,
+      sender,
+      producerId: producer?.id,
+      // No batch is larger, so a false size cannot make others wait for long.
+      bytes: Math.min(bytes, this.#limits.batchBytesMax),
+      isPaced: request.paced,
+      isRepeat: () =>
+        producer !== undefined &&
+        producer.firstRecordNumber < (getProducer(replica.reader, stream, producer.id)?.nextRecordNumber ?? 0),
+    });
+  }
+
   async #append(
-    bytes: Uint8Array,
+    request: AppendRequest,
+    parsed: RecordBatch | undefined,
     signal: AbortSignal,
-    turn: AppendTurn | undefined,
-    ownBatch: OwnBatch | undefined,
+    { turn, ownBatch }: AppendOrigin,
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
-    const request = decodeAppendRequest(bytes);
     const { crc32 } = this.#environment;
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
-    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
-    else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
-    const batch = request.batch && (await this.#verify(request.batch, limits, ownBatch));
+    const batch = parsed && (await this.#verify(parsed, limits, ownBatch));
     const payloadBytes = batch?.payload.length ?? 0;
     if (request.checkpoint !== undefined) await this.#turnToVerify(request.checkpoint.length);
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
@@ -182,12 +219,11 @@ export class Appender {
   }
 
   #verify(
-    bytes: Uint8Array,
+    batch: RecordBatch,
     limits: StreamsLimits,
     ownBatch: OwnBatch | undefined,
   ): Promise<VerifiedBatch> | VerifiedBatch {
     const { compressor, crc32 } = this.#environment;
-    const batch = parseRecordBatch(bytes);
     return ownBatch
       ? acceptOwnBatch(batch, ownBatch.contentCrc, limits)
       : verifyBatch(batch, { compressor, crc32, limits });
@@ -280,16 +316,21 @@ function withoutRecords(result: StreamsResult): AppendedResult {
 export class LocalAppends implements SessionAppends {
   readonly #appender: Appender;
   readonly #publicError: (error: unknown) => LogboomError;
+  readonly #caller: Sender;
 
   /** @param publicError the error as the client may see it */
-  constructor(appender: Appender, publicError: (error: unknown) => LogboomError) {
+  constructor(appender: Appender, publicError: (error: unknown) => LogboomError, caller: Sender) {
     this.#appender = appender;
+    this.#caller = caller;
     this.#publicError = publicError;
   }
 
   async answer({ append, requestId }: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
     try {
-      return encodeAppendSessionOk(requestId, await this.#appender.append(append, signal, turn));
+      return encodeAppendSessionOk(
+        requestId,
+        await this.#appender.append(append, signal, { caller: this.#caller, turn }),
+      );
     } catch (error) {
       return encodeAppendSessionError(requestId, this.#publicError(error));
     }

@@ -21,6 +21,7 @@ export interface AppendRequest {
   /** An encoded CheckpointChange, without copy. With it `batch` is the request's `checkpointed_batch`. */
   readonly checkpoint: Uint8Array | undefined;
   readonly fromKafka: boolean;
+  readonly paced: boolean;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -91,7 +92,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let expectedEpoch: number | undefined;
     let checkpoint: Uint8Array | undefined;
     let isCheckpointed = false;
-    let fromKafka = false;
+    let [fromKafka, paced] = [false, false];
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -123,6 +124,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
         case 9:
           fromKafka = reader.bool();
           break;
+        case 10:
+          paced = reader.bool();
+          break;
         default:
           reader.skip();
       }
@@ -130,7 +134,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     if (batch !== undefined && isCheckpointed !== (checkpoint !== undefined)) {
       throw new ProtobufError('records go in checkpointed_batch with a checkpoint, and in batch without one');
     }
-    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint, fromKafka };
+    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint, fromKafka, paced };
   });
 }
 

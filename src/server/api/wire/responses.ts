@@ -5,6 +5,9 @@ import { boundedFacts, boundedText } from '../../../lib/proto/status.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../../core/streams/index.js';
 
+/** As AppendResponse has it. */
+export type AppendAnswer = AppendedResult & { readonly throttleMs?: number };
+
 const durabilityQuorumSynced = 1;
 /** Every answer to a read has this field. */
 const appliedLsnField = 15;
@@ -16,7 +19,7 @@ function toBuffer(writer: ProtobufWriter): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-function appendResponse(result: AppendedResult): ProtobufWriter {
+function appendResponse(result: AppendAnswer): ProtobufWriter {
   const writer = new ProtobufWriter()
     .uint64(1, result.firstSeq)
     .uint64(2, result.lastSeq)
@@ -24,15 +27,16 @@ function appendResponse(result: AppendedResult): ProtobufWriter {
     .uint64(4, result.lsn)
     .int64(5, Math.floor(result.appendTimeMs))
     .uint64(6, durabilityQuorumSynced);
-  return result.repeated ? writer.bool(7, true) : writer;
+  if (result.repeated) writer.bool(7, true);
+  return result.throttleMs === undefined ? writer : writer.uint64(8, result.throttleMs);
 }
 
-export function encodeAppendResponse(result: AppendedResult): Buffer {
+export function encodeAppendResponse(result: AppendAnswer): Buffer {
   return toBuffer(appendResponse(result));
 }
 
 /** `requestId` is the varint of the request, which goes back as it came. */
-export function encodeAppendSessionOk(requestId: Uint8Array, result: AppendedResult): Buffer {
+export function encodeAppendSessionOk(requestId: Uint8Array, result: AppendAnswer): Buffer {
   return withRequestId(requestId, new ProtobufWriter().message(2, appendResponse(result)));
 }
 

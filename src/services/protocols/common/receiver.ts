@@ -29,6 +29,8 @@ export interface ReceiverSink {
   reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
   /** Resolves when the records are durable on a quorum. The sink reports a failure itself. */
   write<Options>(format: Format<Options, MessageOutput>, options: Options, body: Buffer): Promise<unknown>;
+  /** Resolves when a rate limit lets the senders go on. Undefined if they need not wait. */
+  turn?(signal: AbortSignal): Promise<void> | undefined;
   /** Reports a connection that was closed for a fault. */
   refused(error: unknown, peer?: string): void;
   /** Reports messages that were received and will not be stored. */

@@ -2,6 +2,7 @@
  * Lumberjack v2, the protocol of Beats. A window is acknowledged when it is durable. The protocol has no refusal: on any
  * failure the connection is closed, and the sender sends again what was not acknowledged.
  */
+import { setMaxListeners } from 'node:events';
 import { Rounds } from '../../../lib/async/rounds.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
@@ -26,10 +27,11 @@ export class LumberjackListener implements Listener {
   readonly #parts: ReceiverParts;
   readonly #tcp: TcpServer;
   readonly #overdraft = new Semaphore(1);
-  #isDraining = false;
+  readonly #draining = new AbortController();
 
   constructor(parts: ReceiverParts) {
     this.#parts = parts;
+    setMaxListeners(0, this.#draining.signal);
     this.#tcp = new TcpServer(parts, 'lumberjack', (connection) => this.#serve(connection));
   }
 
@@ -40,11 +42,12 @@ export class LumberjackListener implements Listener {
 
   /** Windows that are whole are stored and acknowledged. The others are sent again. */
   drain(): Promise<void> {
-    this.#isDraining = true;
+    this.#draining.abort();
     return this.#tcp.drain((connection) => connection.stopReading(0, 0));
   }
 
   stop(): void {
+    this.#draining.abort();
     this.#tcp.stop();
   }
 
@@ -87,13 +90,15 @@ export class LumberjackListener implements Listener {
     keepAlive.run('later');
     try {
       for (let sequence; (sequence = await this.#storeNext(reader)) !== undefined;) {
-        acknowledge(sequence);
         stallWatch.stop();
         memory.release();
+        // The sender waits for a rate limit as it does for a slow disk, and is kept alive.
+        await sink.turn?.(this.#draining.signal);
+        acknowledge(sequence);
         connection.restartTimeout();
       }
     } catch (error) {
-      if (!this.#isDraining) throw error;
+      if (!this.#draining.signal.aborted) throw error;
     } finally {
       stallWatch.stop();
       memory.release();

@@ -12,6 +12,8 @@ export interface MessageQueueParts {
   /** Of one write; the largest entry fits into it. */
   readonly bodyBytes: number;
   readonly write: (body: Buffer) => Promise<unknown>;
+  /** As in ReceiverSink. */
+  readonly turn?: () => Promise<void> | undefined;
   readonly onDropped: (messages: number, bytes: number, error: LogboomError) => void;
 }
 
@@ -84,6 +86,8 @@ export class MessageQueue {
 
   async #writeAll(): Promise<void> {
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
+      const turn = this.#parts.turn?.();
+      if (turn !== undefined) await turn;
       if (batch === this.#open) this.#open = undefined;
       await this.#write(batch);
       if (this.#stopReason !== undefined) return;

@@ -36,6 +36,8 @@ export class SyslogListener implements Listener {
   readonly #holdBytes: number;
   readonly #queueFull: LogboomError;
   readonly #framers = new Set<SyslogFramer>();
+  /** What was read is then stored without waiting for a rate limit, because nobody would send it again. */
+  readonly #draining = new AbortController();
   #udp: Socket | undefined;
   #datagrams = 0;
 
@@ -53,6 +55,7 @@ export class SyslogListener implements Listener {
       clock,
       bodyBytes,
       write: (body) => sink.write(syslogFormat, { timeZone, nowMs: clock.wallMs() }, body),
+      turn: () => sink.turn?.(this.#draining.signal),
       onDropped: (messages, bytes, error) => sink.dropped(messages, bytes, error),
     });
   }
@@ -67,6 +70,7 @@ export class SyslogListener implements Listener {
   }
 
   async drain(): Promise<void> {
+    this.#draining.abort();
     // The other half is for storing what was read.
     const readMs = this.#parts.drainMs / 2;
     const tcp = this.#tcp.drain((connection) => {
@@ -81,6 +85,7 @@ export class SyslogListener implements Listener {
   }
 
   stop(): void {
+    this.#draining.abort();
     this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
     // What the framers hold is counted now, while the sink still takes reports.
     for (const framer of this.#framers) framer.end(true);

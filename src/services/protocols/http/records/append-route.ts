@@ -53,13 +53,16 @@ export function appendRoutes(parts: ListenerParts): Route[] {
     sink.authorize(exchange.topic, exchange.context);
     const request = requestOf(exchange);
     const { producer, options } = request;
+    // What cannot be sent again waits for a rate limit, and is not refused.
+    const isPaced = producer === undefined && (exchange.request.method === 'PUT' || isPipe(exchange));
+    if (isPaced) await sink.turn(exchange.topic, exchange.context);
     const body = await bodyOf(exchange, producer);
     if (Array.isArray(body)) {
       slots ??= streamSlots(configuration.ingest.connections);
       return answer(exchange, await new StreamedAppend(parts, slots, exchange, request).run(body));
     }
     const encodings = exchange.encodings.length > 0 || options.isBinary ? exchange.encodings : encodingsOfFile(body);
-    const result = await sink.write({ ...request, body, givesBody: true, encodings }, exchange.context);
+    const result = await sink.write({ ...request, body, givesBody: true, encodings, isPaced }, exchange.context);
     const { accepted, repeated, report } = result;
     const numbers = producer && { repeated, next_record_number: producer.firstRecordNumber + accepted };
     answer(exchange, { ...result, hints: report.hints }, numbers);
@@ -75,6 +78,15 @@ function requestOf(exchange: Exchange): AppendRequest {
   return { protocol, topic: exchange.topic, format, options, time: timeOf(query), producer: producerOf(query) };
 }
 
+function isPipe(exchange: Exchange): boolean {
+  if (exchange.header('transfer-encoding') === undefined || exchange.header('expect') === undefined) return false;
+  // The form type comes from `curl --data-binary`, which has its whole body and is held to the limit.
+  return (
+    exchange.mediaType !== 'application/x-www-form-urlencoded' &&
+    exchange.header('user-agent')?.startsWith('curl/') === true
+  );
+}
+
 async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined): Promise<BodyStart> {
   const { encodings, request } = exchange;
   const isChunked = exchange.header('transfer-encoding') !== undefined;
@@ -87,9 +99,7 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
       'a streamed request takes no producer_id, and no encoding but gzip or zstd; use POST, or `logboom append`',
     );
   if (!isChunked || !canStream) return exchange.readBody();
-  // The form type comes from `curl --data-binary`, which has its whole body and is held to the limit.
-  const isPipe = exchange.header('expect') !== undefined && exchange.mediaType !== 'application/x-www-form-urlencoded';
-  if (isPipe && exchange.header('user-agent')?.startsWith('curl/')) return exchange.readBodyStart(patienceWithPipe);
+  if (isPipe(exchange)) return exchange.readBodyStart(patienceWithPipe);
   return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(patience);
 }
 

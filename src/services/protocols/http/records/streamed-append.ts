@@ -77,7 +77,7 @@ export class StreamedAppend {
     this.#parts = parts;
     this.#slots = slots;
     this.#exchange = exchange;
-    this.#request = { ...request, shardChoice: random.nextUint32() };
+    this.#request = { ...request, shardChoice: random.nextUint32(), isPaced: true };
     this.#memory = new GrowingMemory({ sink, clock, overdraft: slots.overdraft });
     this.#stallWatch = new StallWatch({ clock, isMemoryAwaited: () => sink.isMemoryAwaited }, () => {
       const message = 'a long record stayed unfinished while other senders waited for ingest.inFlightBytes';
@@ -200,6 +200,9 @@ export class StreamedAppend {
     await this.#store('open');
     this.#memory.release();
     this.#reservedBytes = 0;
+    const context = { authorization: this.#exchange.context.authorization, signal: this.#stop.signal };
+    // The head holds memory that other senders need, so it is stored without waiting for a rate limit.
+    if (!this.#isInHead) await this.#parts.sink.turn(this.#request.topic, context);
     await this.#reserve();
   }
 

@@ -35,7 +35,7 @@ export class AppendPipeline {
     open.users += 1;
     const sent = open.turn.then(async () => {
       await orAborted(session.ready(), signal);
-      return { stored: orAborted(session.append({ ...request, fromKafka: true }), signal) };
+      return { stored: orAborted(session.append({ ...request, fromKafka: true, paced: true }), signal) };
     });
     open.turn = sent.catch(() => {});
     const leave = (): void => {

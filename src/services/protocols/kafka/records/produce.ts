@@ -8,6 +8,7 @@ import { handler } from '../wire/handler.js';
 import { Lane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
 import { AppendPipeline } from './pipeline.js';
+import { Throttling } from './throttling.js';
 import { codeOf, noTransactions } from './refusal.js';
 import { streamOf } from './shards.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -61,14 +62,16 @@ export function initProducerIdHandler({ environment, sink }: KafkaParts): Handle
 class Connection {
   readonly #parts: KafkaParts;
   readonly #pipeline: AppendPipeline;
+  readonly #throttling: Throttling;
   readonly #lanes = new Map<string, Lane>();
 
   constructor(parts: KafkaParts, context: KafkaCall['context']) {
     this.#parts = parts;
     this.#pipeline = new AppendPipeline(parts.api, context);
+    this.#throttling = new Throttling(parts);
   }
 
-  /** Lets the next request begin when all batches have their places in the lanes. */
+  /** Lets the next request begin when all batches have their places in the lanes, unless a rate limit may apply. */
   async produce(request: Request, call: KafkaCall): Promise<Response> {
     const { environment, configuration, sink } = this.#parts;
     const { clock } = environment;
@@ -83,14 +86,18 @@ class Connection {
     const timer = clock.setTimer(timeoutMs, () => over.abort(timedOut(timeoutMs)));
     const context = { ...call.context, signal: over.signal };
 
+    const throttles = new Map<string, number>();
+
     const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionAnswer> => {
       try {
         check(request, call.version);
-        sink.authorize(topic, context);
+        const sender = sink.authorize(topic, context);
         const lane = this.#laneOf(streamOf(topic, index));
         const bodyBytes = records?.length ?? 0;
         const appending = lane.append(transcoding.add(records ?? Buffer.alloc(0)), context);
-        const { firstSeq, lastSeq, repeated } = await orAborted(appending, over.signal);
+        const { firstSeq, lastSeq, repeated, throttleMs } = await orAborted(appending, over.signal);
+        if (throttleMs !== undefined) throttles.set(topic, Math.max(throttleMs, throttles.get(topic) ?? 0));
+        if (throttleMs) sink.throttled(topic, sender.name, throttleMs);
         const seconds = (clock.monotonicMs() - startedMs) / 1000;
         sink.stored({ protocol, topic, bodyBytes, seconds }, repeated ? 0 : lastSeq - firstSeq + 1);
         return { index, baseOffset: firstSeq };
@@ -109,17 +116,12 @@ class Connection {
       const isLast = end >= batches.length;
       const transcoding = new Transcoding(this.#parts, call.version, isLast);
       const storing = batches.slice(answers.length, end).map((batch) => store(batch, transcoding));
-      if (isLast) call.startNext();
+      if (isLast && this.#throttling.mayPipeline) call.startNext();
       answers.push(...(await Promise.all(storing)));
     }
     timer.cancel();
     unlink();
-    let next = 0;
-    const responses = request.topicData.map(({ name, partitionData: { length } }) => ({
-      name,
-      partitionResponses: answers.slice(next, (next += length)),
-    }));
-    return { responses };
+    return { responses: byTopic(request, answers), throttleTimeMs: this.#throttling.apply(call, throttles) };
   }
 
   #laneOf(stream: string): Lane {
@@ -157,6 +159,14 @@ class Transcoding {
       throw new Refusal(code, message, reason);
     };
   }
+}
+
+function byTopic({ topicData }: Request, answers: readonly PartitionAnswer[]): TopicAnswer[] {
+  let next = 0;
+  return topicData.map(({ name, partitionData: { length } }) => ({
+    name,
+    partitionResponses: answers.slice(next, (next += length)),
+  }));
 }
 
 /** Views of one new buffer. */

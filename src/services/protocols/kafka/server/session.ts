@@ -42,6 +42,8 @@ export class Session {
   readonly #closed = new AbortController();
   /** Resolves when the next request may begin. */
   #mayStart: Promise<void> = Promise.resolve();
+  /** The same for a client that is beyond a rate limit. */
+  #turn: Promise<unknown> | undefined;
   #wake: (() => void) | undefined;
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
@@ -88,6 +90,9 @@ export class Session {
       const head = await this.#frames.head(sasl.isAdmitted);
       if (head === undefined) return;
       await this.#untilClosed(this.#mayStart);
+      const turn = this.#turn;
+      this.#turn = undefined;
+      if (turn !== undefined) await this.#untilClosed(turn);
       if (clock.monotonicMs() >= turnEndMs) {
         await nextTurn();
         turnEndMs = clock.monotonicMs() + turnMs;
@@ -109,11 +114,14 @@ export class Session {
     let isSent = false;
     let startNext = (): void => {};
     const started = new Promise<void>((resolve) => (startNext = resolve));
+    let delay: Promise<unknown> | undefined;
     const answer = this.#answer(bytes, {
       startNext,
+      throttle: (turn, answerDelay) => void ([this.#turn, delay] = [turn, answerDelay]),
       afterSent: (callback) => (isSent ? callback() : void callbacks.push(callback)),
     });
-    const sent = this.#answers.add(answer.finally(release)).then(() => {
+    // A delayed answer holds no memory, which other clients need.
+    const sent = this.#answers.add(answer.finally(release).finally(() => delay)).then(() => {
       isSent = true;
       startNext();
       for (const callback of callbacks) callback();
@@ -122,7 +130,7 @@ export class Session {
     return sent;
   }
 
-  async #answer(bytes: Buffer, flow: Pick<KafkaCall, 'startNext' | 'afterSent'>): Promise<Answer> {
+  async #answer(bytes: Buffer, flow: Pick<KafkaCall, 'startNext' | 'throttle' | 'afterSent'>): Promise<Answer> {
     if (this.#sasl.awaitsBareToken) {
       this.#sasl.authenticate(bytes);
       return sized(() => {});
@@ -172,11 +180,11 @@ export class Session {
     return { errorCode, apiKeys };
   }
 
-  #untilClosed(event: Promise<void> | undefined): Promise<void> {
+  #untilClosed(event: Promise<unknown> | undefined): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
       if (event === undefined || this.#closed.signal.aborted) resolve();
-      else void event.then(resolve);
+      else void event.then(() => resolve());
     });
   }
 

@@ -39,6 +39,8 @@ export interface KafkaCall {
    * the requests all the same.
    */
   startNext(): void;
+  /** Slows the client down: no further request is read before `turn`, and this one's answer waits for `answerDelay`. Neither rejects. */
+  throttle(turn: Promise<unknown>, answerDelay: Promise<unknown> | undefined): void;
   /** Calls back once, when the answer has left or never will: the time to give back its memory. */
   afterSent(callback: () => void): void;
 }

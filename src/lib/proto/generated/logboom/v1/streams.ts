@@ -460,7 +460,10 @@ export interface AppendResponse {
   readonly durability: Durability;
   /** These records were already stored; the positions are the original ones. */
   readonly repeated: boolean;
-  /** Set while the topic or the token is beyond its rate limit: an append that comes sooner is refused with QUEUE_FULL. */
+  /**
+   * Set if the topic or the token has a rate limit: how long to wait before the next append. One that comes sooner is refused with
+   * QUEUE_FULL, whose fact `limit` is "rate_limit".
+   */
   readonly throttleMs?: number | undefined;
 }
 

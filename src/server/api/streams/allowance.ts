@@ -1,0 +1,87 @@
+/** What one rate limit still allows: a token bucket that may be in debt, so that a batch of any size gets through. */
+import type { Clock } from '../../../lib/base/ports/clock.js';
+
+/** An idle sender saves up the bytes of so long. */
+const burstMs = 1000;
+/** A sender whose turn is forgotten only waits once more. */
+const turnsMax = 10_000;
+const sweepSizeMin = 1024;
+
+export class Allowance {
+  readonly bytesPerSecond: number;
+  readonly #clock: Clock;
+  /** When all that was taken is paid for. */
+  #paidAtMs = -Infinity;
+  /** By sender: when the debt is paid that it has met. Others may have added to it by then, and must not starve it. */
+  readonly #turns = new Map<string, number>();
+
+  constructor(clock: Clock, bytesPerSecond: number) {
+    this.#clock = clock;
+    this.bytesPerSecond = bytesPerSecond;
+  }
+
+  /** It is as good as a new one. */
+  get isRested(): boolean {
+    return this.#paidAtMs + burstMs <= this.#clock.monotonicMs();
+  }
+
+  debtMs(): number {
+    return Math.max(0, this.#paidAtMs - this.#clock.monotonicMs());
+  }
+
+  debtBytes(): number {
+    return (this.debtMs() * this.bytesPerSecond) / 1000;
+  }
+
+  /** Gives the sender a turn, if it has none. */
+  waitMsOf(sender: string): number {
+    const debtMs = this.debtMs();
+    if (this.#turns.size >= (debtMs === 0 ? 1 : turnsMax)) this.#turns.clear();
+    if (debtMs === 0) return 0;
+    const turnMs = Math.min(this.#turns.get(sender) ?? Infinity, this.#paidAtMs);
+    this.#turns.set(sender, turnMs);
+    return Math.max(0, turnMs - this.#clock.monotonicMs());
+  }
+
+  take(bytes: number, sender: string): void {
+    this.#paidAtMs = Math.max(this.#paidAtMs, this.#clock.monotonicMs() - burstMs) + this.#msOf(bytes);
+    this.#turns.delete(sender);
+  }
+
+  giveBack(bytes: number): void {
+    this.#paidAtMs -= this.#msOf(bytes);
+  }
+
+  #msOf(bytes: number): number {
+    return (1000 * bytes) / this.bytesPerSecond;
+  }
+}
+
+export class Allowances<Key> {
+  readonly #clock: Clock;
+  readonly #all = new Map<Key, Allowance>();
+  #sweepSize = sweepSizeMin;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A change of the limit forgives the debt, so that it takes effect at once. @param bytesPerSecond 0 is no limit */
+  of(key: Key, bytesPerSecond: number): Allowance | undefined {
+    if (bytesPerSecond === 0) {
+      if (this.#all.size > 0) this.#all.delete(key);
+      return undefined;
+    }
+    const known = this.#all.get(key);
+    if (known?.bytesPerSecond === bytesPerSecond) return known;
+    if (this.#all.size >= this.#sweepSize) this.#sweep();
+    const allowance = new Allowance(this.#clock, bytesPerSecond);
+    this.#all.set(key, allowance);
+    return allowance;
+  }
+
+  #sweep(): void {
+    for (const [key, allowance] of this.#all) if (allowance.isRested) this.#all.delete(key);
+    this.#sweepSize = Math.max(sweepSizeMin, 2 * this.#all.size);
+  }
+}
