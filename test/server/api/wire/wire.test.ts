@@ -56,6 +56,7 @@ const append = fc.record({
   fencingToken: optional(text),
   expectedEpoch: optional(uint53),
   fromKafka: optional(fc.boolean()),
+  paced: optional(fc.boolean()),
 });
 const start = fc.oneof(
   fc.constant({}),
@@ -150,6 +151,7 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       fencingToken: message['fencingToken'],
       expectedEpoch: numberOrNone(message['expectedEpoch']),
       fromKafka: message['fromKafka'] ?? false,
+      paced: message['paced'] ?? false,
     };
   },
   Read: (message) => ({
