@@ -7,6 +7,7 @@ import { firstFeatureLevel } from '../lib/base/feature-level.js';
 import { asNodeId } from '../lib/base/ids.js';
 import { isDiskError } from '../lib/base/ports/disk.js';
 import { PartitionManager } from '../core/partition/index.js';
+import { NodePurge, type PurgedPart, type PurgeLsns } from '../core/retention/node-purge.js';
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
 import { RetentionTask, type RetentionOptions } from '../core/retention/retention-task.js';
 import { Sealing } from '../core/sealing/sealing.js';
@@ -20,6 +21,7 @@ import {
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { Environment } from '../lib/base/ports/environment.js';
+import type { PurgeProgress } from '../lib/base/ports/purge.js';
 import type { SegmentCodec } from '../lib/base/ports/segment-codec.js';
 import type { ReplayProgress } from '../core/partition/index.js';
 import type { OrderedStoreProvider } from '../core/state-store/index.js';
@@ -65,6 +67,7 @@ export class NodeStorage {
   readonly #parts: NodeStorageParts;
   readonly #stops: StopSequence;
   readonly #retention: RetentionSchedule;
+  readonly #purge: NodePurge;
   #directory: DataDirectory | undefined;
   #member: ClusterMember | undefined;
   #manager: NodeManager | undefined;
@@ -75,6 +78,7 @@ export class NodeStorage {
     this.#stops = new StopSequence(parts.environment.logger);
     this.#retention = new RetentionSchedule(parts.environment.clock, parts.configuration.retention.checkIntervalMs);
     const { environment, configuration, dataDirectory } = parts;
+    this.#purge = new NodePurge(environment);
     const options = sealingOptionsOf(configuration);
     this.sealing = new Sealing({
       environment,
@@ -123,6 +127,22 @@ export class NodeStorage {
     return this.#stops.run();
   }
 
+  /**
+   * Removes from the node's files all that its stream partitions had hidden at these LSNs. It starts or continues the work, and returns
+   * at once, so ask until it is done. A replica that has come to the node since an earlier answer is covered by the next.
+   */
+  purge(lsns: PurgeLsns): PurgeProgress {
+    const manager = this.#manager;
+    return manager === undefined
+      ? { isDone: false, waitsFor: 'the node is starting' }
+      : this.#purge.purge(manager, lsns);
+  }
+
+  /** Adds something else that keeps records in files to `purge`. */
+  addPurgedPart(part: PurgedPart): void {
+    this.#purge.addPart(part);
+  }
+
   async #openDirectory(): Promise<DataDirectory> {
     const { environment, configuration, dataDirectory, holder } = this.#parts;
     const directory = await openDataDirectory(environment, {
@@ -168,7 +188,11 @@ export class NodeStorage {
       advertisedAddresses,
       onReplica: (replica) => {
         const retention = this.#retentionOf(replica);
-        const ends = [this.#retention.add(retention), this.sealing.add(replica, () => releaseNow(replica, retention))];
+        const ends = [
+          this.#purge.addReplica(replica, () => retention.catchUp()),
+          this.#retention.add(retention),
+          this.sealing.add(replica, () => releaseNow(replica, retention)),
+        ];
         return async () => void (await Promise.all(ends.map((end) => end())));
       },
       onFatal: (error) =>

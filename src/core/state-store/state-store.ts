@@ -11,7 +11,7 @@ import { type HeldBatch, limitBelow, mergeHeld } from './flush/held-writes.js';
 import { IndexCompactor } from './flush/index-compactor.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
-import { type OrderedStore, StoreCorruption } from './common/ordered-store.js';
+import { type OrderedStore, StoreCorruption, StoreFailure } from './common/ordered-store.js';
 import { bytesOfAll, joined } from './common/pieces.js';
 import { PhysicalDeletions } from './records/physical-deletions.js';
 import type { RecordsStore } from './records/records-store.js';
@@ -31,8 +31,10 @@ import {
   unsealed,
 } from './common/sealed-values.js';
 import { PairSnapshot } from './state-snapshot.js';
+import { StorePurge } from './store-purge.js';
 import type {
   AppliedBatch,
+  PurgeStage,
   StateHash,
   StateSnapshot,
   StateStore,
@@ -60,6 +62,9 @@ export class PairedStateStore implements StateStore {
   readonly #behind: WriteBehind;
   readonly #deletions: PhysicalDeletions;
   readonly #compactor: IndexCompactor;
+  readonly #purge: StorePurge;
+  /** The compactor and a purge take turns at the index. */
+  readonly #indexTurns = new Semaphore(1);
   #mark: AppliedMark;
   #persistedLsn: Lsn;
   #dirtyBytes = 0;
@@ -130,6 +135,23 @@ export class PairedStateStore implements StateStore {
         onFailure: (error) => this.#fail(error),
       },
     });
+    this.#purge = this.#makePurge();
+  }
+
+  #makePurge(): StorePurge {
+    this.#records.openedAt(this.appliedLsn);
+    const parts = {
+      records: this.#records,
+      index: this.#index,
+      deletions: this.#deletions,
+      flush: () => this.flush(),
+      whileFlushed: (work: () => Promise<void>) => this.#whileFlushed(work),
+    };
+    return new StorePurge(parts, { isEmpty: this.appliedLsn === 0 });
+  }
+
+  #whileFlushed(work: () => Promise<void>): Promise<void> {
+    return this.#indexTurns.run(() => this.#behind.whileFlushed(work));
   }
 
   #makeCompactor(sizes: StateStoreSizes): IndexCompactor {
@@ -143,7 +165,7 @@ export class PairedStateStore implements StateStore {
         this.#add({ records: [], index: [], requested: [], doneWith, mark: this.#mark });
         await this.flush();
       },
-      whileFlushed: (work) => this.#behind.whileFlushed(work),
+      whileFlushed: (work) => this.#whileFlushed(work),
       snapshotsEnded: () => this.#records.readersEnded(),
       onFailure: (error) => this.#behind.stop(this.#fail(error)),
     });
@@ -356,6 +378,7 @@ export class PairedStateStore implements StateStore {
     this.#add({ records: [], index, requested: recordLsns, doneWith: [], mark });
     this.#deletions.requested(recordLsns);
     this.#compactor.deleted(index.length);
+    this.#purge.deleted(index.length);
   }
 
   #removeRequests(doneWith: readonly Lsn[]): void {
@@ -366,6 +389,15 @@ export class PairedStateStore implements StateStore {
   async reclaim(): Promise<void> {
     await this.flush();
     await this.#deletions.reclaim();
+  }
+
+  async purge(onStage: (stage: PurgeStage) => void = () => {}): Promise<void> {
+    try {
+      await this.#purge.run(onStage);
+    } catch (error) {
+      if (error instanceof StoreFailure) this.#behind.stop(this.#fail(error));
+      throw this.#failure ?? error;
+    }
   }
 
   snapshot(): Promise<StateSnapshot> {

@@ -115,6 +115,15 @@ export class Bootstrap {
     this.#track(this.#cleanUp());
   }
 
+  /** Like `discardLeftovers`, and answers whether no import is left. It does not wait for a bootstrap. */
+  async discardImport(): Promise<boolean> {
+    if (this.#running === undefined) {
+      this.discardLeftovers();
+      await this.ended();
+    }
+    return !this.#mayHaveLeftovers && this.#running === undefined;
+  }
+
   /**
    * Aborts the current attempt if the replica has caught up from the log meanwhile, because a replica does not campaign
    * during a bootstrap. Must not be called while a store is being installed.
@@ -162,6 +171,7 @@ export class Bootstrap {
     const { signal } = this.#stopping;
     const { logger, clock } = environment;
     let failures = 0;
+    this.#mayHaveLeftovers = true;
     this.#problem = '';
     this.#problemCode = undefined;
     this.#repositoryFailures = 0;

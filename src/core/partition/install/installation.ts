@@ -94,10 +94,17 @@ export async function holdsState(disk: Disk, directory: string): Promise<boolean
   return (await disk.exists(directory)) || (await disk.exists(readyDirectory(directory)));
 }
 
+/** All that a replica may have. */
+export const stateDirectories = (directory: string): string[] => [
+  stagingDirectory(directory),
+  readyDirectory(directory),
+  directory,
+  segmentsDirectory(directory),
+];
+
 /** Deletes the store, its segments and any pending import, when the replica is removed from this node. */
 export async function removeState(disk: Disk, directory: string): Promise<void> {
-  for (const each of [stagingDirectory(directory), readyDirectory(directory), directory, segmentsDirectory(directory)])
-    await disk.removeTree(each);
+  for (const each of stateDirectories(directory)) await disk.removeTree(each);
   await disk.syncDirectory(parentOf(directory));
 }
 

@@ -143,6 +143,16 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return replica;
   }
 
+  /** See {@link ReplicaStorage.findLeftovers}. */
+  findLeftovers(id: PartitionId): Promise<string | undefined> {
+    return this.#storage.findLeftovers(id, this.#replicas.has(id));
+  }
+
+  /** Drops what is cached of the other segments, and answers whether its files are gone. */
+  purgeColdCache(isKept: (partitionId: number, segmentId: number) => boolean): boolean {
+    return this.#factory.coldCache.purge(isKept);
+  }
+
   get walStats(): WalStats {
     return this.#wal.stats;
   }

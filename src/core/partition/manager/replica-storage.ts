@@ -7,7 +7,7 @@ import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
-import { finishInstallation, holdsState, removeState } from '../install/installation.js';
+import { finishInstallation, holdsState, removeState, stateDirectories } from '../install/installation.js';
 import { segmentsDirectory } from '../segments/segment-files.js';
 import { FencedReplicas } from './fenced-replicas.js';
 import type { ReplicaPlacement } from './partition-manager-options.js';
@@ -122,6 +122,22 @@ export class ReplicaStorage {
     // start that resumes the removal to keep the state.
     await this.fenced.lift(partitionId, replicaId);
     await this.#removed.finish(partitionId);
+  }
+
+  /**
+   * A sentence about a directory that an earlier replica of the partition has left; undefined if there is none. A diverged state may be
+   * the only correct one, so only the operator deletes it.
+   *
+   * @throws DiskError
+   */
+  async findLeftovers(partitionId: PartitionId, hasReplica: boolean): Promise<string | undefined> {
+    const { disk } = this.#environment;
+    for (const path of hasReplica ? [] : stateDirectories(this.directoryOf(partitionId)))
+      if (await disk.exists(path)) return `${path} is still there, although this node runs no replica in it`;
+    const kept = `${this.directory}/diverged/${partitionId}`;
+    for (const path of [kept, segmentsDirectory(kept)])
+      if (await disk.exists(path)) return `${path} holds a diverged state that was kept for inspection: delete it`;
+    return undefined;
   }
 
   /** Keeps a stopped replica from serving after a restart. The fence becomes durable asynchronously. */

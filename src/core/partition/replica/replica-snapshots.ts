@@ -281,6 +281,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return this.#schedule.unarchivedBytes;
   }
 
+  discardImport(): Promise<boolean> {
+    return this.#bootstrap.discardImport();
+  }
+
   takeSoon(): void {
     this.#schedule.request();
   }

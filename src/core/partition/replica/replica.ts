@@ -485,6 +485,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#snapshots.answerPeer(from, request, signal);
   }
 
+  /** Deletes what an interrupted import has left. Answers false while one is under way. */
+  discardImport(): Promise<boolean> {
+    return this.#snapshots.discardImport();
+  }
+
   sampleSnapshots(): void {
     this.#group.report(() => this.#snapshots.tick());
   }

@@ -218,6 +218,25 @@ export class SegmentFiles {
     }
   }
 
+  /** Of the files that are here, are being written, or are being deleted. */
+  ids(): number[] {
+    const names = [this.#names, this.#storing.keys(), this.#doubted.keys(), this.#removals.keys()];
+    return names.flatMap((some) => Array.from(some, (name) => Number.parseInt(name, 10)));
+  }
+
+  /** Deletes what failed writes have left, and makes all deletions durable. @throws DiskError */
+  async dropUnfinished(): Promise<void> {
+    const { disk } = this.#environment;
+    for (const part of (await this.#list()).filter((name) => name.endsWith(partSuffix))) {
+      const name = part.slice(0, -partSuffix.length);
+      if (this.#storing.has(name) || this.#removals.has(name)) continue;
+      const removal = disk.removeTree(`${this.directory}/${part}`);
+      this.#removals.set(name, removal);
+      await removal.finally(() => this.#removals.delete(name));
+    }
+    if (await disk.exists(this.directory)) await disk.syncDirectory(this.directory);
+  }
+
   /** Notes the files that somebody else has deleted. */
   async noteMissing(segments: Iterable<SegmentRef>): Promise<void> {
     const known = [...segments].filter((segment) => this.has(segment));

@@ -37,11 +37,25 @@ export interface OrderedStore {
   flush(): Promise<void>;
   /** Compacts a range that deletions have emptied, so that its space is given back. Also persists what was written. */
   compactRange(from: Uint8Array, to: Uint8Array): Promise<void>;
+  /**
+   * Plans the removal of deleted and replaced values in the ranges from the database's files. After the steps have run, in order, none
+   * is left that was deleted before the call, unless a snapshot that can see it was open then. The call and each step also persist what
+   * was written. Only a StoreFailure ends the database. A database without files needs no purge.
+   */
+  planPurge?(ranges: readonly KeyRange[]): Promise<PurgeStep[]>;
   /** Bytes on disk of a range, roughly; what was not flushed does not count. */
   approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number>;
   /** Without a flush: what was not flushed is lost, as in a crash. Idempotent. */
   close(): Promise<void>;
 }
+
+/** Both ends are included. */
+export interface KeyRange {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+}
+
+export type PurgeStep = () => Promise<void>;
 
 export type StoreOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }

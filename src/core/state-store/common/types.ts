@@ -25,6 +25,8 @@ export interface StateHash {
   readonly high: number;
 }
 
+export type PurgeStage = 'readers' | 'rewriting';
+
 export interface StateStoreStats {
   /**
    * Bytes added since the start of the last completed flush. An upper bound on their size in the buffer and the
@@ -70,6 +72,13 @@ export interface StateStore extends StateReader {
   deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
   /** Gives back the space of what was physically deleted, without waiting until there is much of it. For a disk that is short. */
   reclaim(): Promise<void>;
+  /**
+   * Resolves when no file holds a value that was physically deleted before the call. It waits for the snapshots that are open. One
+   * call at a time.
+   *
+   * @throws LogboomError STATE_STORE_FAILED; DiskError, for example for lack of space, after which the store goes on
+   */
+  purge(onStage?: (stage: PurgeStage) => void): Promise<void>;
   /** Flushes both databases and returns the new persisted LSN. Calls made while one runs share the next. */
   flush(): Promise<Lsn>;
   /**

@@ -5,9 +5,11 @@ import { assert } from '../../../lib/base/assert.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
 import {
+  type KeyRange,
   type OrderedStore,
   type OrderedStoreOptions,
   type OrderedStoreProvider,
+  type PurgeStep,
   type StoreEntry,
   StoreCorruption,
   StoreFailure,
@@ -16,6 +18,7 @@ import {
   type StoreSnapshot,
 } from '../common/ordered-store.js';
 import type { TableCheck } from './table-check.js';
+import { planTablePurge } from './table-purge.js';
 import { fileNumber, TableSync } from './table-sync.js';
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
@@ -193,9 +196,13 @@ class LevelDbStore implements OrderedStore {
     for (const { key } of operations) {
       assert(key.length > 0 && key[0] !== 0, () => `a key begins with a byte above 0x00, this one is ${hex(key)}`);
     }
-    // LevelDB would run two batches on two pool threads in either order.
+    return this.#inOrder(() => this.#writeNow(operations));
+  }
+
+  /** LevelDB would run two batches on two pool threads in either order. */
+  #inOrder(work: () => Promise<void>): Promise<void> {
     const previous = this.#lastWrite;
-    const write = previous === undefined ? this.#writeNow(operations) : previous.then(() => this.#writeNow(operations));
+    const write = previous === undefined ? work() : previous.then(work);
     this.#lastWrite = write;
     return write.finally(() => {
       if (this.#lastWrite === write) this.#lastWrite = undefined;
@@ -340,6 +347,36 @@ class LevelDbStore implements OrderedStore {
     } catch (error) {
       throw this.#fail('a compaction failed', error);
     }
+  }
+
+  planPurge(ranges: readonly KeyRange[]): Promise<PurgeStep[]> {
+    const database = {
+      disk: this.#disk,
+      path: this.#path,
+      flush: () => this.flush(),
+      compactRange: (from: Uint8Array, to: Uint8Array) => this.compactRange(from, to),
+      listTables: () => this.#read(() => this.#database.getProperty('leveldb.sstables')),
+      writeAgain: (keys: readonly Uint8Array[]) => this.#writeAgain(keys),
+      scansEnded: () => Promise.allSettled(this.#scans),
+    };
+    return planTablePurge(database, ranges);
+  }
+
+  /** Other writes wait, because a table with them would overlap all tables in between. The first flush keeps that wait short. */
+  async #writeAgain(keys: readonly Uint8Array[]): Promise<void> {
+    await this.flush();
+    await this.#inOrder(async () => {
+      await this.flush();
+      const values = await this.getMany(keys).catch((error: unknown) => {
+        throw this.#fail('a purge failed', error);
+      });
+      const operations = keys.map((key, at): StoreOperation => {
+        const value = values[at];
+        return value === undefined ? { type: 'del', key } : { type: 'put', key, value };
+      });
+      await this.#writeNow(operations);
+      await this.flush();
+    });
   }
 
   async approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number> {

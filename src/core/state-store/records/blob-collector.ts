@@ -13,6 +13,15 @@ interface Thinned {
   garbageBytes: number | undefined;
   /** The file's `endLsn` when it was measured. A replay that rewrites the file's last values lowers it. */
   endLsn: number;
+  /** The file held nothing but live values after so many deletions, and with that `endLsn`. */
+  clean?: { readonly begun: number; readonly endLsn: number };
+}
+
+interface Purge {
+  /** Those that are still to be made clean. */
+  readonly files: Set<BlobFile>;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
 }
 
 interface Parts {
@@ -37,6 +46,7 @@ export class BlobCollector {
   #isRunning = false;
   #isStopped = false;
   #isUrgent = false;
+  #purge: Purge | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -71,9 +81,33 @@ export class BlobCollector {
     return this.#running;
   }
 
+  /** Compacts every file that has any garbage now. One call at a time. Rejects with the first failure of such a file. */
+  purge(): Promise<void> {
+    const unclean = [...this.#thinned].filter(
+      ([file, { begun, clean }]) => clean?.begun !== begun || clean.endLsn !== file.endLsn,
+    );
+    return new Promise((resolve, reject) => {
+      this.#purge = { files: new Set(unclean.map(([file]) => file)), resolve, reject };
+      this.#settlePurge();
+      if (!this.#isRunning) this.#running = this.#run();
+    });
+  }
+
+  /** @param failure of one of its files */
+  #settlePurge(failure?: unknown): void {
+    const purge = this.#purge;
+    if (purge === undefined) return;
+    if (this.#isStopped) purge.reject(new Error('the blob files are closed'));
+    else if (failure !== undefined) purge.reject(failure);
+    else if (purge.files.size === 0) purge.resolve();
+    else return;
+    this.#purge = undefined;
+  }
+
   /** Starts no more work, and waits for the file in progress. */
   stop(): Promise<void> {
     this.#isStopped = true;
+    this.#settlePurge();
     return this.#running;
   }
 
@@ -86,7 +120,9 @@ export class BlobCollector {
       const [file, state] = next;
       try {
         await this.#collect(file, state);
+        this.#settlePurge();
       } catch (error) {
+        if (this.#purge?.files.has(file) === true) this.#settlePurge(error);
         failed.add(file);
         // Log only the first failure: the others usually have the same cause.
         if (failed.size > 1) continue;
@@ -103,9 +139,10 @@ export class BlobCollector {
     let highestShare = 0;
     let garbageBytes = 0;
     for (const [file, state] of this.#thinned) {
-      if (state.settled < state.begun || failed.has(file)) continue;
+      const isPurged = this.#purge?.files.has(file) === true;
+      if (state.settled < state.begun || (failed.has(file) && !isPurged)) continue;
       if (state.endLsn !== file.endLsn) [state.garbageBytes, state.endLsn] = [undefined, file.endLsn];
-      if (state.garbageBytes === undefined) return [file, state];
+      if (state.garbageBytes === undefined || isPurged) return [file, state];
       garbageBytes += state.garbageBytes;
       const share = state.garbageBytes / file.bytes;
       if (share > highestShare) [emptiest, highestShare] = [[file, state], share];
@@ -118,17 +155,24 @@ export class BlobCollector {
   /** Measures a file; compacts one that was measured. */
   async #collect(file: BlobFile, state: Thinned): Promise<void> {
     const { files, liveExtents } = this.#parts;
-    const { begun } = state;
+    const purge = this.#purge;
+    const [{ begun }, { endLsn }] = [state, file];
     const live = await liveExtents(file);
     if (state.begun !== begun) return;
+    // It is negative if a crash has left pointers without their values.
+    const garbageBytes = file.bytes - compactedBytes(joinExtents(live));
     if (live.length === 0) {
       await files.remove(file);
       this.#thinned.delete(file);
-    } else if (state.garbageBytes === undefined) {
-      state.garbageBytes = Math.max(0, file.bytes - compactedBytes(joinExtents(live)));
+    } else if (state.garbageBytes === undefined || garbageBytes === 0) {
+      state.garbageBytes = Math.max(0, garbageBytes);
+      if (garbageBytes !== 0) return;
     } else {
       await files.compact(file, live);
       if (state.begun === begun) state.garbageBytes = 0;
     }
+    state.clean = { begun, endLsn };
+    // A purge that was asked for meanwhile may be about later deletions.
+    if (purge === this.#purge || live.length === 0) this.#purge?.files.delete(file);
   }
 }

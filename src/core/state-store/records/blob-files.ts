@@ -12,6 +12,7 @@ import {
   type BlobNameKind,
   compactedBytes,
   encodeHeader,
+  endOf,
   type Extent,
   joinExtents,
   parseBlobName,
@@ -196,6 +197,21 @@ export class BlobFiles {
   async read(file: BlobFile, extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const values = await BlobReader.with(this.#parts, this.#pathOf(file, 'blob'), (reader) => reader.read(extents));
     return values ?? extents.map(() => undefined);
+  }
+
+  /** Whether anything but padding follows the live values of a file that was never compacted. */
+  async hasMoreThan(file: BlobFile, live: readonly Extent[]): Promise<boolean> {
+    const offset = Math.max(0, ...live.map(endOf));
+    const bytes = file.bytes - offset;
+    if (live.length === 0 || bytes >= this.#parts.sizes.blockBytes) return true;
+    if (bytes <= 0) return false;
+    const [rest] = await this.read(file, [{ offset, bytes }]);
+    return rest?.some((byte) => byte !== 0) ?? true;
+  }
+
+  /** Makes the removals and replacements of files durable. */
+  syncNames(): Promise<void> {
+    return this.#parts.disk.syncDirectory(this.#parts.directory);
   }
 
   /**

@@ -89,6 +89,11 @@ export class PhysicalDeletions {
     return this.#requested.size;
   }
 
+  /** The pending request that will be swept last. */
+  get newest(): Lsn | undefined {
+    return [...this.#requested].at(-1);
+  }
+
   /** Registers requests that were just buffered for the index database. */
   requested(lsns: readonly Lsn[]): void {
     for (const lsn of lsns) this.#requested.add(lsn);

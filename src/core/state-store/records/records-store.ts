@@ -12,10 +12,11 @@ import {
 } from '../common/ordered-store.js';
 import { bytesOfAll, crc32OfAll } from '../common/pieces.js';
 import { lsnOfRecordsKey, recordsKey, sealAll, unsealed } from '../common/sealed-values.js';
-import type { RecordsWrite } from '../common/types.js';
+import type { PurgeStage, RecordsWrite } from '../common/types.js';
 import { BlobCollector } from './blob-collector.js';
 import { type BlobFile, BlobFiles } from './blob-files.js';
 import { decodePointer, encodePointer, type Extent } from './blob-format.js';
+import { type DeletedRun, joinRuns, runsOf } from './deleted-runs.js';
 
 /** A view of the records that later writes and deletions do not change. The caller must close it. */
 export interface RecordsSnapshot {
@@ -30,6 +31,8 @@ export const lostValue = new Uint8Array(0);
 
 /** Values that are looked up at a time to find the pointers among them. */
 const liveStepLsns = 256;
+/** Above this many runs of deleted values, a purge also rewrites what lies between the closest. */
+const unpurgedRunsMax = 256;
 
 /**
  * The records values of a replica, by LSN. Small values are in a database. Large ones are in blob files, and the
@@ -50,6 +53,11 @@ export class RecordsStore {
   readonly #blobBytesMin: number;
   /** One promise per open read or snapshot, resolved when it ends. */
   readonly #readers = new Set<Promise<void>>();
+  /** Where the database's files may still hold deleted values. */
+  #unpurged: readonly DeletedRun[] = [];
+  #openedLsn = 0;
+  /** The `endLsn` with which a blob file was found to end with its last live value. */
+  readonly #checkedEnds = new WeakMap<BlobFile, Lsn>();
   #isClosed = false;
 
   private constructor(parts: {
@@ -121,6 +129,7 @@ export class RecordsStore {
       await this.#database.write(step.map((lsn) => ({ type: 'del', key: recordsKey(lsn) })));
     }
     await this.flush();
+    this.#noteUnpurged(runsOf(lsns));
     void this.readersEnded().then(settle);
   }
 
@@ -248,6 +257,56 @@ export class RecordsStore {
   async collectBlobs(): Promise<void> {
     await this.readersEnded();
     await this.#blobs?.collector.collectNow();
+  }
+
+  /** Earlier instances may have deleted any value up to this LSN, and have not recorded which. */
+  openedAt(appliedLsn: Lsn): void {
+    this.#openedLsn = appliedLsn;
+    if (appliedLsn > 0) this.#noteUnpurged([{ from: 0, to: appliedLsn, count: 0 }]);
+  }
+
+  /**
+   * Removes all values that were deleted before the call from the files. One call at a time.
+   *
+   * @throws DiskError, unlike the other methods, when nothing has failed but the purge
+   */
+  async purge(onStage: (stage: PurgeStage) => void): Promise<void> {
+    const runs = this.#unpurged;
+    this.#unpurged = [];
+    try {
+      onStage('readers');
+      await this.readersEnded();
+      onStage('rewriting');
+      const ranges = runs.map(({ from, to }) => ({ from: recordsKey(asLsn(from)), to: recordsKey(asLsn(to)) }));
+      const steps = ranges.length === 0 ? [] : await this.#database.planPurge?.(ranges);
+      for (const step of steps ?? []) await step();
+    } catch (error) {
+      this.#noteUnpurged(runs);
+      throw error;
+    }
+    if (this.#blobs !== undefined) await this.#purgeBlobs(this.#blobs.files, this.#blobs.collector);
+  }
+
+  async #purgeBlobs(files: BlobFiles, collector: BlobCollector): Promise<void> {
+    // A crash leaves values at the end of a file that replay has written again elsewhere. No deletion thins that file.
+    // Replay deletes the files that begin above the LSN at which the store was opened.
+    const earlier = files.all.filter(({ firstLsn }) => firstLsn <= this.#openedLsn);
+    for (const file of earlier) {
+      const { endLsn } = file;
+      if (file.isThinned || this.#checkedEnds.get(file) === endLsn) continue;
+      if (await files.hasMoreThan(file, await this.#liveExtents(file))) {
+        const settle = collector.deleting([file]);
+        await onDisk(files.markThinned([file]));
+        settle();
+      }
+      this.#checkedEnds.set(file, endLsn);
+    }
+    await collector.purge();
+    await files.syncNames();
+  }
+
+  #noteUnpurged(runs: readonly DeletedRun[]): void {
+    this.#unpurged = joinRuns([...this.#unpurged, ...runs], unpurgedRunsMax);
   }
 
   /** Approximate database bytes on disk for `from <= lsn < to`; by default for all LSNs. */

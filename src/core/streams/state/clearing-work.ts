@@ -108,6 +108,21 @@ export class ClearingWork {
     this.#dropped.set(producerLsn, { lsn, streamId });
   }
 
+  /** Notes the work that is pending now. The answer names a stream for which some of it is left, until the next load. */
+  watch(): () => number | undefined {
+    const left: { readonly streamId: number; readonly isLeft: () => boolean }[] = [];
+    for (const streamId of new Set([...this.#pending, ...this.#sealed, ...this.#deleted.keys()])) {
+      const retained = this.#retained.get(streamId);
+      const toSeq = Math.max(retained?.sealedBelow ?? 0, retained?.targets.at(-1)?.firstSeq ?? 0);
+      const isLeft = (): boolean =>
+        this.#deleted.has(streamId) || (this.#retained.get(streamId)?.clearedBelow ?? toSeq) < toSeq;
+      left.push({ streamId, isLeft });
+    }
+    for (const [producerLsn, { streamId }] of this.#dropped)
+      left.push({ streamId, isLeft: () => this.#dropped.has(producerLsn) });
+    return () => left.find(({ isLeft }) => isLeft())?.streamId;
+  }
+
   /** A corrupt stream must not block the reclaiming of all other streams' space. */
   postpone({ streamId }: Pick<ClearingTask, 'streamId'>): void {
     this.#postponed.add(streamId);

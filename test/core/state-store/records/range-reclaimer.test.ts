@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { asLsn } from '../../../../src/lib/base/ids.js';
-import { joinRuns, RangeReclaimer, runsOf } from '../../../../src/core/state-store/records/range-reclaimer.js';
+import { joinRuns, runsOf } from '../../../../src/core/state-store/records/deleted-runs.js';
+import { RangeReclaimer } from '../../../../src/core/state-store/records/range-reclaimer.js';
 import { eventually } from '../../../support/patience.js';
 
 const kib = 1024;

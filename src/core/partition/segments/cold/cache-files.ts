@@ -33,6 +33,8 @@ export class CacheFiles {
   readonly #changes = new Semaphore(1);
   readonly #reads = new Semaphore(readsMax);
   #hasWarned = false;
+  /** Until the folder has been deleted once, it may have the files of an earlier process. */
+  #isCleared = false;
 
   constructor(environment: Pick<Environment, 'disk' | 'logger'>, options: CacheFilesOptions) {
     this.#environment = environment;
@@ -84,7 +86,18 @@ export class CacheFiles {
       await this.#environment.disk.removeTree(this.#options.directory);
       this.#sizes.clear();
       this.bytes = 0;
+      this.#isCleared = true;
     });
+  }
+
+  /** Answers whether none of those files is left. If no change is waiting, their deletion has failed, and it is tried again. */
+  lacks(isUnwanted: (name: string) => boolean): boolean {
+    const left = [...this.#sizes.keys()].filter(isUnwanted);
+    if (this.backlog === 0) {
+      if (!this.#isCleared) void this.clear();
+      for (const name of left) this.remove(name);
+    }
+    return this.#isCleared && left.length === 0;
   }
 
   /**

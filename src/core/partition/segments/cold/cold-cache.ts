@@ -116,7 +116,7 @@ export class ColdCache {
   /**
    * Plans a download. It is called off if all its leases end before it has its turn.
    *
-   * @param key names the segment, and begins the names of its files
+   * @param key `<id>-<hash>-<partition>` of the segment. It begins the names of its files
    */
   fetch(key: string, range: ByteRange, kind: PieceKind, send: () => Promise<Uint8Array>): Lease {
     const name = `${key}.${(this.#count += 1)}`;
@@ -170,6 +170,16 @@ export class ColdCache {
 
   dropWhere(isUnwanted: (piece: Piece) => boolean, key?: string): void {
     for (const piece of this.#pieces.all(key)) if (isUnwanted(piece)) this.drop(piece);
+  }
+
+  /** Drops the pieces of the segments that are not kept, and answers whether their files are gone. */
+  purge(isKept: (partitionId: number, segmentId: number) => boolean): boolean {
+    const isUnwanted = (name: string): boolean => {
+      const [segmentId = '', , partitionId = ''] = name.split('-');
+      return !isKept(Number.parseInt(partitionId, 10), Number(segmentId));
+    };
+    this.dropWhere(({ name }) => isUnwanted(name));
+    return ![...this.#lingering.keys()].some(isUnwanted) && this.#files.lacks(isUnwanted);
   }
 
   /** Leaves nothing on the disk. */

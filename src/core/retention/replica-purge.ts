@@ -1,0 +1,169 @@
+/**
+ * Removes from one replica's files all that its state had hidden at some LSN: it has physical deletion catch up, purges the state
+ * store, and waits until the files of segments that the state no longer names are deleted. Its progress is soft state.
+ */
+import { orAborted } from '../../lib/async/abort.js';
+import { backoffMs } from '../../lib/async/backoff.js';
+import type { Semaphore } from '../../lib/async/semaphore.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { sleep } from '../../lib/base/ports/clock.js';
+import { isDiskError } from '../../lib/base/ports/disk.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { Replica } from '../partition/index.js';
+import type { PurgeStage, StateStore } from '../state-store/common/types.js';
+import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
+
+export type PurgedReplica = Pick<
+  Replica<StreamsResult, StreamsStateMachine>,
+  'partitionId' | 'machine' | 'store' | 'segments' | 'stopped' | 'fail' | 'discardImport'
+>;
+
+export interface ReplicaPurgeParts {
+  readonly environment: Pick<Environment, 'clock'>;
+  readonly replica: PurgedReplica;
+  /** Deletes all that the persisted state allows. */
+  readonly deletePhysically: () => Promise<void>;
+  /** The node's. One store is purged at a time, because each holds a thread that the log's writes need too. */
+  readonly turns: Semaphore;
+}
+
+/** What one purge is to achieve, as of the applied LSN at which it began. */
+interface Goal {
+  readonly lsn: number;
+  /** A store that replaces it may have other files, and has its own physical deletion. */
+  readonly store: StateStore;
+  /** Those that the state named. Their retirement comes after `lsn`, so a busy stream cannot keep the purge from ending. */
+  readonly segmentIds: ReadonlySet<number>;
+  readonly unclearedStream: () => number | undefined;
+  isStorePurged: boolean;
+  isReached: boolean;
+}
+
+const retry = { minMs: 250, maxMs: 10_000 };
+export const waitsForTurn = 'waits for its turn to rewrite its state store';
+const stages: Readonly<Record<PurgeStage, string>> = {
+  readers: 'waits for a snapshot or a verification that reads its state store',
+  rewriting: 'is rewriting its state store',
+};
+
+export class ReplicaPurge {
+  readonly #parts: ReplicaPurgeParts;
+  readonly #stopping = new AbortController();
+  #goal: Goal | undefined;
+  #running: Promise<void> | undefined;
+  #waitsFor = '';
+
+  constructor(parts: ReplicaPurgeParts) {
+    this.#parts = parts;
+  }
+
+  /** Starts or continues the work. Answers what it waits for, as the rest of a sentence about the replica; undefined if it is done. */
+  purge(lsn: number): string | undefined {
+    const { replica } = this.#parts;
+    if (replica.stopped !== undefined) return `has stopped: repair or replace it (${replica.stopped.message})`;
+    try {
+      const { store } = replica;
+      if (store.appliedLsn < lsn) return `has applied LSN ${store.appliedLsn}, and not yet ${lsn}`;
+      if (this.#goal?.store !== store || this.#goal.lsn < lsn) this.#goal = this.#goalNow(store);
+      // A fetch that began earlier may have brought a file since.
+      if (this.#goal.isReached && this.#straySegment(this.#goal) === undefined) return undefined;
+      this.#goal.isReached = false;
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      return `cannot be read: ${error.message}`;
+    }
+    if (this.#running === undefined) {
+      this.#waitsFor = 'is deleting hidden data';
+      this.#running = this.#run().finally(() => (this.#running = undefined));
+    }
+    return this.#waitsFor;
+  }
+
+  /** Whether the bytes of this segment may stay. Ask only after `purge` has answered that it is done. */
+  keepsSegment(id: number): boolean {
+    return this.#goal === undefined || this.#keeps(this.#goal, id);
+  }
+
+  /** A store that is being rewritten is not waited for: closing it ends that. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  #goalNow(store: StateStore): Goal {
+    const { segments, clearing } = this.#parts.replica.machine;
+    const segmentIds = new Set(Array.from(segments.all(), ({ id }) => id));
+    const unclearedStream = clearing.watch();
+    return { lsn: store.appliedLsn, store, segmentIds, unclearedStream, isStorePurged: false, isReached: false };
+  }
+
+  async #run(): Promise<void> {
+    const { environment, replica } = this.#parts;
+    const { signal } = this.#stopping;
+    for (let attempts = 1; !signal.aborted && replica.stopped === undefined; attempts += 1) {
+      const goal = this.#goal as Goal;
+      try {
+        if (replica.store !== goal.store) return;
+        const waitsFor = await orAborted(this.#attempt(goal), signal);
+        goal.isReached = waitsFor === undefined;
+        if (waitsFor !== undefined) this.#waitsFor = waitsFor;
+        else if (goal === this.#goal) return;
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof InvariantViolation) return replica.fail(error);
+        const remedy = isDiskError(error, 'ENOSPC') ? '; free some disk space' : '';
+        this.#waitsFor = `cannot rewrite its files yet: ${(error as Error).message}${remedy}`;
+      }
+      await sleep(environment.clock, backoffMs(retry, attempts), signal);
+    }
+  }
+
+  async #attempt(goal: Goal): Promise<string | undefined> {
+    const { replica } = this.#parts;
+    // Batches and files are deleted only once the entry that hid them is persisted.
+    await this.#inTurn(() => goal.store.flush());
+    if (!goal.isStorePurged) {
+      await this.#parts.deletePhysically();
+      const streamId = goal.unclearedStream();
+      if (streamId !== undefined) return this.#whyUncleared(streamId);
+      await this.#inTurn(() => goal.store.purge((stage) => (this.#waitsFor = stages[stage])));
+      goal.isStorePurged = true;
+    }
+    if (!(await replica.discardImport())) return 'has a snapshot that it is importing, or has begun to delete';
+    const id = this.#straySegment(goal);
+    if (id !== undefined) return `still has the file of segment ${id}, which a snapshot or the sealing may be using`;
+    await replica.segments.files.dropUnfinished();
+    return undefined;
+  }
+
+  async #inTurn(work: () => Promise<unknown>): Promise<void> {
+    const { turns } = this.#parts;
+    const waitsFor = this.#waitsFor;
+    if (turns.used > 0) this.#waitsFor = waitsForTurn;
+    const release = await turns.acquire(1, this.#stopping.signal);
+    this.#waitsFor = waitsFor;
+    try {
+      await orAborted(work(), this.#stopping.signal);
+    } finally {
+      release();
+    }
+  }
+
+  #straySegment(goal: Goal): number | undefined {
+    return this.#parts.replica.segments.files.ids().find((id) => !this.#keeps(goal, id));
+  }
+
+  #keeps({ lsn, segmentIds }: Goal, id: number): boolean {
+    return id > lsn || segmentIds.has(id) || this.#parts.replica.machine.segments.byId(id) !== undefined;
+  }
+
+  #whyUncleared(streamId: number): string {
+    const { machine, segments } = this.#parts.replica;
+    const fromSeq = machine.clearing.storedFrom(streamId);
+    const next = machine.segments.of(streamId).find(({ toSeq }) => toSeq > fromSeq);
+    return next === undefined || segments.files.has(next)
+      ? `is deleting the hidden batches of stream ${streamId}`
+      : `needs the file of segment ${next.id} before it can delete the batches in it`;
+  }
+}
