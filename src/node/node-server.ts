@@ -233,6 +233,7 @@ export class NodeServer {
     this.#archives = catalog && this.#parts.startArchives?.({ ...shared, catalog, readBudget: services.readBudget });
     const queryParts = { ...shared, cluster: cluster.access, api: this.#api, archives: () => opened(this.#archives) };
     this.#search = this.#parts.startSearch?.(queryParts);
+    this.#storage.addPurgedPart((lsns) => this.#search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
     this.#stops.push(() => this.#search?.stop());
     this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);
     this.#stops.push(() => this.#sql?.stop());
