@@ -48,15 +48,15 @@ export class Purges {
       const order = { lsn, replica, reader: replica?.reader };
       if (covers(this.#done.get(partition), order)) return '';
       if (replica !== undefined && replica.lsns.applied < lsn)
-        return `The search index waits for the replica of partition ${partition} to apply LSN ${lsn}.`;
+        return `the search index waits for the replica of partition ${partition} to apply LSN ${lsn}`;
       if (!covers(this.#asked.get(partition), order)) this.#asked.set(partition, order);
     } catch (error) {
       if (!isLogboomError(error)) throw error;
-      return `The search index waits for the replica of partition ${partition}: ${error.message}`;
+      return `the search index waits for the replica of partition ${partition}: ${error.message}`;
     }
     return this.#problem === ''
-      ? 'Old files of the search index are being deleted.'
-      : `Old files in the folder search-index cannot be deleted: ${this.#problem}`;
+      ? 'old files of the search index are being deleted'
+      : `old files in the folder search-index cannot be deleted: ${this.#problem}`;
   }
 }
 
