@@ -39,6 +39,7 @@ export const onlyInSoak = [
   'node/purge',
   'integration/third-party/{logrotate,postgres-dialect,ripgrep}',
   'services/{query/erasure/against-naive,sql/segments}',
+  'integration/node/full-disk-deletion',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 

@@ -2,6 +2,8 @@
  * What a node stores: adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`,
  * and starts and stops them in order. It uses ports only.
  */
+import { Rounds } from '../lib/async/rounds.js';
+import { InvariantViolation } from '../lib/base/assert.js';
 import { LogboomError } from '../lib/base/errors.js';
 import { firstFeatureLevel } from '../lib/base/feature-level.js';
 import { asNodeId } from '../lib/base/ids.js';
@@ -62,12 +64,16 @@ export interface NodeStorageParts {
   readonly holdsOf?: RetentionOptions['holdsOf'];
 }
 
+const makeRoomEveryMs = 2000;
+
 export class NodeStorage {
   readonly sealing: Sealing;
   readonly #parts: NodeStorageParts;
   readonly #stops: StopSequence;
   readonly #retention: RetentionSchedule;
   readonly #purge: NodePurge;
+  /** For each replica, what gives its deleted bytes back at once. */
+  readonly #releases = new Set<() => void>();
   #directory: DataDirectory | undefined;
   #member: ClusterMember | undefined;
   #manager: NodeManager | undefined;
@@ -193,7 +199,12 @@ export class NodeStorage {
           this.#retention.add(retention),
           this.sealing.add(replica, () => releaseNow(replica, retention)),
         ];
-        return async () => void (await Promise.all(ends.map((end) => end())));
+        const release = oneAtATime(replica, () => makeRoom(replica, retention));
+        this.#releases.add(release);
+        return async () => {
+          this.#releases.delete(release);
+          await Promise.all(ends.map((end) => end()));
+        };
       },
       onFatal: (error) =>
         this.#parts.onFatal(error, 'the node cannot host the replicas assigned to it; exiting immediately'),
@@ -204,6 +215,11 @@ export class NodeStorage {
     this.#stops.push(() => this.#retention.stop());
     this.sealing.run();
     this.#stops.push(() => this.sealing.stop());
+    const makingRoom = new Rounds(environment.clock, makeRoomEveryMs, () => {
+      if (this.#manager?.walHealth.isOutOfSpace === true) for (const release of this.#releases) release();
+    });
+    makingRoom.run('later');
+    this.#stops.push(() => makingRoom.stop());
     return member;
   }
 
@@ -262,4 +278,20 @@ async function releaseNow(replica: OwnStreamsReplica, retention: RetentionTask):
   await replica.store.flush();
   await retention.catchUp();
   await replica.store.reclaim();
+}
+
+/** While appends are refused, a deletion or a shorter retention waits for no timer, and little garbage is tolerated. */
+async function makeRoom(replica: OwnStreamsReplica, retention: RetentionTask): Promise<void> {
+  await retention.catchUp();
+  await releaseNow(replica, retention);
+}
+
+/** A call during a run does nothing. A store that fails or closes is reported elsewhere, and the next call tries again. */
+function oneAtATime(replica: OwnStreamsReplica, work: () => Promise<void>): () => void {
+  let underWay: Promise<void> | undefined;
+  return () => {
+    underWay ??= work()
+      .catch((error: unknown) => (error instanceof InvariantViolation ? replica.fail(error) : undefined))
+      .finally(() => (underWay = undefined));
+  };
 }

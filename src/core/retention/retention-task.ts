@@ -35,7 +35,7 @@ import type {
   StreamsResult,
   StreamsStateMachine,
 } from '../streams/index.js';
-import type { Applied, ReadableSegments } from '../partition/common/types.js';
+import type { Applied, ProposalOptions, ReadableSegments } from '../partition/common/types.js';
 
 export interface RetentionOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
@@ -79,7 +79,7 @@ export interface RetainedReplica {
   /** @throws LogboomError while it is being reopened, and when the partition has stopped */
   readonly store: StateReader & Pick<StateStore, 'persistedLsn' | 'deletePhysically'>;
   readonly segments: ReadableSegments;
-  propose(command: Uint8Array): Promise<Applied<StreamsResult>>;
+  propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<StreamsResult>>;
   /** Ends the replica. */
   fail(error: Error): void;
 }
@@ -346,6 +346,6 @@ export class RetentionTask {
       timeMs: Math.floor(this.#environment.clock.wallMs()),
       featureLevel: isSealed ? Math.max(level ?? 0, thirdFeatureLevel) : level,
     };
-    return (await this.#replica.propose(encodeCommand(command, stamp))).result;
+    return (await this.#replica.propose(encodeCommand(command, stamp), { freesSpace: true })).result;
   }
 }

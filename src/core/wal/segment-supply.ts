@@ -136,9 +136,14 @@ export class SegmentSupply {
 
   /** Until the next segment is ready, it may need a spare, because a full disk has no room for a new file. */
   deleteOldSpares(): void {
-    if (!this.isReady) return;
+    this.deleteSpares((name) => this.old.has(name));
+  }
+
+  /** As for the old ones, only once the next segment is ready. */
+  deleteSpares(isUnwanted: (name: string) => boolean = () => true): void {
+    if (!this.isReady || this.stopping.signal.aborted) return;
     const { environment, directory } = this.host;
-    for (const name of this.spares.filter((spare) => this.old.has(spare))) {
+    for (const name of this.spares.filter(isUnwanted)) {
       this.spares.splice(this.spares.indexOf(name), 1);
       void this.changeDirectory(async () => {
         await environment.disk.removeFile(`${directory}/${name}`);

@@ -96,6 +96,8 @@ export interface WriteAheadLog {
    * itself when space is freed or a segment is dropped.
    */
   readonly space: 'ok' | 'low';
+  /** Deletes the segment files that are kept for reuse, in the background. */
+  deleteSpares(): void;
   /** False while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */
   readonly canAccept: boolean;
   /** Bytes submitted and not yet durable, over all partitions. */

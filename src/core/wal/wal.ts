@@ -206,6 +206,10 @@ export class Wal implements WriteAheadLog {
     return this.supply.space;
   }
 
+  deleteSpares(): void {
+    this.supply.deleteSpares();
+  }
+
   get canAccept(): boolean {
     const { roomBytes, pendingBytes } = this.groupCommit;
     if (this.failure !== undefined || this.stopping !== undefined || this.space === 'low') return false;

@@ -125,6 +125,11 @@ export interface NodeHeartbeatTransport {
   send(epoch: number): void;
 }
 
+export interface ProposalOptions {
+  /** The command is small and gives disk space back, so it may use the rest of the WAL's segment when there is no space for another. */
+  readonly freesSpace?: boolean;
+}
+
 export interface Applied<Result> {
   readonly lsn: Lsn;
   readonly result: Result;
@@ -171,7 +176,7 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST (outcome unknown), QUEUE_FULL, DISK_FULL, PARTITION_STOPPED,
    * SHUTTING_DOWN
    */
-  propose(command: Uint8Array): Promise<Applied<Result>>;
+  propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>>;
   /** Calls back after every publish that names the topic. Returns a function that unsubscribes. */
   watch(topic: number, onChange: () => void): () => void;
   /** Calls back when role, leader or term change, and when the replica stops. Returns a function that unsubscribes. */

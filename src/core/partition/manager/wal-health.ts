@@ -30,12 +30,17 @@ export class WalHealth {
     return this.fault === undefined && !this.isShortOfSpace;
   }
 
+  /** Whether appends are rejected for lack of space. */
+  get isOutOfSpace(): boolean {
+    return this.isShortOfSpace || this.#wal.space === 'low';
+  }
+
   /**
    * Whether appends are rejected for lack of space, or soon may be: the room that is left for them is smaller than the
    * WAL, or than the low-water mark.
    */
   isRunningOut(walBytes: number): boolean {
-    if (this.isShortOfSpace || this.#wal.space === 'low') return true;
+    if (this.isOutOfSpace) return true;
     if (this.disk === undefined) return false;
     const { freeBytes, lowWaterMarkBytes } = this.disk;
     return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
@@ -60,7 +65,7 @@ export class WalHealth {
     if (this.#wal.space === 'low') {
       return new LogboomError(
         'DISK_FULL',
-        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue',
+        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue. Delete a topic or shorten its retention to go on',
         { retryAfterMs: 1000 },
       );
     }

@@ -31,6 +31,8 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const { bytes, oldestSegmentHeldBy } = wal.stats;
   const isLong = bytes > targetBytes;
   flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isShortOfSpace && wal.space !== 'low';
+  // Something else has taken the reserve, and the state stores need a little space to carry out a deletion.
+  if (walHealth.disk && walHealth.disk.freeBytes < walHealth.disk.lowWaterMarkBytes / 4) wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
   replica?.trimPersisted();

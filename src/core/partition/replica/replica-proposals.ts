@@ -8,7 +8,7 @@ import type { PartitionMetrics } from '../common/metrics.js';
 import { notLeader, shuttingDown, leadershipLost } from '../common/errors.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
 import type { ReplicaOptions } from './replica-options.js';
-import type { Applied } from '../common/types.js';
+import type { Applied, ProposalOptions } from '../common/types.js';
 
 export interface ReplicaProposalsParts {
   readonly partitionId: PartitionId;
@@ -37,15 +37,15 @@ export class ReplicaProposals<Result> {
   }
 
   /** See {@link PartitionReplica.propose}. */
-  async propose(command: Uint8Array): Promise<Applied<Result>> {
-    const { partitionId, clock, metrics, group, heldUp, appendsRefused } = this.#parts;
+  async propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>> {
+    const { partitionId, clock, metrics, group, heldUp } = this.#parts;
     // An empty entry is no command: it has no result to wait for.
     assert(command.length > 0, () => `an empty command for partition ${partitionId}`);
     this.requireTaking();
     const { role, leader } = group.leadership;
     // If another replica leads, skip this node's own problems: the append can still succeed on the leader.
     const leadsElsewhere = role !== 'leader' && leader !== 0;
-    const refusedBy = leadsElsewhere ? undefined : (heldUp() ?? appendsRefused());
+    const refusedBy = leadsElsewhere ? undefined : (heldUp() ?? this.#refusalOf(options));
     if (refusedBy !== undefined) throw refusedBy;
     if (group.isTransferringLeadership) throw notLeader(partitionId, leader);
     this.pending.admit(command.length);
@@ -54,6 +54,11 @@ export class ReplicaProposals<Result> {
     const applied = await this.pending.wait(lsn, term, command.length);
     metrics.proposalApplied(clock.monotonicMs() - startedMs);
     return applied;
+  }
+
+  #refusalOf(options: ProposalOptions | undefined): LogboomError | undefined {
+    const refusal = this.#parts.appendsRefused();
+    return refusal?.reason === 'DISK_FULL' && options?.freesSpace === true ? undefined : refusal;
   }
 
   /**

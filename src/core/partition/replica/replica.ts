@@ -24,7 +24,7 @@ import { ReplicaSnapshots } from './replica-snapshots.js';
 import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
 import { SnapshotHost } from './snapshot-host.js';
 import { holdsText } from '../common/trim-holds.js';
-import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
+import type { Applied, PartitionReplica, ProposalOptions, ReplicaStatus, TrimOutcome } from '../common/types.js';
 import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
 import { verifyReplica } from './replica-verification.js';
 import { Watchers } from '../common/watchers.js';
@@ -337,8 +337,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     };
   }
 
-  propose(command: Uint8Array): Promise<Applied<Result>> {
-    return this.#proposals.propose(command);
+  propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>> {
+    return this.#proposals.propose(command, options);
   }
 
   /**

@@ -47,6 +47,8 @@ export class BlobCollector {
   #isStopped = false;
   #isUrgent = false;
   #purge: Purge | undefined;
+  /** Of the file whose failure was logged last. On a full disk it is tried again every few seconds. */
+  #loggedLsn: number | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -125,7 +127,8 @@ export class BlobCollector {
         if (this.#purge?.files.has(file) === true) this.#settlePurge(error);
         failed.add(file);
         // Log only the first failure: the others usually have the same cause.
-        if (failed.size > 1) continue;
+        if (failed.size > 1 || this.#loggedLsn === file.firstLsn) continue;
+        this.#loggedLsn = file.firstLsn;
         const fields = { firstLsn: file.firstLsn, error: String(error) };
         this.#parts.logger.warn('disk space of deleted records could not be reclaimed yet', fields);
       }

@@ -91,7 +91,7 @@ function diskFull({ freeBytes, lowWaterMarkBytes }: { freeBytes: number; lowWate
   return new LogboomError(
     'DISK_FULL',
     `free disk space fell below disk.lowWaterMarkBytes (${lowWaterMarkBytes}) and is now ${freeBytes} bytes: appends are ` +
-      'refused until it is a quarter above that mark; reads still work',
+      'refused until it is a quarter above that mark; reads still work. Delete a topic or shorten its retention to go on',
     { facts: { free_bytes: freeBytes, low_water_mark_bytes: lowWaterMarkBytes }, retryAfterMs: 5000 },
   );
 }

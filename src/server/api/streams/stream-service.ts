@@ -267,7 +267,9 @@ export class StreamMethods {
     if ('sharding' in command) requireShardsLevel(featureLevel());
     const replica = router.replicaOfStream(name);
     const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
-    return (await replica.propose(encodeCommand(command, stamp))).result;
+    // All else here is a step of a deletion or of a change of settings, which are the ways out of a full disk.
+    const freesSpace = command.type !== 'create-stream' && command.type !== 'create-shard';
+    return (await replica.propose(encodeCommand(command, stamp), { freesSpace })).result;
   }
 
   #requireRoomForStream(): void {
