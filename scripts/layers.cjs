@@ -79,6 +79,7 @@ const areas = {
       'cluster',
       'parsers',
       'pipelines/central.ts',
+      'pipelines/redaction.ts',
     ],
     restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],
   },

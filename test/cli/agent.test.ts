@@ -90,6 +90,28 @@ describe('with a server', () => {
     expect(await ended).toMatchObject({ code: 0, errors: expect.stringContaining('agent stopped') as string });
   });
 
+  test('drops and masks, counts both, and moves its position past dropped lines', async () => {
+    const pipeline = "{name: app, topic: masked, files: a.log, drop: noise, mask: 'pw=(?<value>\\S+)'}";
+    const at = await directoryWith({
+      'agent.yaml': `stateDir: state\nmetrics: 127.0.0.1:0\npipelines:\n- ${pipeline}`,
+      'a.log': 'pw=hunter2 in\n',
+    });
+    const config = ['--config', at('agent.yaml')];
+    const first = startHere(config);
+    await eventually(async () => expect(await stored('masked')).toEqual(['pw=*** in']));
+    await appendFile(at('a.log'), 'noise\nnoise\n');
+    const counted = { pipelines: [{ dropped_records: 2, masked_matches: 1 }], sources: [{ lag_bytes: 0 }] };
+    await eventually(async () => expect(await status(...config)).toMatchObject(counted));
+    const [url = ''] = /http:\S+\/metrics/.exec(first.log()) ?? [];
+    expect(await (await fetch(url)).text()).toContain('logboom_agent_dropped_records_total{pipeline="app"} 2');
+    await first.stop();
+
+    await appendFile(at('a.log'), 'out\n');
+    startHere(config);
+    await eventually(async () => expect(await stored('masked')).toEqual(['pw=*** in', 'out']));
+    expect(await status(...config)).toMatchObject({ pipelines: [{ dropped_records: 0 }] });
+  });
+
   test('follows its file, keeps the last good configuration, and tells how it is doing', async () => {
     const configOf = (topic: string): string =>
       `stateDir: logs/state\nname: web-1\nmetrics: 127.0.0.1:0\npipelines:\n- {name: app, topic: ${topic}, files: ['logs/**', 'none/*.log'], parser: json}`;

@@ -16,6 +16,7 @@ import { serverOf } from './delivery/server.js';
 import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
 import { agentLogStore } from './log-topic.js';
+import { stateFilesIn } from './common/state-files.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
 import { progressOf } from './status/status.js';
@@ -128,7 +129,7 @@ class Agent {
     const { signal } = this.#options;
     if (signal.aborted) collectors.interrupt();
     signal.addEventListener('abort', () => collectors.interrupt());
-    const pipelines = new RunningPipelines(collectors, logger);
+    const pipelines = new RunningPipelines(collectors, logger, stateFilesIn(stateDirectory));
     this.#closers.push(
       () => collectors.close(),
       () => delivery.close(),

@@ -7,8 +7,11 @@ import { canonicalJson } from '../../server/pipelines/schema.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { Collectors } from './collectors.js';
 import type { PreparedPipeline } from './common/parts.js';
+import type { RedactionCounts } from './common/redactor.js';
+import type { StateFiles } from './common/state-files.js';
 import type { AgentSettings } from './config/settings.js';
-import { loadProcessor } from './processing/load-processor.js';
+import { loadProcessor, redactorOf } from './processing/load-processor.js';
+import { createStateKey, readStateKey } from './processing/state-cipher.js';
 import { centralPolicy, localPolicy } from './read-policy.js';
 import type { ReadPolicy } from './read-policy.js';
 import type { PipelineStatus } from './status/status.js';
@@ -26,6 +29,9 @@ interface Entry {
 export class RunningPipelines {
   readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
   readonly #logger: Logger;
+  readonly #stateFiles: StateFiles | undefined;
+  /** By the name of the pipeline, so that they outlast its versions. */
+  readonly #counts = new Map<string, RedactionCounts>();
   #settings: AgentSettings | undefined;
   #central: readonly PipelineSpec[] = [];
   #entries: readonly Entry[] = [];
@@ -34,7 +40,9 @@ export class RunningPipelines {
   #told: ReadonlySet<string> = new Set();
   readonly #mutex = new Semaphore(1);
 
-  constructor(collectors: Pick<Collectors, 'apply' | 'matches'>, logger: Logger) {
+  /** @param stateFiles missing in a dry run, which stores no checkpoints */
+  constructor(collectors: Pick<Collectors, 'apply' | 'matches'>, logger: Logger, stateFiles?: StateFiles) {
+    this.#stateFiles = stateFiles;
     this.#collectors = collectors;
     this.#logger = logger;
   }
@@ -85,7 +93,14 @@ export class RunningPipelines {
   status(): PipelineStatus[] {
     return this.#entries.map((entry) => {
       const { name, topic, source } = entry.pipeline;
-      return { name, topic, type: source.type, origin: entry.origin, problem: this.#failureOf(entry)?.message };
+      return {
+        name,
+        topic,
+        type: source.type,
+        origin: entry.origin,
+        problem: this.#failureOf(entry)?.message,
+        ...this.#counts.get(name),
+      };
     });
   }
 
@@ -139,11 +154,19 @@ export class RunningPipelines {
     if (known) return known;
     try {
       await policy.check(pipeline);
-      const outcome = { ...completed, processor: await loadProcessor(pipeline), mayRead: policy.mayRead };
+      const outcome = { ...completed, ...(await this.#processing(pipeline)), mayRead: policy.mayRead };
       return { origin, pipeline, key, outcome };
     } catch (error) {
       return { origin, pipeline, key, outcome: error instanceof Error ? error : new Error(String(error)) };
     }
+  }
+
+  async #processing(pipeline: PipelineSpec): Promise<Pick<PreparedPipeline, 'processor' | 'redactor'>> {
+    const files = this.#stateFiles;
+    const redactor = redactorOf(pipeline, this.#counts.get(pipeline.name));
+    if (redactor) this.#counts.set(pipeline.name, redactor.counts);
+    const stateKey = files && ((await readStateKey(files)) ?? (redactor && (await createStateKey(files))));
+    return { redactor, processor: await loadProcessor(pipeline, { redactor, stateKey }) };
   }
 
   /** Logs what is new. Central pipelines are logged with their versions, by those who know them. */

@@ -45,6 +45,8 @@ const specKeys = [
   'multiline',
   'parser',
   'time',
+  'drop',
+  'mask',
 ] as const;
 
 /** Whole names are shorter than cut ones, so that no resource can be named to take another's. */
@@ -112,7 +114,13 @@ export function wantedBy(resource: Resource, group: string): Wanted {
         ...valuesOf(files),
       },
       labels: { ...valuesOf(labels), [ownerLabel]: keyOf(resource) },
-      ...valuesOf({ multiline: spec.multiline, parser: spec.parser, time: spec.time }),
+      ...valuesOf({
+        multiline: spec.multiline,
+        parser: spec.parser,
+        time: spec.time,
+        drop: spec.drop,
+        mask: spec.mask,
+      }),
     },
   };
 }

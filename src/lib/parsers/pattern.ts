@@ -19,6 +19,9 @@ const slowMatchMs = 2;
 /** After a slow match, so many texts go to re2js for each millisecond that it took. */
 const textsPerSlowMs = 50;
 
+/** From where to where in a text. */
+export type Span = readonly [start: number, end: number];
+
 /** `.` also matches a line feed, so that `(?<message>.*)` takes the rest of a record of several lines. */
 export class Pattern {
   /** The numbers of the named groups, from the left. */
@@ -27,6 +30,7 @@ export class Pattern {
   readonly #linear: RE2JS;
   /** Made on first use, so that checking a pattern changes no flag of the process. Null: V8 cannot take it. */
   #native: RegExp | null | undefined;
+  #nativeOfAll: RegExp | undefined;
   #linearTexts = 0;
 
   /** @throws FormatError */
@@ -48,21 +52,37 @@ export class Pattern {
   }
 
   test(text: string): boolean {
-    const match = this.#execNative(text);
+    const match = this.#natively(text, (native) => native.exec(text));
     return match === undefined ? this.#linear.test(text) : match !== null;
   }
 
   /** The groups of the first match by number, undefined for one that took no part; null without a match. */
   exec(text: string): readonly (string | undefined)[] | null {
-    const match = this.#execNative(text);
+    const match = this.#natively(text, (native) => native.exec(text));
     if (match !== undefined) return match;
     const matcher = this.#linear.matcher(text);
     if (!matcher.find()) return null;
     return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? undefined);
   }
 
+  /** For each match, where its groups are, by number; undefined for one that took no part. */
+  spans(text: string): (readonly (Span | undefined)[])[] {
+    const found = this.#natively(text, (native) => {
+      if (!native.test(text)) return [];
+      this.#nativeOfAll ??= new RegExp(native, 'dgs');
+      return Array.from(text.matchAll(this.#nativeOfAll), ({ indices }) => indices ?? []);
+    });
+    if (found !== undefined) return found;
+    const matcher = this.#linear.matcher(text);
+    const spanOf = (_: unknown, group: number): Span | undefined =>
+      matcher.start(group) < 0 ? undefined : [matcher.start(group), matcher.end(group)];
+    const matches = [];
+    while (matcher.find()) matches.push(Array.from({ length: matcher.groupCount() + 1 }, spanOf));
+    return matches;
+  }
+
   /** Undefined when the text is not for V8. It would take each half of a surrogate pair for a character. */
-  #execNative(text: string): RegExpExecArray | null | undefined {
+  #natively<Found>(text: string, find: (native: RegExp) => Found): Found | undefined {
     if (this.#native === undefined) this.#native = nativeOf(this.#source);
     if (this.#native === null || text.length > nativeLengthMax || /[\ud800-\udbff]/.test(text)) return undefined;
     if (this.#linearTexts > 0) {
@@ -70,7 +90,7 @@ export class Pattern {
       return undefined;
     }
     const startMs = performance.now();
-    const match = this.#native.exec(text);
+    const match = find(this.#native);
     const tookMs = performance.now() - startMs;
     if (tookMs > slowMatchMs) this.#linearTexts = Math.ceil(tookMs * textsPerSlowMs);
     return match;

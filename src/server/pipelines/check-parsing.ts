@@ -18,7 +18,12 @@ import { FieldError } from './field.js';
 import type { FieldPath } from './field.js';
 import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
 
-export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time'>;
+export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time' | 'drop' | 'mask'>;
+
+export interface CompiledRedaction {
+  readonly drop: readonly Pattern[];
+  readonly mask: readonly { readonly pattern: Pattern; readonly replacement: string }[];
+}
 
 export interface CompiledTime {
   readonly field: string;
@@ -48,6 +53,24 @@ export const jsonNestingMax = 64;
 /** Never loads a module. @throws FieldError */
 export function checkParsing(parsing: Parsing): void {
   compileParsing(parsing);
+  compileRedaction(parsing);
+}
+
+/** Undefined for a pipeline that neither drops nor masks. @throws FieldError */
+export function compileRedaction({ drop = [], mask = [] }: Parsing): CompiledRedaction | undefined {
+  if (drop.length + mask.length === 0) return undefined;
+  return {
+    drop: drop.map((source, index) => at(['drop', index], () => dropPattern(source))),
+    mask: mask.map((rule, index) => ({ ...rule, pattern: at(['mask', index], () => new Pattern(rule.pattern)) })),
+  };
+}
+
+function dropPattern(source: string): Pattern {
+  const pattern = new Pattern(source);
+  // `DEBUG|` and `x*` match an empty part of every line.
+  if (['', 'a 1', '?'].every((line) => pattern.exec(line)?.[0] === ''))
+    throw new FormatError('the regular expression matches every line; look for a stray | or *');
+  return pattern;
 }
 
 /** @throws FieldError */

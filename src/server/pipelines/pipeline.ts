@@ -10,6 +10,15 @@ export interface PipelineSpec {
   readonly multiline?: Multiline | undefined;
   readonly parser?: Parser | undefined;
   readonly time?: EventTime | undefined;
+  /** Regular expressions. A record that one of them matches is not sent. */
+  readonly drop?: readonly string[] | undefined;
+  readonly mask?: readonly Mask[] | undefined;
+}
+
+export interface Mask {
+  /** A regular expression. Its named groups are replaced, or all that it matches if it has none. */
+  readonly pattern: string;
+  readonly replacement: string;
 }
 
 export interface FilesSource {

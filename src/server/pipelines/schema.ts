@@ -2,13 +2,13 @@
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
-import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
+import type { EventTime, Mask, Multiline, Parser, PipelineSpec } from './pipeline.js';
 import { readContainersSource, readFilesSource, readJournaldSource, readListenerSource } from './sources.js';
 import { readLabels, readName, readPath, readTopic } from './values.js';
 import type { LocalPlace } from './values.js';
 
 const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack', 'journald'] as const;
-const pipelineKeys = ['name', 'topic', 'labels', ...sourceKeys, 'multiline', 'parser', 'time'] as const;
+const pipelineKeys = ['name', 'topic', 'labels', ...sourceKeys, 'multiline', 'parser', 'time', 'drop', 'mask'] as const;
 const underFiles = 'put it under "files", as in files: {paths: /var/log/*.log, exclude: debug.log}';
 const pipelineHints = {
   ...Object.fromEntries(['paths', 'path', 'exclude', 'encoding', 'start'].map((key) => [key, underFiles])),
@@ -19,6 +19,7 @@ const pipelineHints = {
   timeZone: 'write time: {mode: auto, zone: ZONE}',
   recordsField: 'write parser: {json: {recordsField: NAME}}',
   timestamp: 'did you mean time?',
+  redact: 'did you mean mask?',
 };
 
 /**
@@ -48,7 +49,7 @@ export function readPipelines(fields: readonly Field[], place?: LocalPlace): Pip
 
 function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec {
   const fields = field.fields(pipelineKeys, pipelineHints);
-  const { name, topic, labels, multiline, parser, time } = fields;
+  const { name, topic, labels, multiline, parser, time, drop, mask } = fields;
   const [type, second] = sourceKeys.filter((key) => fields[key] !== undefined);
   const source = type && fields[type];
   if (!source) field.refuse(`a pipeline needs a source: one of ${sourceKeys.join(', ')}`);
@@ -68,6 +69,8 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
     multiline: multiline && readMultiline(multiline),
     parser: parser && readParser(parser, place),
     time: time && readTime(time),
+    drop: drop && rulesOf(drop).map(readPattern),
+    mask: mask && rulesOf(mask).map(readMask),
   };
   if (pipeline.topic.startsWith('logboom.')) topic?.refuseValue('begins with "logboom.", as only system topics do');
   if (type === 'journald') {
@@ -88,6 +91,33 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
     throw new FieldError([...field.path, ...error.path], error.problem);
   }
   return pipeline;
+}
+
+const rulesMax = 100;
+
+function rulesOf(field: Field): Field[] {
+  const rules = field.items();
+  if (rules.length < 1 || rules.length > rulesMax) field.refuse(`needs 1 to ${rulesMax} patterns`);
+  return rules;
+}
+
+/** YAML reads 0123 as 123, and `|` leaves a line break at the end. A pattern that differs by that would silently let secrets pass. */
+function readPattern(field: Field): string {
+  const pattern = field.text();
+  if (typeof field.value !== 'string') field.refuseValue("is not text; put the pattern in 'single quotes'");
+  if (/\p{Cc}/u.test(pattern))
+    field.refuse("has a line break or a control character; write it on one line in 'single quotes', with \\n or \\t");
+  return pattern;
+}
+
+/** A pattern, or `{pattern, with}`. */
+function readMask(field: Field): Mask {
+  const hints = { regex: 'did you mean pattern?', replace: 'did you mean with?', replacement: 'did you mean with?' };
+  const given = field.isMap ? field.fields(['pattern', 'with'], hints) : { pattern: field };
+  return {
+    pattern: readPattern(given.pattern ?? field.refuse('needs a "pattern"')),
+    replacement: given.with?.text({ mayBeEmpty: true, lengthMax: 100 }) ?? '***',
+  };
 }
 
 const presets = ['java', 'python', 'go'] as const;

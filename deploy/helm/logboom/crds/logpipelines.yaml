@@ -109,6 +109,12 @@ spec:
                 time:
                   description: 'auto, the parsed field that has the event time, or {mode, field, layout, zone}.'
                   x-kubernetes-preserve-unknown-fields: true
+                drop:
+                  description: Patterns. A record that one of them matches is not sent.
+                  x-kubernetes-preserve-unknown-fields: true
+                mask:
+                  description: 'Patterns, or {pattern, with}. Their named groups, or else their matches, are replaced on the node.'
+                  x-kubernetes-preserve-unknown-fields: true
             status:
               type: object
               properties:

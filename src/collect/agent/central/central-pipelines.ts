@@ -5,6 +5,7 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { HeartbeatAnswer, LogboomClient } from '../../../client/index.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
+import { redactionOf } from '../../../server/pipelines/redaction.js';
 import { parsePipeline } from '../../../server/pipelines/schema.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
 import { SavedPipelines, type Version } from './saved-pipelines.js';
@@ -122,7 +123,7 @@ export class CentralPipelines {
 
   async #beat(): Promise<void> {
     const { client, group, agent, waitMs = 20_000 } = this.#parts;
-    const sender = { group, id: agent.id, host: agent.host, programVersion: agent.version };
+    const sender = { group, id: agent.id, host: agent.host, programVersion: agent.version, redacts: true };
     for (let failures = 0; !this.#isClosed;) {
       this.#round = new AbortController();
       const { signal } = this.#round;
@@ -196,8 +197,14 @@ export class CentralPipelines {
       slot.running = slot.good = wanted;
     } else {
       if (error !== slot.error) this.#parts.logger.warn('a central pipeline cannot run', { ...fields, cause: error });
-      const mayFallBack = slot.running === undefined && good !== undefined && good.definition !== wanted.definition;
-      if (mayFallBack) await this.#tryToRun(slot, good);
+      const redaction = redactionOf(wanted.definition);
+      // An earlier version would send what this one is to keep on the machine.
+      if (good !== undefined && redaction !== undefined && redaction !== redactionOf(good.definition)) {
+        if (slot.running !== undefined) await this.#parts.stop(wanted.name);
+        slot.running = slot.good = undefined;
+      } else if (slot.running === undefined && good !== undefined && good.definition !== wanted.definition) {
+        await this.#tryToRun(slot, good);
+      }
     }
     slot.error = error;
   }

@@ -1,6 +1,7 @@
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from './line-processor.js';
+import type { Redactor } from './redactor.js';
 import type { Labels, SourceRegistry } from './source.js';
 
 /** What every collector is given. */
@@ -15,6 +16,8 @@ export interface CollectorParts {
 export interface PreparedPipeline<Source extends PipelineSpec['source'] = PipelineSpec['source']> extends PipelineSpec {
   readonly source: Source;
   readonly processor: LineProcessorFactory;
+  /** The processor applies it by itself. Undefined for a pipeline that neither drops nor masks. */
+  readonly redactor?: Redactor | undefined;
   /** Whether it may read the file at this real path. A central pipeline may read only what the agent's configuration allows. */
   readonly mayRead: (realPath: string) => boolean;
 }

@@ -6,6 +6,7 @@ import { severityNames } from '../../../lib/parsers/syslog/parser.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
 import type { PreparedPipeline } from '../common/parts.js';
+import type { Redactor } from '../common/redactor.js';
 import type { Labels, Loss, RecordLimits, RecordOutput, TopicTime } from '../common/source.js';
 import { textOf } from './export-format.js';
 import type { JournalEntry, JournalField } from './export-format.js';
@@ -42,7 +43,8 @@ export class EntryWriter {
   /** @param receivedMicros when journald got it */
   write(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
     const message = entry.find(({ name }) => name === 'MESSAGE') ?? noMessage;
-    const fields = attributesOf(entry, message);
+    const { redactor } = this.#pipeline;
+    const fields = attributesOf(redactor ? maskedFields(entry, message, redactor) : entry, message);
     const fieldBytes = sizeOf(fields);
     const { value: buffer, cutBytes } = message;
     this.#count += 1;
@@ -60,10 +62,13 @@ export class EntryWriter {
     // Neighbours in a journal come from different programs, so no processor sees two entries.
     const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state: undefined });
     processor.setWrittenMs(receivedMicros / 1000);
+    const droppedBefore = redactor?.counts.droppedRecords;
     const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
     processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined }, joined);
     processor.flush(joined, true);
-    if (!joined.hasWritten) joined.write(labels, buffer, 0, buffer.length);
+    if (joined.hasWritten || redactor?.counts.droppedRecords !== droppedBefore || redactor?.drops(buffer)) return;
+    const value = redactor?.mask(buffer, cutBytes > 0).bytes ?? buffer;
+    joined.write(labels, value, 0, value.length);
   }
 
   #labelsOf(entry: JournalEntry): Labels {
@@ -81,10 +86,20 @@ export class EntryWriter {
     if (labels === undefined) {
       if (this.#labelSets.size === labelSetsMax) this.#labelSets.clear();
       labels = { ...this.#ownLabels, ...Object.fromEntries(pairs), ...this.#pipeline.labels };
+      labels = this.#pipeline.redactor?.maskLabels(labels, { ...this.#ownLabels, ...this.#pipeline.labels }) ?? labels;
       this.#labelSets.set(key, labels);
     }
     return labels;
   }
+}
+
+/** The processor masks the message. The other fields are masked here, before base64 hides those that are not UTF-8. */
+function maskedFields(entry: JournalEntry, message: JournalField, redactor: Redactor): JournalEntry {
+  return entry.map((field) => {
+    if (field === message || field.name.startsWith('__')) return field;
+    const { bytes, cutBytes } = redactor.maskField(field.name, field.value, field.cutBytes > 0);
+    return { name: field.name, value: bytes, cutBytes: field.cutBytes + cutBytes };
+  });
 }
 
 /** The time that journalctl shows. */

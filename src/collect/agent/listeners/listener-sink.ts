@@ -29,6 +29,8 @@ export class ListenerSink implements ReceiverSink {
   readonly #parts: CollectorParts;
   readonly #labels: Labels;
   readonly #source: MessageSource;
+  /** The text of an error may quote a message, and the agent's log and the ledger leave the machine too. */
+  readonly #masked: (text: string) => string;
   readonly #handle: SourceHandle;
   readonly #memory = new Semaphore(receiverLimits.bodyBytes);
   readonly #logRate = new LogRate(reportMs);
@@ -36,10 +38,11 @@ export class ListenerSink implements ReceiverSink {
   readonly #drops = new Map<string, { messages: number; bytes: number }>();
   #dropTimer: Timer | undefined;
 
-  constructor(parts: CollectorParts, id: string, { name, topic, labels }: PreparedPipeline) {
+  constructor(parts: CollectorParts, id: string, { name, topic, labels, redactor }: PreparedPipeline) {
     this.#parts = parts;
     this.#labels = { ...parts.labels, ...labels };
-    this.#source = new MessageSource({ id, pipeline: name, labels: this.#labels, bodyBytes: this.bodyBytes });
+    this.#source = new MessageSource({ id, pipeline: name, labels: this.#labels, bodyBytes: this.bodyBytes, redactor });
+    this.#masked = (text) => redactor?.maskText(text) ?? text;
     this.#handle = parts.registry.add(this.#source, topic);
   }
 
@@ -70,12 +73,15 @@ export class ListenerSink implements ReceiverSink {
   refused(error: unknown, peer?: string): void {
     const heldBack = this.#logRate.take(nodeClock.monotonicMs());
     if (heldBack === undefined) return;
-    const details = isLogboomError(error) ? { cause: ownCauses[error.reason] ?? error.message } : { error };
+    const details = isLogboomError(error)
+      ? { cause: ownCauses[error.reason] ?? this.#masked(error.message) }
+      : { error };
     this.#parts.logger.warn('a sender was refused', { source: this.#source.id, peer, ...details, heldBack });
   }
 
   dropped(messages: number, bytes: number, error: LogboomError): void {
-    const cause = error.reason === 'QUEUE_FULL' ? 'listeners.queueBytes is full, and UDP cannot wait' : error.message;
+    const cause =
+      error.reason === 'QUEUE_FULL' ? 'listeners.queueBytes is full, and UDP cannot wait' : this.#masked(error.message);
     const before = this.#drops.get(cause) ?? { messages: 0, bytes: 0 };
     this.#drops.set(cause, { messages: before.messages + messages, bytes: before.bytes + bytes });
     this.#dropTimer ??= nodeClock.setTimer(reportMs, () => this.#reportDrops());

@@ -2,6 +2,7 @@
 import { LabelSets } from '../../../services/ingest/label-sets.js';
 import type { LabelPair, LabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
+import type { Redactor } from '../common/redactor.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
 
 export interface MessageRecord {
@@ -16,6 +17,9 @@ export interface MessageRecord {
 
 /** As the server's default of `ingest.nesting`. */
 const nesting = 64;
+const cutKey = 'truncated_bytes';
+/** Only the largest parts of a message are cut. */
+const uncutBytesMax = 1024;
 const nothing = Buffer.alloc(0);
 
 export class MessageRecords implements MessageOutput {
@@ -94,6 +98,29 @@ export class MessageRecords implements MessageOutput {
     const labels = this.#ownLabels;
     return { labels, value: nothing, timeNanos: undefined, attributes: [], cutBytes: 0, unparsed: undefined };
   }
+}
+
+/** Undefined if it is dropped. A value that was cut loses some more, as does an attribute that may have been. */
+export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: Labels): MessageRecord | undefined {
+  if (redactor.drops(record.value)) return undefined;
+  const isCut = (bytes: Buffer): boolean => record.cutBytes > 0 && bytes.length > uncutBytesMax;
+  const value = redactor.mask(record.value, record.cutBytes > 0);
+  let cutBytes = record.cutBytes + value.cutBytes;
+  const attributes = record.attributes.map(([key, text]): LabelPair => {
+    if (key === cutKey && record.cutBytes > 0) return [key, text];
+    const bytes = Buffer.from(text);
+    const masked = redactor.maskField(key, bytes, isCut(bytes));
+    cutBytes += masked.cutBytes;
+    return [key, masked.bytes.toString()];
+  });
+  return {
+    ...record,
+    labels: redactor.maskLabels(record.labels, ownLabels),
+    value: value.bytes,
+    attributes: attributes.map((pair) => (pair[0] === cutKey && cutBytes > 0 ? [cutKey, `${cutBytes}`] : pair)),
+    cutBytes,
+    unparsed: record.unparsed && redactor.maskText(record.unparsed),
+  };
 }
 
 /** @param origin names the listener in the ledger */

@@ -5,8 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { MessageRecords, writeRecord } from './message-records.js';
+import { MessageRecords, redacted, writeRecord } from './message-records.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
+import type { Redactor } from '../common/redactor.js';
 import type {
   SourceCheckpoint,
   Labels,
@@ -23,6 +24,7 @@ export interface MessageSourceOptions {
   readonly pipeline: string;
   readonly labels: Labels;
   readonly bodyBytes: number;
+  readonly redactor?: Redactor | undefined;
 }
 
 interface Body {
@@ -138,7 +140,9 @@ export class MessageSource implements AgentSource {
     assert(output !== undefined, () => `${this.id} was read before it was restored`);
     try {
       decode(output);
-      return output.take();
+      const { redactor, labels } = this.#options;
+      const records = output.take();
+      return redactor ? records.flatMap((record) => redacted(record, redactor, labels) ?? []) : records;
     } catch (error) {
       output.take();
       reject(error);

@@ -437,7 +437,8 @@ export class CsvRows implements Joiner {
     this.#shape = 0;
     this.#hasUsualNames = areUsualNames(names);
     this.#isDeclared = declared !== undefined;
-    this.#keys = this.#options.columns ?? keysOf(names);
+    // What is taken for a header may be a row.
+    this.#keys = this.#options.columns ?? keysOf(names.map((name) => this.#writer.redactor?.maskText(name) ?? name));
     this.#namedCount = this.#options.columns?.length ?? widthOf(names);
     this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
   }

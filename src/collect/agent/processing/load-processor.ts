@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { fieldKey } from '../../../lib/parsers/common/fields.js';
 import { jsonFields } from '../../../lib/parsers/json-fields.js';
-import { compileParsing, jsonNestingMax } from '../../../server/pipelines/check-parsing.js';
+import { compileParsing, compileRedaction, jsonNestingMax } from '../../../server/pipelines/check-parsing.js';
 import type { Parsing } from '../../../server/pipelines/check-parsing.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from '../common/line-processor.js';
+import { Redactor } from '../common/redactor.js';
+import type { RedactionCounts } from '../common/redactor.js';
 import { CsvRows } from './csv-rows.js';
 import type { TimePlan } from './event-times.js';
 import { SingleLines } from './joiner.js';
@@ -13,13 +15,24 @@ import { loadModuleParser } from './module-parser.js';
 import { Multiline } from './multiline.js';
 import { Processor } from './processor.js';
 import type { Plan } from './processor.js';
+import { newStateKey } from './state-cipher.js';
 
 /** What a full turn leaves of a piece goes into the checkpoint, so pieces are small. */
 const jsonPieceBytes = 32 * 1024;
 
+/** Undefined for a pipeline that neither drops nor masks. @throws FieldError */
+export function redactorOf(
+  pipeline: Parsing,
+  counts: RedactionCounts = { droppedRecords: 0, maskedMatches: 0 },
+): Redactor | undefined {
+  const rules = compileRedaction(pipeline);
+  return rules && new Redactor(rules, counts);
+}
+
 /** @throws FieldError */
 export async function loadProcessor(
   pipeline: Parsing & Partial<Pick<PipelineSpec, 'source'>>,
+  { redactor = redactorOf(pipeline), stateKey }: Partial<Pick<Plan, 'redactor' | 'stateKey'>> = {},
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, ...compiled } = compileParsing(pipeline);
@@ -39,6 +52,8 @@ export async function loadProcessor(
   const plan: Plan = {
     configuration: createHash('sha256').update(joining).digest().readUInt32LE(),
     parser,
+    redactor,
+    stateKey: stateKey ?? (redactor && newStateKey()),
     time: timePlanOf(pipeline, compiled),
     pieceBytes: json && jsonPieceBytes,
     joiner(writer, isContainer) {

@@ -2,12 +2,14 @@
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type { Redactor } from '../common/redactor.js';
 import type { RecordOutput } from '../common/source.js';
 import { Entry, HeldEntry } from './entry.js';
 import { EventTimes } from './event-times.js';
 import type { TimePlan } from './event-times.js';
 import type { Joiner } from './joiner.js';
 import { RecordWriter } from './record-writer.js';
+import { decryptState, encryptState, isEncrypted } from './state-cipher.js';
 import { decodeState, encodeState } from './state.js';
 import type { OutputState, ProcessorState } from './state.js';
 
@@ -16,6 +18,9 @@ export interface Plan {
   /** As in ProcessorState. */
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
+  readonly redactor: Redactor | undefined;
+  /** With a redactor there is one, and states are encrypted. Without, it opens the states of earlier versions of the pipeline. */
+  readonly stateKey: Buffer | undefined;
   readonly time: TimePlan;
   /** As that of LineProcessor. */
   readonly pieceBytes: number | undefined;
@@ -51,6 +56,8 @@ export class Processor implements LineProcessor {
   /** Writes what a saved state held that cannot be continued. It comes before anything else. */
   #writeForeign: ((out: RecordOutput) => void) | undefined;
   #state: Buffer | undefined;
+  /** What `#state` was made of. */
+  #plainState: Buffer | undefined;
   #hasChanged = false;
 
   constructor(plan: Plan, options: LineProcessorOptions) {
@@ -61,7 +68,7 @@ export class Processor implements LineProcessor {
     for (const own of isContainer
       ? [labels, { ...labels, stream: 'stdout' }, { ...labels, stream: 'stderr' }]
       : [labels]) {
-      const writer = new RecordWriter(own, limits, new EventTimes(plan.time));
+      const writer = new RecordWriter(own, limits, new EventTimes(plan.time), plan.redactor);
       const joiner = plan.joiner(writer, isContainer);
       this.#outputs.push({ writer, joiner, partial: new HeldEntry(), timeNanos: undefined });
     }
@@ -150,8 +157,14 @@ export class Processor implements LineProcessor {
       outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved, times });
     }
     const state = outputs.length === 0 ? undefined : encodeState({ configuration: this.#plan.configuration, outputs });
-    if (state === undefined || this.#state?.equals(state) !== true) this.#state = state;
+    if (state === undefined || this.#plainState?.equals(state) !== true) this.#keep(state);
     return this.#state;
+  }
+
+  #keep(state: Buffer | undefined): void {
+    const { redactor, stateKey } = this.#plan;
+    this.#plainState = state;
+    this.#state = state && redactor && stateKey && !isEncrypted(state) ? encryptState(state, stateKey) : state;
   }
 
   #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: Line): Entry {
@@ -199,11 +212,11 @@ export class Processor implements LineProcessor {
 
   #restore(bytes: Buffer): void {
     const { labels, limits } = this.#options;
-    const { configuration, parser, time } = this.#plan;
+    const { configuration, parser, time, redactor, stateKey } = this.#plan;
     const steps: ((out: RecordOutput) => void)[] = [];
     let state: ProcessorState = { configuration, outputs: [] };
     try {
-      state = decodeState(bytes);
+      state = decodeState(decryptState(bytes, stateKey));
     } catch (error) {
       const detail = `the unfinished record in the checkpoint cannot be read: ${(error as Error).message}`;
       steps.push((out) => out.loss({ labels, cause: 'damaged', bytes: bytes.length, detail }));
@@ -219,10 +232,10 @@ export class Processor implements LineProcessor {
       if (output !== undefined) output.timeNanos = timeNanos;
       if (partial !== undefined && output !== undefined) output.partial.hold(partial);
       else if (partial !== undefined) foreign.push(partial);
-      const writer = output?.writer ?? new RecordWriter(labels, limits, new EventTimes(time));
+      const writer = output?.writer ?? new RecordWriter(labels, limits, new EventTimes(time), redactor);
       for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
     }
-    this.#state = bytes;
+    this.#keep(bytes);
     this.#hasChanged = true;
     if (steps.length === 0) return;
     this.#writeForeign = (out) => {

@@ -3,8 +3,9 @@ import { parseErrorKey } from '../../../lib/base/marks.js';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
+import type { Redactor } from '../common/redactor.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
-import type { Entry } from './entry.js';
+import { Entry } from './entry.js';
 import { nanosOf, problemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 
@@ -23,10 +24,12 @@ export class RecordWriter {
   readonly #labels: Labels;
   readonly #limits: RecordLimits;
   readonly times: EventTimes;
+  readonly redactor: Redactor | undefined;
   /** The names that no field may have, as a query spells them. */
   #taken: ReadonlySet<string> | undefined;
 
-  constructor(labels: Labels, limits: RecordLimits, times: EventTimes) {
+  constructor(labels: Labels, limits: RecordLimits, times: EventTimes, redactor?: Redactor) {
+    this.redactor = redactor;
     this.#labels = labels;
     this.#limits = limits;
     this.times = times;
@@ -42,7 +45,18 @@ export class RecordWriter {
     return Math.max(recordBytes - marksBytes, recordBytes >> 1);
   }
 
+  /** Masks come first, so that fields, marks and entries of the ledger are all made of the masked text. */
   write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
+    const { redactor } = this;
+    if (redactor === undefined) return this.#write(entry, parser, out);
+    const text = entry.buffer.subarray(entry.start, entry.end);
+    if (redactor.drops(text)) return;
+    const { bytes, cutBytes } = redactor.mask(text, entry.cutBytes > 0);
+    const masked = { buffer: bytes, start: 0, end: bytes.length, cutBytes: entry.cutBytes + cutBytes };
+    this.#write(Object.assign(new Entry(), entry, masked), parser && maskingFields(parser, redactor), out);
+  }
+
+  #write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
     const { buffer, start, end } = entry;
     if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
     const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
@@ -59,8 +73,9 @@ export class RecordWriter {
     );
   }
 
-  /** Writes nothing, and answers false, unless the parser takes the entry as it is. */
+  /** Writes nothing, and answers false, unless the parser takes the entry as it is and no redactor has to see it. */
   writeIfParsed(entry: Entry, parser: FieldParser, out: RecordOutput): boolean {
+    if (this.redactor !== undefined) return false;
     const { buffer, start, end } = entry;
     fields.clear();
     if (end - start > this.#limits.recordBytes || parser(buffer, start, end, fields) !== undefined) return false;
@@ -152,6 +167,22 @@ export class RecordWriter {
       return `a record can have ${recordBytes} bytes`;
     return undefined;
   }
+}
+
+/** A value that the parser has unescaped or computed may show a secret that the line does not. */
+function maskingFields(parser: FieldParser, redactor: Redactor): FieldParser {
+  return (line, start, end, found, defaults) => {
+    const problem = parser(line, start, end, found, defaults);
+    for (let index = 0; index < found.count; index += 1) {
+      const buffer = found.buffers[index] as Buffer;
+      if (buffer === line) continue;
+      const value = buffer.subarray(found.starts[index], found.ends[index]);
+      if (line.includes(value)) continue;
+      const { bytes } = redactor.mask(value);
+      [found.buffers[index], found.starts[index], found.ends[index]] = [bytes, 0, bytes.length];
+    }
+    return problem;
+  };
 }
 
 const renamedKeys = new WeakMap<FieldKey, FieldKey>();

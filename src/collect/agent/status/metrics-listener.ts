@@ -80,6 +80,13 @@ function record(metrics: Metrics, status: AgentStatus): void {
     );
   }
 
+  const dropped = metrics.counter('logboom_agent_dropped_records_total', 'Records that `drop` left out, by pipeline.');
+  const masked = metrics.counter('logboom_agent_masked_matches_total', 'Matches that `mask` replaced, by pipeline.');
+  for (const [pipeline, counts] of new Map(pipelines.map((one) => [one.name, one]))) {
+    dropped.add(counts.droppedRecords ?? 0, { pipeline });
+    masked.add(counts.maskedMatches ?? 0, { pipeline });
+  }
+
   const losses = metrics.counter('logboom_agent_losses_total', 'Gaps, cut lines and parse failures, by cause.');
   const lost = metrics.counter(
     'logboom_agent_loss_bytes_total',

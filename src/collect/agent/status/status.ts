@@ -8,6 +8,9 @@ export interface PipelineStatus {
   readonly origin: 'local' | 'central';
   /** Why it does not run. */
   readonly problem: string | undefined;
+  /** These two count since the agent's start, and are missing for a pipeline that has never had `drop` or `mask`. */
+  readonly droppedRecords?: number;
+  readonly maskedMatches?: number;
 }
 
 export interface AgentStatus extends DeliveryStatus {

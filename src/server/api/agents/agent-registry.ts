@@ -2,10 +2,12 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
+import { redactionOf } from '../../pipelines/redaction.js';
 import { historyLimits, type PipelineHistory } from './pipeline-history.js';
 
 const silentMs = 60_000;
 const forgottenMs = 24 * 60 * 60_000;
+const cannotRedact = 'this agent knows neither drop nor mask, so it is not given the pipeline; upgrade it';
 const textLengthMax = 255;
 const errorLengthMax = 500;
 /** A page ends with the agent that takes it to so many agents and pipelines. */
@@ -61,8 +63,19 @@ export class AgentRegistry {
   #describe({ request, wallMs, monotonicMs }: Heard, history: PipelineHistory): messages.Agent {
     const { group, id, host, programVersion, progress } = request;
     const pipelines = new Map(request.pipelines.map((report) => [report.name, { ...report, wantedVersion: 0 }]));
-    for (const { name, version: wantedVersion } of history.ofGroup(group).pipelines)
-      pipelines.set(name, { name, version: 0, failedVersion: 0, error: '', ...pipelines.get(name), wantedVersion });
+    for (const { name, version: wantedVersion, definition } of history.ofGroup(group).pipelines) {
+      const isWithheld = !request.redacts && redactionOf(definition) !== undefined;
+      const withheld = isWithheld && { failedVersion: wantedVersion, error: cannotRedact };
+      pipelines.set(name, {
+        name,
+        version: 0,
+        failedVersion: 0,
+        error: '',
+        ...pipelines.get(name),
+        ...withheld,
+        wantedVersion,
+      });
+    }
     return {
       group,
       id,

@@ -1,11 +1,12 @@
 /** AgentService. Runs where the system stream of the pipelines is led. */
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { systemStreams } from '../../../lib/base/shards.js';
 import type { CheckedPipeline, NewPipeline } from '../../pipelines/central.js';
+import { redactionOf } from '../../pipelines/redaction.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext } from '../common/context.js';
@@ -59,6 +60,9 @@ export class AgentMethods {
     requireSizes(pipelines);
     const release = await this.#checks.acquire(1, context.signal);
     const checked = await this.#parts.checkPipelines(pipelines, context.signal).finally(release);
+    // An older leader would hand it to agents that cannot mask.
+    if (checked.some(({ definition }) => redactionOf(definition) !== undefined))
+      requireFeatureLevel('a pipeline with drop or mask', thirdFeatureLevel, this.#parts.featureLevel());
     const changes = await this.#change(context, (history, stamp) => {
       const plan = history.apply(checked, stamp);
       return dryRun ? { ...plan, edits: new Map() } : plan;
@@ -121,7 +125,10 @@ export class AgentMethods {
     drain.throwIfAborted();
     const history = await this.#read(signal);
     const answer = { ...history.ofGroup(group), epoch: history.state.epoch };
-    return answer.tag === tag ? { ...answer, pipelines: [] } : answer;
+    if (answer.tag === tag) return { ...answer, pipelines: [] };
+    if (request.redacts) return answer;
+    // An older agent would refuse such a version, but go on with the one before it, which masks nothing.
+    return { ...answer, pipelines: answer.pipelines.filter(({ definition }) => redactionOf(definition) === undefined) };
   }
 
   /** What this node heard in an earlier term is out of date: the agents have reported to other leaders since. */

@@ -160,3 +160,20 @@ test('a restored cluster has its pipelines; a group that it has never heard of k
   await soon(running).toEqual([{ e: 'another-2' }, { m: 'm1' }]);
   expect(agents[1]!.central.status().problem).toBeUndefined();
 });
+
+test('no version without a mask runs in place of one with it, in an older agent or after a failed start', async () => {
+  const { pipelines, agents } = served.client;
+  await pipelines.apply([pipeline('secrets', 'plain', 'p'), pipeline('secrets', 's', 's1')]);
+  const { running } = await startAgent('secrets', await temporaryDirectory());
+  const heartbeat = (sent: object): Promise<object> =>
+    agents.heartbeat({ ...sent, id: 'a0', redacts: false, waitMs: 100 });
+  const older = await startAgent('secrets', await temporaryDirectory(), { client: answering(heartbeat as never) });
+  await soon(() => [running, older.running]).toEqual(Array(2).fill({ plain: 'p', s: 's1' }));
+
+  await pipelines.apply([{ ...pipeline('secrets', 's', 's2'), mask: 'one' }]);
+  await soon(() => [running, older.running]).toEqual([{ plain: 'p', s: 's2' }, { plain: 'p' }]);
+  const error = expect.stringContaining('upgrade it') as unknown;
+  await soon(() => reported('secrets')).toMatchObject([{ name: 'plain' }, { version: 0, failedVersion: 2, error }]);
+  await pipelines.apply([{ ...pipeline('secrets', 's', 'refused'), mask: ['one', 'two'] }]);
+  await soon(() => running).toEqual({ plain: 'p' });
+});
