@@ -74,7 +74,7 @@ export function GrowthCards(): JSX.Element {
             </Card>
             {topics.length > 0 && (
               <Card title="Fastest sources" description={about('before compression', problems.sources_problem)} flush>
-                <Table label="Fastest sources" items={sources} columns={sourceColumns} empty="None was found." />
+                <Table label="Fastest sources" items={sources} columns={sourceColumns} empty="None is known." />
               </Card>
             )}
           </>
