@@ -1,4 +1,4 @@
-/** `npm run bench:limits`: a sender that goes as fast as it can, alone and beside one that offers ten times its topic's limit. */
+/** `npm run bench:limits [ROUNDS]`: a sender that goes as fast as it can, alone and beside one that offers ten times its topic's limit. */
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LogboomClient } from '../src/client/index.js';
@@ -6,7 +6,7 @@ import { startNodeProcess } from './support/node-process.js';
 import { makePayloads } from './support/payloads.js';
 import { spreadOf } from './support/statistics.js';
 
-const rounds = 5;
+const rounds = Number(process.argv[2] ?? 5);
 const measureMs = 2000;
 /** The burst is spent in this time. */
 const warmUpMs = 1000;
