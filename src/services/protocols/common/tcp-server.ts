@@ -193,10 +193,14 @@ export class TcpServer {
     return this.#server.address() as AddressInfo;
   }
 
-  /** Accepts no more connections; resolves when all are served. `onDrain` tells each to finish. */
-  async drain(onDrain: (connection: Connection) => void): Promise<void> {
+  /**
+   * Accepts no more connections; resolves when all are served. `onDrain` tells each to finish.
+   *
+   * @param acceptMs bounds the taking of those that the kernel has queued. A busy process takes only one in each turn
+   */
+  async drain(onDrain: (connection: Connection) => void, acceptMs = arrivalMs): Promise<void> {
     const { clock } = this.#parts;
-    await emptyKernelQueue(() => this.#accepted, clock, arrivalMs);
+    await emptyKernelQueue(() => this.#accepted, clock, acceptMs);
     this.#server.close();
     this.#onDrain = onDrain;
     for (const connection of this.#served.keys()) onDrain(connection);

@@ -71,13 +71,13 @@ export class SyslogListener implements Listener {
 
   async drain(): Promise<void> {
     this.#draining.abort();
-    // The other half is for storing what was read.
+    // The rest is for taking queued connections, whose senders will not send again, and for storing what was read.
     const readMs = this.#parts.drainMs / 2;
     const tcp = this.#tcp.drain((connection) => {
       // Senders notice this end of the connection, and keep further messages for the next one.
       connection.socket.end();
       connection.stopReading(quietMs, readMs);
-    });
+    }, readMs / 2);
     await emptyKernelQueue(() => this.#datagrams, this.#parts.clock, readMs);
     this.#closeUdp();
     await tcp;
