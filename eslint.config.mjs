@@ -26,6 +26,7 @@ const behindPorts = [
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/services/protocols/grpc/handlers.ts',
   'src/services/alerts/{*,{common,state,evaluation,methods}/*,search/pages}.ts',
+  'src/services/erasure/{*,{common,removal}/*}.ts',
   // And of the client, all but its own ports.
   'src/client/**/!(credentials|tls-credentials|ports).ts',
 ];

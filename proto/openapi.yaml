@@ -754,6 +754,50 @@ paths:
                   hidden_alerts: { type: integer }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/erasures:
+    get:
+      operationId: listErasures
+      summary: List the erasures, oldest first
+      parameters:
+        - { name: id, in: query, description: Only this one., schema: { type: string } }
+      responses:
+        '200':
+          description: The erasures that the token may see.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [erasures]
+                properties:
+                  erasures: { type: array, items: { $ref: '#/components/schemas/Erasure' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: erase
+      summary: Erase the records that a log query finds
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The fields of EraseRequest in erasures.proto, which explains them. The times are those of /v1/query.
+              properties:
+                query: { type: string }
+                topics: { type: array, items: { type: string } }
+                since: { type: string }
+                since_unix_nanos: { type: string }
+                until: { type: string }
+                until_unix_nanos: { type: string }
+                allow_missing_topics: { type: boolean, default: false }
+                dry_run: { type: boolean, default: false }
+                scope_token: { type: string }
+                purge_only: { type: boolean, default: false }
+      responses:
+        '200': { $ref: '#/components/responses/Erased' }
+        '201': { $ref: '#/components/responses/Erased' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/exports:
     get:
       operationId: listExports
@@ -1071,6 +1115,28 @@ components:
       description: A shard that cannot be searched becomes a gap, and does not fail the request.
       schema: { type: boolean, default: false }
   responses:
+    Erased:
+      description: What a dry run has found (200), or what is hidden now (201).
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [topics, samples]
+            properties:
+              erasure: { $ref: '#/components/schemas/Erasure' }
+              records: { type: integer }
+              topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
+              scope_token: { type: string }
+              samples:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    topic: { type: string }
+                    shard: { type: integer }
+                    seq: { type: integer }
+                    time_unix_nanos: { type: string }
+                    value: { type: string }
     Patterns:
       description: The most frequent first; in a comparison, the likeliest cause.
       content:
@@ -1199,6 +1265,36 @@ components:
         oneOf:
           - type: string
           - { type: array, items: { type: string } }
+    ErasedTopic:
+      type: object
+      required: [topic]
+      properties:
+        topic: { type: string }
+        records: { type: integer }
+    Erasure:
+      type: object
+      description: erasures.proto explains the fields.
+      required: [id, state]
+      properties:
+        id: { type: string }
+        state: { type: string, enum: [hiding, removing, done, interrupted] }
+        waits_for: { type: string }
+        token: { type: string }
+        asked_unix_ms: { type: integer }
+        finished_unix_ms: { type: integer }
+        records: { type: integer }
+        topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
+        start_unix_nanos: { type: string }
+        end_unix_nanos: { type: string }
+        exports:
+          type: array
+          items:
+            type: object
+            properties:
+              name: { type: string }
+              location: { type: string }
+              files: { type: array, items: { type: string } }
+              problem: { type: string }
     Hit:
       type: object
       required: [topic, shard, seq, time, time_unix_nanos, labels]

@@ -133,6 +133,7 @@ const areas = {
       'pipelines/field.ts',
       'pipelines/yaml-file.ts',
     ],
+    erasure: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api', 'query', 'sealing/sealing.ts'],
     sql: [
       ...basics,
       'streams',
@@ -211,6 +212,7 @@ const areas = {
       'sql',
       'export',
       'alerts',
+      'erasure',
       'protocols',
       'pipelines/central.ts',
       'agent/processing/preview.ts',
@@ -293,6 +295,7 @@ const rooms = {
   ],
   export: ['files', 'archive', 'common', 'places', 'shard', 'control'],
   alerts: ['common', 'rules', 'delivery', 'search', 'state', 'evaluation', 'methods'],
+  erasure: ['common', 'search', 'removal'],
   sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka', 'postgres'],
   agent: [
@@ -316,6 +319,7 @@ const rooms = {
     'patterns',
     'sql',
     'alerts',
+    'erase',
     'agent',
     'demo',
     'local-cluster',

@@ -52,7 +52,7 @@ export const quickExamples = [
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
-  'cli/{agent,alerts/alert,append-and-read,commands-and-processes,demo,export,groups,search/commands,search/patterns,sql/sql}',
+  'cli/{agent,alerts/alert,append-and-read,commands-and-processes,demo,erase/erase,export,groups,search/commands,search/patterns,sql/sql}',
   'client/{consume/consumer,routing/routing}',
   'cluster-sim/{shrink,simulation}',
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
@@ -75,6 +75,7 @@ export const slow = [
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,tiered-history}',
   'services/alerts/{access,cluster,node}',
+  'services/erasure/{access,cluster,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
   'services/ingest/{groups,rate-limits,sink}',

@@ -26,6 +26,7 @@ import { addTokenCommands } from './commands/token.js';
 import { addTopicCommands } from './commands/topic.js';
 import { addTrimCommands } from './commands/trim.js';
 import type { CommandIo } from './common/io.js';
+import { addEraseCommands } from './erase/commands.js';
 
 /** In the order of the help text. @param chosen the first word of the command line */
 export async function addAllCommands(program: Command, io: CommandIo, chosen: string | undefined): Promise<void> {
@@ -46,6 +47,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addSqlCommand(program, io);
   addExportCommands(program, io);
   addAlertCommands(program, io);
+  addEraseCommands(program, io);
   addPipelineCommands(program, io);
   addOperatorCommand(program, io);
   addStatusCommand(program, io);

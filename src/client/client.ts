@@ -33,6 +33,7 @@ import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
+import { Erasures } from './admin/erasures.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
 import { Consumer } from './consume/consumer.js';
@@ -135,6 +136,7 @@ export class LogboomClient {
   readonly groups: Groups;
   readonly exports: Exports;
   readonly alerts: Alerts;
+  readonly erasures: Erasures;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -184,6 +186,7 @@ export class LogboomClient {
     this.groups = new Groups(this.#connection);
     this.exports = new Exports(this.#connection);
     this.alerts = new Alerts(this.#connection);
+    this.erasures = new Erasures(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);

@@ -99,6 +99,7 @@ export type {
   RuleTest,
   TestRuleOptions,
 } from './admin/alerts.js';
+export type { EraseOptions, Erasure, ErasurePreview, Erasures } from './admin/erasures.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';

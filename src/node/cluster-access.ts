@@ -38,7 +38,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const featureLevel = (): number => member.view.featureLevel;
   const levelOfNode = (id: NodeId): number => member.view.state?.nodes.get(id)?.featureLevel ?? featureLevel();
   return {
-    access: { leaders, remote, nodes, membership, featureLevel, levelOfNode },
+    access: { leaders, remote, nodes, membership, peers: member.peerCalls, featureLevel, levelOfNode },
     close: () => all.forEach((each) => each.close()),
   };
 }

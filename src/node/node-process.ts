@@ -15,6 +15,7 @@ import { monitoringServer } from './monitoring-server.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../services/protocols/grpc/grpc-server.js';
 import { ArchiveService } from '../services/export/archive/archive-service.js';
+import { nodeSearch } from '../services/erasure/search/node-search.js';
 import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
@@ -304,6 +305,7 @@ class NodeProcess implements RunningNode {
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
       alertPorts: alertPortsOf(configuration, this.#queryWorkers, () => this.#listeners?.addresses.api),
+      erasureSearch: (parts, pass) => nodeSearch({ ...parts, workers: this.#queryWorkers }, pass),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),
       onApi: () => this.#startListeners(security),

@@ -8,6 +8,9 @@ import { shuttingDown } from '../server/api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
 import { Alerts, type AlertPorts } from '../services/alerts/alerts.js';
+import type { ErasureSearch } from '../services/erasure/common/ports.js';
+import { Erasures } from '../services/erasure/erasures.js';
+import { PassSharing } from '../server/api/common/pass-sharing.js';
 import { Exports } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Groups } from '../services/groups/groups.js';
@@ -24,6 +27,8 @@ import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../server/api/api.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
+import type { CallContext } from '../server/api/common/context.js';
+import type { Finding } from '../server/api/diagnosis/finding.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
 import type { ObservedReplica } from './health.js';
 import type { NodeStorageParts } from './node-storage.js';
@@ -58,6 +63,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly exportPorts?: ExportPorts | undefined;
   /** The same for alerts. */
   readonly alertPorts?: AlertPorts | undefined;
+  /** Without it the node takes no new erasures, but does its part in those of others. */
+  readonly erasureSearch?: ((parts: Omit<QueryParts, 'workers'>, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -76,6 +83,7 @@ export class NodeServer {
   #groups: Groups | undefined;
   #exports: Exports | undefined;
   #alerts: Alerts | undefined;
+  #erasures: Erasures | undefined;
   #search: SearchService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
@@ -194,15 +202,14 @@ export class NodeServer {
       exports: () => opened(this.#exports).methods,
       archives: () => this.#archives ?? noArchives,
       alerts: () => opened(this.#alerts).methods,
-      serviceFindings: async (context) =>
-        (await Promise.all([this.#exports?.findings(context), this.#alerts?.findings(context)])).flatMap(
-          (some) => some ?? [],
-        ),
+      erasures: () => opened(this.#erasures).methods,
+      serviceFindings: (context) => this.#serviceFindings(context),
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
     services.streamGrowth.run();
     this.#stops.push(() => services.streamGrowth.stop());
+    this.#stops.push(() => services.audit.stop());
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
     const { walHealth } = this.#openedManager();
@@ -219,7 +226,7 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
-    const peerParts = { ...shared, ...cluster.access, peers: member.peerCalls };
+    const peerParts = { ...shared, ...cluster.access };
     const groups = new Groups(peerParts);
     this.#groups = groups;
     groups.run();
@@ -237,12 +244,41 @@ export class NodeServer {
     this.#stops.push(() => this.#search?.stop());
     this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);
     this.#stops.push(() => this.#sql?.stop());
-    const { alertPorts: ports } = this.#parts;
+    this.#startAlertsAndErasures(queryParts, member);
+    return encodedApi;
+  }
+
+  #startAlertsAndErasures(queryParts: Omit<QueryParts, 'workers'>, { peerCalls: peers }: ClusterMember): void {
+    const { alertPorts: ports, erasureSearch, security, environment } = this.#parts;
     const { authenticator } = security;
-    this.#alerts = ports && new Alerts({ ...queryParts, ports, nodeId, authenticator, peers: member.peerCalls });
+    const { nodeId } = this.#storage.directory.identity;
+    const pass = new PassSharing({
+      clock: environment.clock,
+      authenticator,
+      peers,
+      nodeId,
+      nodes: queryParts.cluster.nodes,
+    });
+    this.#alerts = ports && new Alerts({ ...queryParts, ports, pass, authenticator, peers });
     this.#alerts?.run();
     this.#stops.push(() => this.#alerts?.stop());
-    return encodedApi;
+    this.#erasures = new Erasures({
+      ...queryParts,
+      peers,
+      node: { id: nodeId, name: this.#parts.name },
+      clusterId: () => this.clusterId,
+      sealing: this.#storage.sealing,
+      purge: (lsns) => this.#storage.purge(lsns),
+      search: erasureSearch?.(queryParts, pass),
+      exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
+    });
+    this.#erasures.run();
+    this.#stops.push(() => this.#erasures?.stop());
+  }
+
+  async #serviceFindings(context: CallContext): Promise<Finding[]> {
+    const services = [this.#exports, this.#alerts, this.#erasures];
+    return (await Promise.all(services.map(async (service) => (await service?.findings(context)) ?? []))).flat();
   }
 
   async #listen(encodedApi: EncodedApi, otherHandlers: readonly GrpcHandler[]): Promise<string> {

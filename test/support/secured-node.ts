@@ -23,6 +23,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'GroupService',
     'ExportService',
     'AlertService',
+    'ErasureService',
     'QueryService',
     'SqlService',
     'AgentService',

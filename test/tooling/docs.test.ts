@@ -35,7 +35,7 @@ test('the table of rights in docs/operate/security.md has every call, with the r
     right.replaceAll('`', ''),
     methods.filter((name) => lets.includes(`\`${name}\``)),
   ]);
-  const ofStreams = ['append', 'read', 'admin', 'append or admin', 'any of them'];
+  const ofStreams = ['append', 'read', 'admin', 'erase', 'append or admin', 'any of them'];
   const others = [
     'cluster: read',
     'cluster: admin',
@@ -64,6 +64,8 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
   if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
   if (name === 'DescribeGrowth') return ['any valid token'];
+  if (name === 'Erase') return ['erase'];
+  if (name === 'ListErasures') return ['erase', 'cluster: read'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;

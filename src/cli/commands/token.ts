@@ -31,12 +31,12 @@ digest, so the token cannot be shown again. With --add-to, the entry is added to
 that file and only the token is printed. A running node reloads the file within
 a second or two.
 
-A grant is RIGHTS:STREAMS. The rights are append, read and admin (create, change
-and delete streams). In stream names, * matches any characters. The rights for
---cluster are read (view nodes and partitions), admin, pipelines (manage what
-agents collect) and alerts (manage alerting rules). --agent and --agent-group make
-a token for agents; both add the right to append to the loss ledger and to the
-topic of the agents' own logs.
+A grant is RIGHTS:STREAMS. The rights are append, read, admin (create, change
+and delete streams) and erase (single records). In stream names, * matches any
+characters. The rights for --cluster are read (view nodes and partitions), admin,
+pipelines (manage what agents collect) and alerts (manage alerting rules).
+--agent and --agent-group make a token for agents; both add the right to append
+to the loss ledger and to the topic of the agents' own logs.
 
 Examples:
   logboom token create --name shipper --grant 'append:web-*'

@@ -24,6 +24,8 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   'group list': ['groups', 'consumers', 'lag'],
   'export list': ['exports', 'archives'],
   'alert list': ['alerts', 'rules'],
+  erase: ['redact', 'forget'],
+  'erase list': ['erasures'],
   consume: ['subscribe'],
   '--version': ['version'],
 };

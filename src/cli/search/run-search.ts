@@ -127,7 +127,14 @@ function contextLines({ context = 0, beforeContext, afterContext }: SearchOption
 }
 
 /** The topics that there are now. A name that is wrong must not look like a search without matches. */
-export async function expandGlobs({ client, context, options }: QueryRun, names: readonly string[]): Promise<string[]> {
+export async function expandGlobs(
+  {
+    client,
+    context,
+    options,
+  }: Pick<QueryRun, 'client' | 'context'> & { readonly options: Pick<QueryRun['options'], 'follow'> },
+  names: readonly string[],
+): Promise<string[]> {
   const { signal } = context;
   const topics = new Set<string>();
   for (const name of names) {

@@ -1,4 +1,4 @@
-/** Calls that last as long as their work: queries, and flushes of exports. Any node serves them, and all are safe to repeat. */
+/** Calls that last as long as their work: queries, erasures, and flushes of exports. Any node serves them. */
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type { Method } from '../../lib/proto/methods.js';
@@ -58,12 +58,12 @@ export function wholeAnswer<Request, Response, Answer>(
   connection: Connection,
   method: Method<Request, Response>,
   request: Init<Request>,
-  { signal, deadlineMs }: CallOptions,
+  { signal, deadlineMs, idempotent = true }: CallOptions & { readonly idempotent?: boolean },
   collect: (responses: AsyncIterable<Response>) => Promise<Answer>,
 ): Promise<Answer> {
   const { clock } = connection;
   const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
-  return connection.retrying({ what: method.path, idempotent: true }, { signal, deadlineAtMs }, (route) => {
+  return connection.retrying({ what: method.path, idempotent }, { signal, deadlineAtMs }, (route) => {
     const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
     return collect(responses(connection, method, request, route, { signal, deadlineMs: leftMs }));
   });

@@ -313,7 +313,7 @@ function scopeOf({ topics, startNanos, endNanos, allowPartial }: ScopeOptions): 
 }
 
 /** Event times have 64 bits (1677 to 2262); a bound beyond them means the same as the last one that fits. */
-function nanosField(nanos: bigint | undefined): string | undefined {
+export function nanosField(nanos: bigint | undefined): string | undefined {
   if (nanos === undefined) return undefined;
   if (typeof nanos !== 'bigint') throw new RangeError(`a time is a bigint of nanoseconds, not ${String(nanos)}`);
   const max = 2n ** 63n - 1n;

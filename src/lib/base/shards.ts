@@ -13,11 +13,19 @@ export const ledgerTopic = 'logboom.losses';
 export const serverLogTopic = 'logboom.server';
 export const agentLogTopic = 'logboom.agents';
 
-/** Where the changes of alerts' states are recorded. An ordinary topic in the same way. */
+/** Where the changes of alerts' states are recorded. Only nodes write to this topic and the next. */
 export const alertTopic = 'logboom.alerts';
 
+/** Where erasures, deletions and changes of topics are recorded. */
+export const auditTopic = 'logboom.audit';
+
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
-export const systemStreams = { pipelines: '@pipelines', groups: '@groups', alerts: '@alerts' } as const;
+export const systemStreams = {
+  pipelines: '@pipelines',
+  groups: '@groups',
+  alerts: '@alerts',
+  erasures: '@erasures',
+} as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 
 export const isSystemStream = (name: string): boolean => name.startsWith('@');

@@ -3,6 +3,7 @@ import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, 
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { AlertServiceDefinition } from './generated/logboom/v1/alerts.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { ErasureServiceDefinition } from './generated/logboom/v1/erasures.js';
 import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
@@ -19,6 +20,7 @@ const services = [
   QueryServiceDefinition,
   SqlServiceDefinition,
   AlertServiceDefinition,
+  ErasureServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,
 ] as const;

@@ -98,12 +98,14 @@ export const methodTable: MethodTable = {
     route: routes.checkingConfig<Input<'UpdateStream'>>(
       routes.checkingDeletion(routes.streamLeader({ isIdempotent: false })),
     ),
-    handle: ({ streams }, request, context) => streams.updateStream(request, context),
+    handle: ({ audit, streams }, request, context) =>
+      audit.update(request, context, () => streams.updateStream(request, context)),
   },
   DeleteStream: {
     requires: onStream('admin'),
     route: routes.streamLeader({ isIdempotent: false }),
-    handle: ({ shards }, request, context) => shards.deleteStream(request, context),
+    handle: ({ audit, shards }, request, context) =>
+      audit.deletion(request.name, context, () => shards.deleteStream(request, context)),
   },
   GetProducer: {
     requires: onStream('append', 'read', 'admin'),
@@ -178,12 +180,14 @@ export const methodTable: MethodTable = {
     route: routes.checkingConfig(
       routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
     ),
-    handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
+    handle: ({ audit, topicChanges }, request, context) =>
+      audit.update(request, context, () => topicChanges.update(request, context)),
   },
   DeleteTopic: {
     requires: onStream('admin'),
     route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.delete(...call)),
-    handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
+    handle: ({ audit, topicChanges }, request, context) =>
+      audit.deletion(request.name, context, () => topicChanges.delete(request, context)),
   },
   ReadTopic: {
     requires: onStream('read'),
@@ -371,6 +375,18 @@ export const methodTable: MethodTable = {
     requires: anyToken,
     route: routes.thisNode,
     handle: ({ alerts }, ...call) => alerts().test(...call),
+  },
+
+  Erase: {
+    // It checks the right to erase on each topic that it covers.
+    requires: anyToken,
+    route: routes.erasuresLeader({ isIdempotent: false, isLasting: true }),
+    handle: ({ erasures }, ...call) => erasures().erase(...call),
+  },
+  ListErasures: {
+    requires: anyToken,
+    route: routes.erasuresLeader({ isIdempotent: true }),
+    handle: ({ erasures }, ...call) => erasures().list(...call),
   },
 
   ApplyPipelines: {

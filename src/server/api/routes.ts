@@ -124,6 +124,14 @@ export const groupCoordinator = systemLeader(systemStreams.groups);
 /** The leader of the system stream that holds the rules, which evaluates them. */
 export const alertsLeader = systemLeader(systemStreams.alerts);
 
+/** The leader of the system stream that holds the erasures. Below level 3 it may not know the method, so this node answers. */
+export const erasuresLeader =
+  (how: Forwarded): Route<unknown> =>
+  (services, name, local, request) =>
+    services.featureLevel() < thirdFeatureLevel
+      ? local
+      : systemLeader(systemStreams.erasures)(how)(services, name, local, request);
+
 /** One of these for a heartbeat or a flush, whose wait must not hold up a node that drains. */
 export const heartbeatTo =
   (leader: (how: Forwarded) => Route<unknown>): Route<unknown> =>

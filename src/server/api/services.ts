@@ -10,6 +10,7 @@ import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js
 import { metadataPartition } from '../cluster/common/replicas.js';
 import type { Leaders } from '../cluster/leadership/leaders.js';
 import type { Membership } from '../cluster/membership/membership.js';
+import type { PeerCalls } from '../cluster/peers/cluster-links.js';
 import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
@@ -25,6 +26,7 @@ import { AppendAdmission } from './common/admission.js';
 import type { AlertMethods } from './common/alert-methods.js';
 import type { ArchiveMethods } from './common/archive-methods.js';
 import { Calls } from './common/calls.js';
+import type { ErasureMethods } from './common/erasure-methods.js';
 import { ErrorReporter } from './common/error-reporter.js';
 import type { ExportMethods } from './common/export-methods.js';
 import type { GroupMethods } from './common/group-methods.js';
@@ -45,8 +47,10 @@ import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
+import { Audit } from './topics/audit.js';
 import { LocalLimits } from './topics/local-limits.js';
 import { NewTopics } from './topics/new-topics.js';
+import { OwnTopics } from './topics/own-topics.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
@@ -75,6 +79,7 @@ export interface ServicesParts {
   readonly exports: () => ExportMethods;
   readonly archives: () => ArchiveMethods;
   readonly alerts: () => AlertMethods;
+  readonly erasures: () => ErasureMethods;
   readonly checkPipelines: CheckPipelines;
   readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
@@ -84,6 +89,7 @@ export interface ClusterAccess {
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
   readonly membership: Membership;
+  readonly peers: PeerCalls;
   readonly featureLevel: () => number;
   /** The feature level that a node's build supports, as it last reported. */
   readonly levelOfNode: (nodeId: NodeId) => number;
@@ -91,7 +97,7 @@ export interface ClusterAccess {
 
 interface SharedServices extends Pick<
   ServicesParts,
-  'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'alerts' | 'drain'
+  'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'alerts' | 'erasures' | 'drain'
 > {
   readonly calls: Calls;
   readonly router: Router;
@@ -125,6 +131,8 @@ interface TopicServices {
   readonly localLimits: LocalLimits;
   readonly shards: ShardSync;
   readonly releasedLeader: ReleasedLeader;
+  readonly ownTopics: OwnTopics;
+  readonly audit: Audit;
 }
 
 interface AdminServices {
@@ -176,6 +184,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     exports: parts.exports,
     archives: parts.archives,
     alerts: parts.alerts,
+    erasures: parts.erasures,
     drain,
     router,
     admission,
@@ -257,7 +266,16 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
   const localLimits = new LocalLimits(parts.configuration, local.featureLevel);
   const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
+  const own = {
+    ...parts.cluster,
+    ...shared,
+    environment: parts.environment,
+    limits: streamsLimitsOf(parts.configuration),
+  };
+  const ownTopics = new OwnTopics(own);
   return {
+    ownTopics,
+    audit: new Audit({ ...own, ownTopics }),
     localLimits,
     shards,
     releasedLeader: new ReleasedLeader(streams, forwarding),

@@ -32,7 +32,7 @@ export interface Caller {
 export interface Authenticator {
   /** Tokens are off. */
   readonly isOpen: boolean;
-  /** This and the next are for alerts, and missing while tokens are off. */
+  /** This and the next are for alerts and erasures, and missing while tokens are off. */
   readonly passes?: NodePasses;
   /** What the token of this name may read now; undefined if there is none, or if it has expired. */
   readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
@@ -46,7 +46,7 @@ export interface Authenticator {
   enter(method: string, authorization: string | undefined, end: (error: LogboomError) => void): Caller;
 }
 
-const anyone: Caller = {
+export const anyone: Caller = {
   isUnlimited: true,
   require: () => {},
   mayOn: () => true,

@@ -1,8 +1,7 @@
 /**
- * The node that evaluates alerts calls other nodes when no caller is there to lend a token. It makes up one of its own, a pass, and tells
- * them its digest over the links, which carry all records anyway. A pass is never stored, and ends with its process.
+ * A node that searches for an alert or an erasure has no caller's token that may read. It makes up one of its own, a pass, and tells the
+ * other nodes its digest over the links, which carry all records anyway. A pass is never stored, and ends with its process.
  */
-import { alertTopic } from '../../lib/base/shards.js';
 import { digestOf, newToken, TokenTable } from './token-table.js';
 import type { TokenEntry } from './tokens-file.js';
 
@@ -14,10 +13,7 @@ const entryOf = (sha256: string, expiresUnixMs: number | undefined): TokenEntry 
   name: '@alerts',
   sha256,
   expiresUnixMs,
-  grants: [
-    { streams: ['*'], rights: ['read'] },
-    { streams: [alertTopic], rights: ['append'] },
-  ],
+  grants: [{ streams: ['*'], rights: ['read'] }],
   cluster: [],
 });
 

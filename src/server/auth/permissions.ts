@@ -1,7 +1,7 @@
 /** Rights, and what a method may require; api/method-table.ts says which does what. */
 
-/** `admin` on a stream: to create, change and delete it. None of them includes another. */
-export const streamPermissions = ['append', 'read', 'admin'] as const;
+/** `admin` on a stream: to create, change and delete it. `erase`: to erase single records. None of them includes another. */
+export const streamPermissions = ['append', 'read', 'admin', 'erase'] as const;
 export type StreamPermission = (typeof streamPermissions)[number];
 
 /**

@@ -1,77 +1,14 @@
-/** What the evaluating node may read: everything with its own pass, and for each rule what the author's token may read now. */
 import { LogboomError } from '../../lib/base/errors.js';
-import type { NodeId } from '../../lib/base/ids.js';
-import type { Clock } from '../../lib/base/ports/clock.js';
-import type { ClusterNodes } from '../../server/api/admin/cluster-nodes.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
-import type { PeerCalls } from '../../server/cluster/peers/cluster-links.js';
-import { ifInTime } from './evaluation/parts.js';
 
-export interface AccessParts {
-  readonly clock: Clock;
-  readonly authenticator: Authenticator;
-  readonly peers: PeerCalls;
-  readonly nodeId: NodeId;
-  readonly nodes: Pick<ClusterNodes, 'replicas'>;
-}
-
-const method = 'alert-pass';
-/** A node that is slower gets the pass all the same, and queries that need it fail until then. */
-const patienceMs = 1000;
-
-export class Access {
-  readonly #parts: AccessParts;
-  readonly #sharing = new Map<NodeId, Promise<unknown>>();
-
-  constructor(parts: AccessParts) {
-    this.#parts = parts;
-    const { peers, authenticator, clock } = parts;
-    peers.handle(method, {
-      kind: 'unary',
-      access: 'members',
-      requestBytesMax: 256,
-      handle: (bytes) => {
-        const [, nodeId, sha256] = /^(\d+) ([0-9a-f]{64})$/.exec(new TextDecoder().decode(bytes)) ?? [];
-        if (sha256 === undefined)
-          return Promise.reject(
-            new LogboomError('INVALID_ARGUMENT', `the request of the call ${method} cannot be decoded`),
-          );
-        authenticator.passes?.trust(Number(nodeId), sha256, clock.wallMs());
-        return Promise.resolve(new Uint8Array());
-      },
-    });
-  }
-
-  /** Undefined while tokens are off. */
-  get authorization(): string | undefined {
-    return this.#parts.authenticator.passes?.authorization;
-  }
-
-  /** Tells the other nodes this node's pass. One that has restarted has forgotten it, so this is repeated. */
-  async share(signal: AbortSignal): Promise<void> {
-    const { authenticator, peers, nodeId: self, nodes, clock } = this.#parts;
-    if (authenticator.passes === undefined) return;
-    const request = Buffer.from(`${self} ${authenticator.passes.sha256}`);
-    const others = new Set(
-      nodes.replicas.map(({ nodeId }) => nodeId).filter((id) => id !== self && !this.#sharing.has(id)),
-    );
-    for (const id of others) {
-      const onEnd = (): boolean => this.#sharing.delete(id);
-      this.#sharing.set(id, peers.call(id, method, request).then(onEnd, onEnd));
-    }
-    await ifInTime(clock, { ms: patienceMs, signal }, () => Promise.all(this.#sharing.values()));
-  }
-
-  /** @throws LogboomError TOKEN_INVALID */
-  rightsOf(author: string): (topic: string) => boolean {
-    const { authenticator } = this.#parts;
-    if (authenticator.isOpen) return () => true;
-    const mayRead = authenticator.readRightsOf?.(author);
-    if (mayRead !== undefined) return mayRead;
-    const problem =
-      author === ''
-        ? 'The rule was applied while tokens were off.'
-        : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
-    throw new LogboomError('TOKEN_INVALID', `${problem} Apply the rule again with a token that may read its topics.`);
-  }
+/** A rule reads what its author's token may read now. @throws LogboomError TOKEN_INVALID */
+export function rightsOf(authenticator: Authenticator, author: string): (topic: string) => boolean {
+  if (authenticator.isOpen) return () => true;
+  const mayRead = authenticator.readRightsOf?.(author);
+  if (mayRead !== undefined) return mayRead;
+  const problem =
+    author === ''
+      ? 'The rule was applied while tokens were off.'
+      : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
+  throw new LogboomError('TOKEN_INVALID', `${problem} Apply the rule again with a token that may read its topics.`);
 }

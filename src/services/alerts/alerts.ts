@@ -1,24 +1,26 @@
 /** Puts alerts together on one node, and evaluates them while it leads `@alerts`. docs/decisions/0047-alerts.md */
+import { ifInTime } from '../../lib/async/if-in-time.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
-import type { NodeId, PartitionId } from '../../lib/base/ids.js';
+import type { PartitionId } from '../../lib/base/ids.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { AlertMethods } from '../../server/api/common/alert-methods.js';
 import type { CallContext } from '../../server/api/common/context.js';
+import type { PassSharing } from '../../server/api/common/pass-sharing.js';
 import type { Finding } from '../../server/api/diagnosis/finding.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
 import type { PeerCalls } from '../../server/cluster/peers/cluster-links.js';
 import type { QueryParts } from '../query/common/parts.js';
-import { Access } from './access.js';
+import { rightsOf } from './access.js';
 import { appendChanges } from './change-topic.js';
 import type { Receiver, RuleLanguage } from './common/ports.js';
 import type { AlertQueries } from './common/queries.js';
 import { alertMetrics } from './evaluation/metrics.js';
-import { ifInTime, type EngineParts } from './evaluation/parts.js';
+import { type EngineParts } from './evaluation/parts.js';
 import { Term } from './evaluation/term.js';
 import { applyRuleGroups, deleteRuleGroups } from './methods/changes.js';
 import { findingsOf } from './methods/findings.js';
@@ -38,7 +40,7 @@ export interface AlertPorts {
 export interface AlertsParts extends NodeParts {
   readonly ports: AlertPorts;
   readonly peers: PeerCalls;
-  readonly nodeId: NodeId;
+  readonly pass: PassSharing;
   readonly authenticator: Authenticator;
 }
 
@@ -51,7 +53,6 @@ export class Alerts {
   readonly methods: AlertMethods;
   readonly #parts: AlertsParts;
   readonly #table: SystemTable<Value, AlertEntries>;
-  readonly #access: Access;
   readonly #engine: EngineParts;
   readonly #rounds: Rounds;
   readonly #stopping = new AbortController();
@@ -59,9 +60,7 @@ export class Alerts {
 
   constructor(parts: AlertsParts) {
     this.#parts = parts;
-    const { environment, configuration, services, cluster, ports, api } = parts;
-    const access = new Access({ ...parts, clock: environment.clock, nodes: cluster.nodes });
-    this.#access = access;
+    const { environment, configuration, services, cluster, ports, pass } = parts;
     this.#table = new SystemTable(
       systemStreams.alerts,
       {
@@ -75,9 +74,9 @@ export class Alerts {
     this.#engine = {
       ...{ environment, table: this.#table, language: ports.language, receivers: ports.receivers },
       metrics: alertMetrics(environment.metrics),
-      queries: ports.queries({ ...parts, authorization: () => access.authorization }),
-      rightsOf: (author) => access.rightsOf(author),
-      record: (changes, signal) => appendChanges(api, changes, { authorization: access.authorization, signal }),
+      queries: ports.queries({ ...parts, authorization: () => pass.authorization }),
+      rightsOf: (author) => rightsOf(parts.authenticator, author),
+      record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
     };
     this.methods = this.#methods();
     this.#rounds = new Rounds(environment.clock, roundMs, () => this.#round());
@@ -128,7 +127,7 @@ export class Alerts {
     return {
       apply: async (request, context) => {
         const engine = toChange();
-        await this.#access.share(context.signal);
+        await this.#parts.pass.share(context.signal);
         return applyRuleGroups(engine, request, context);
       },
       delete: async (...call) => deleteRuleGroups(toChange(), ...call),
@@ -146,7 +145,7 @@ export class Alerts {
       const leading = this.#leading;
       const { entries } = await orAborted(this.#table.readApplied(), signal);
       if (entries.groups.size + entries.alerts.size + entries.changes.size === 0) return;
-      await this.#access.share(signal);
+      await this.#parts.pass.share(signal);
       if (leading !== undefined) leading.running ??= leading.term.run();
     } catch (error) {
       if (!signal.aborted) this.#parts.environment.logger.debug('the rules cannot be read', { error });

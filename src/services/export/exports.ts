@@ -16,7 +16,7 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Configuration } from '../../server/config/index.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../groups/shards/leader-call.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../server/api/common/leader-call.js';
 import type { ShardProbe } from '../groups/shards/shard-probe.js';
 import type { GroupTable } from '../groups/table/draft.js';
 import type { ExportCatalog } from './archive/types.js';

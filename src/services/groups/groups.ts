@@ -22,7 +22,7 @@ import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
 import { LagMetrics } from './lag-metrics.js';
 import { OperatorMethods } from './operator-methods.js';
-import type { LeaderCallParts } from './shards/leader-call.js';
+import type { LeaderCallParts } from '../../server/api/common/leader-call.js';
 import { ShardProbe } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';
 import { GroupEntries, topicsOf } from './table/group-entries.js';

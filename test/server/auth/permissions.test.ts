@@ -27,7 +27,7 @@ import {
 import type { TestToken, TestTokens } from '../../support/secured-node.js';
 import { batchOf } from '../../support/test-node.js';
 
-type Right = 'append' | 'read' | 'admin';
+type Right = 'append' | 'read' | 'admin' | 'erase';
 
 /** By itself, and not derived from the server's table: which single right on a stream, or on the cluster, lets a call in. */
 const expected: Readonly<
@@ -92,6 +92,9 @@ const expected: Readonly<
   ListRuleGroups: 'any token',
   ListAlerts: 'any token',
   TestRule: 'any token',
+  // What else these two require and show is tested in test/services/erasure/access.test.ts.
+  Erase: { stream: ['erase'] },
+  ListErasures: 'any token',
   ApplyPipelines: { cluster: ['pipelines'] },
   ListPipelines: { cluster: ['pipelines'] },
   GetPipeline: { cluster: ['pipelines'] },
@@ -175,6 +178,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListRuleGroups: () => ({}),
   ListAlerts: () => ({}),
   TestRule: () => ({ group: { rules: [{ expr: 'vector(1)' }] }, startUnixMs: 1000, endUnixMs: 2000 }),
+  Erase: (topic) => ({ query: '{}', topics: [topic], dryRun: true }),
+  ListErasures: () => ({}),
   ApplyPipelines: () => ({
     pipelines: [{ groups: ['web-1'], definition: '{"name":"web","topic":"web-1","files":"/logs/*.log"}' }],
   }),
@@ -213,7 +218,7 @@ const on = (rights: readonly Right[], streams = 'web-*'): NonNullable<TestToken[
 const tokens: TestTokens = {
   owner: {
     token: 'owner',
-    grants: on(['append', 'read', 'admin'], '*'),
+    grants: on(['append', 'read', 'admin', 'erase'], '*'),
     cluster: ['read', 'admin', 'pipelines'],
     agentGroups: ['*'],
   },

@@ -120,6 +120,16 @@ export const serviceReasons = {
     explanation:
       'The cluster would have too many alerting rules, or the request is too large. The error names the limit.',
   },
+  ERASURE_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'An erasure has too many matches, or too many erasures are open. Nothing was erased.',
+  },
+  ERASURE_INTERRUPTED: {
+    status: GrpcStatus.aborted,
+    retryable: false,
+    explanation: 'An erasure has begun, but some of its matches may still be readable. Ask again.',
+  },
   MEMBER_FENCED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -21,7 +21,7 @@ export interface DiagnoseParts {
   readonly cluster: ClusterMethods;
   readonly membership: MembershipMethods;
   readonly forwarding: Forwarding;
-  /** Those of exports and alerts. */
+  /** Those of exports, alerts and erasures. */
   readonly serviceFindings: (context: CallContext) => Promise<readonly Finding[]>;
 }
 

@@ -45,6 +45,7 @@ import type {
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import { requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { orAborted } from '../../../lib/async/abort.js';
@@ -245,6 +246,7 @@ export class Appender {
     signal: AbortSignal,
     turn?: AppendTurn,
   ): Promise<StreamsResult> {
+    requireUnprotected(name, this.#featureLevel(), 'written to');
     const replica = this.#router.replicaOfStream(name);
     // Asked for before its turn, so that all appends of a session to a stream that is gone share a round.
     const confirmed = replica.machine.streamByName(name) ? undefined : replica.awaitLinearizable(signal);

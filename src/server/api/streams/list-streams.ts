@@ -1,10 +1,11 @@
 /** ListStreams over all partitions of the node: the pages of each, merged by name. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { systemStreams } from '../../../lib/base/shards.js';
+import { auditTopic, systemStreams } from '../../../lib/base/shards.js';
 import { listStreams, readLimits } from '../../../core/streams/index.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import { isUnlisted } from '../common/protected-topics.js';
 import type { ListStreamsRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface ListedStreams {
@@ -16,9 +17,11 @@ export interface ListedStreams {
 export const isListed = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
   partition === partitionId;
 
-/** Without system streams. */
+/** Without system streams and the audit topic. */
 export const userStreamCount = (machine: StreamsReplica['machine']): number =>
-  machine.streamCount - Object.values(systemStreams).filter((name) => machine.streamByName(name)).length;
+  machine.streamCount -
+  Object.values(systemStreams).filter((name) => machine.streamByName(name)).length -
+  Number(isUnlisted(machine.streamByName(auditTopic)));
 
 /** @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID */
 export function listAllStreams(

@@ -1,7 +1,7 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
+import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   batchHolding,
@@ -34,6 +34,7 @@ import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
 import { streamMessage, type TierSizes } from './stream-message.js';
+import { isUnlisted, requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
@@ -102,7 +103,11 @@ export class StreamMethods {
   ): Promise<messages.ListStreamsResponse> {
     const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) => isListed(partitionId, request));
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
-    const isVisible = (name: string): boolean => !isSystemStream(name) && caller.mayOn(name, streamPermissions);
+    const hidesAudit =
+      !request.prefix.startsWith(auditTopic) &&
+      replicas.some(({ machine }) => isUnlisted(machine.streamByName(auditTopic)));
+    const isVisible = (name: string): boolean =>
+      !isSystemStream(name) && !(hidesAudit && name === auditTopic) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return {
       streams: streams.map(({ replica, stream }) => streamMessage(stream, replica, this.#parts.sealing)),
@@ -257,6 +262,8 @@ export class StreamMethods {
   }
 
   async #create(name: string, command: StreamsCommand): Promise<Created> {
+    // Whoever created it would choose its retention.
+    if (name === topicOfStream(name)) requireUnprotected(name, this.#parts.featureLevel(), 'created or written to');
     // Advisory: streams that other partitions create at this moment are not counted.
     if (!this.#parts.router.replicaOfStream(name).machine.streamByName(name)) this.#requireRoomForStream();
     return expectResult(await this.#proposeFor(name, command), 'stream-created');

@@ -45,7 +45,8 @@ export class NewTopics {
       } catch (error) {
         // During an upgrade. The topic can grow later, whereas senders discard what is refused.
         if (count > 1 && isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) return create(1);
-        throw isLogboomError(error, 'PERMISSION_DENIED') ? mayNotCreate(name, 'on another node') : error;
+        const isDenied = isLogboomError(error, 'PERMISSION_DENIED') && 'token' in error.facts;
+        throw isDenied ? mayNotCreate(name, 'on another node') : error;
       }
     };
     return create(shards);

@@ -1,5 +1,5 @@
-/** The topics in which Logboom records its own logs, losses and alerts, with the settings that they are created with. */
-import { agentLogTopic, alertTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
+/** The topics in which Logboom records its own logs, losses, alerts and audit, with the settings that they are created with. */
+import { agentLogTopic, alertTopic, auditTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
 
 /** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
 const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
@@ -7,6 +7,7 @@ const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 *
 export const systemTopics = new Map([
   [ledgerTopic, ledger],
   [alertTopic, { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 28 }],
+  [auditTopic, { shards: 1, retentionAgeMs: 400 * 86_400_000, retentionBytes: 2 ** 30 }],
   [serverLogTopic, ownLog],
   [agentLogTopic, ownLog],
 ]);

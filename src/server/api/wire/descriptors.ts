@@ -5,7 +5,7 @@ import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
 /** The same from src/ and dist/. */
 const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url));
 
-const files = ['streams', 'topics', 'groups', 'exports', 'query', 'sql', 'alerts', 'agents', 'cluster'].map(
+const files = ['streams', 'topics', 'groups', 'exports', 'query', 'sql', 'alerts', 'erasures', 'agents', 'cluster'].map(
   (name) => `logboom/v1/${name}.proto`,
 );
 

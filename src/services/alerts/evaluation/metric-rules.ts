@@ -1,4 +1,5 @@
 /** Evaluates the rules with a metric query, each at its own ticks. */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -12,7 +13,7 @@ import { placeOf } from '../state/log-step.js';
 import { stepMetric, willFire, type Evaluation, type Seen } from '../state/metric-step.js';
 import { alertsMaxOf, type Rule } from '../state/rule.js';
 import type { Health } from './health.js';
-import { alertsPerChange, change, expandLabels, ifInTime, nowMsOf } from './parts.js';
+import { alertsPerChange, change, expandLabels, nowMsOf } from './parts.js';
 import { problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 import { findSamples } from './samples.js';

@@ -1,7 +1,5 @@
 /** What the parts of the engine share. */
-import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
 import type { LabelSet, Receiver, RuleLanguage, TemplateData } from '../common/ports.js';
@@ -65,28 +63,6 @@ export async function expandLabels(
 ): Promise<LabelSet[]> {
   if (!hasTemplates(labels) || data.length === 0) return data.map(() => labels);
   return (await language.expand({ labels, annotations: {} }, data, signal)).map((texts) => texts.labels);
-}
-
-/** For what an alert can do without: undefined if `work` fails, or takes too long. */
-export async function ifInTime<Result>(
-  clock: Clock,
-  limit: { readonly ms: number; readonly signal: AbortSignal },
-  work: (signal: AbortSignal) => Promise<Result>,
-): Promise<Result | undefined> {
-  const controller = new AbortController();
-  const unlink = linkAbort(controller, limit.signal);
-  const timer = clock.setTimer(limit.ms, () =>
-    controller.abort(new LogboomError('DEADLINE_EXCEEDED', 'no time is left')),
-  );
-  try {
-    return await orAborted(work(controller.signal), controller.signal);
-  } catch {
-    limit.signal.throwIfAborted();
-    return undefined;
-  } finally {
-    timer.cancel();
-    unlink();
-  }
 }
 
 export const problemOf = (error: unknown): string =>

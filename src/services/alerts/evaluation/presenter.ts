@@ -1,4 +1,5 @@
 /** Stored alerts as users and receivers see them. Annotations and the text of samples are made when they are needed, and never stored. */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
@@ -9,7 +10,7 @@ import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
 import { isActive, stateOf, type SamplePlace, type StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
-import { ifInTime, nowMsOf, type EngineParts } from './parts.js';
+import { nowMsOf, type EngineParts } from './parts.js';
 import { linkOf } from './samples.js';
 
 export interface RuleAlert {

@@ -1,4 +1,5 @@
 /** TestRule: one range query over the past, whose series are replayed. */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
@@ -6,7 +7,7 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.j
 import type { CallContext } from '../../../server/api/common/context.js';
 import { fingerprintOf, joinLabels, namesIn } from '../common/labels.js';
 import type { Firing, FoundSample, Reader, Reading, ReplayRequest } from '../common/queries.js';
-import { expandLabels, ifInTime, nowMsOf, type EngineParts } from '../evaluation/parts.js';
+import { expandLabels, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
 import { placeOf } from '../state/log-step.js';

@@ -1,9 +1,10 @@
 /** What is likely a mistake in a valid rule. A rule that never fires looks like one that has nothing to report. */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { LabelSet } from '../common/ports.js';
 import type { Reader, Reading, Span } from '../common/queries.js';
-import { ifInTime, type EngineParts } from '../evaluation/parts.js';
+import { type EngineParts } from '../evaluation/parts.js';
 
 type Parts = Pick<EngineParts, 'queries' | 'environment'>;
 

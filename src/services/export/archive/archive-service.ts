@@ -13,6 +13,8 @@ import { Semaphore, waitingReads } from '../../../lib/async/semaphore.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
+import type { ErasureExport } from '../../../lib/proto/generated/logboom/v1/erasures.js';
+import { anyone } from '../../../server/auth/authenticator.js';
 import { readArchiveResponse } from '../../../lib/proto/hot-messages.js';
 import { forkSeqOf, pageBytes, pageLimit, type ReadStart } from '../../../core/streams/index.js';
 import { readArchivePage } from './archive-pages.js';
@@ -20,6 +22,7 @@ import { earlierHistories, earlierShards } from './earlier-topics.js';
 import { storeFailure } from './errors.js';
 import { LruCache } from '../../../lib/base/lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
+import { ShardIndex } from './shard-index.js';
 import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, ExportedTopic } from './types.js';
 
 export interface ArchiveServiceParts {
@@ -136,6 +139,46 @@ export class ArchiveService implements ArchiveMethods, Archives {
     return new LogboomError('RECORD_TRIMMED', `${trimmed.message} ${advice}`, {
       facts: { ...facts, archive: found.name },
     });
+  }
+
+  /**
+   * For each export that has positions of `shards`, its files with them.
+   *
+   * @param shards their ranges are ascending pairs of a first seq and one above the last
+   */
+  async filesWith(
+    shards: readonly { readonly stream: string; readonly epoch: number; readonly ranges: readonly number[] }[],
+    filesMax: number,
+    signal: AbortSignal,
+  ): Promise<ErasureExport[]> {
+    const found: ErasureExport[] = [];
+    let room = filesMax;
+    for (const topic of new Set(shards.map(({ stream }) => topicOfStream(stream)))) {
+      const own = shards.filter(({ stream }) => topicOfStream(stream) === topic);
+      for (const exported of await this.#parts.catalog.ofTopic(topic, { caller: anyone, signal })) {
+        const files = new Set<string>();
+        let problem = '';
+        try {
+          const parts = { ...this.#shared, store: await exported.store(), signal };
+          for (const { stream, epoch, ranges } of own) {
+            const shard = shardIndexOf(stream);
+            const place = { archive: exported.name, stream };
+            const index = new ShardIndex({ ...parts, place }, { shard, epoch }, exported.shards[shard]?.nextSeq ?? 0);
+            for await (const file of index.objectsWith(ranges)) if (files.add(file).size > room) break;
+            if (files.size > room) break;
+          }
+          if (files.size > room) problem = `an erasure lists ${filesMax} files at most`;
+        } catch (error) {
+          signal.throwIfAborted();
+          problem = `its files cannot be listed: ${error instanceof Error ? error.message.slice(0, 200) : String(error)}`;
+        }
+        const listed = [...files].slice(0, room);
+        room -= listed.length;
+        if (listed.length > 0 || problem !== '')
+          found.push({ name: exported.name, location: exported.location, files: listed, problem });
+      }
+    }
+    return found;
   }
 
   /** One without a filter, if there is one. */

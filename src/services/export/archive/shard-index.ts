@@ -61,6 +61,25 @@ export class ShardIndex {
     return ranges;
   }
 
+  /** The data objects whose range has one of these seqs. @param seqs ascending pairs of a first seq and one above the last */
+  async *objectsWith(seqs: readonly number[]): AsyncGenerator<string> {
+    let [at, seq] = [0, 0];
+    for (;;) {
+      while ((seqs[at + 1] ?? Infinity) <= seq) at += 2;
+      const fromSeq = seqs[at];
+      if (fromSeq === undefined) return;
+      seq = Math.max(seq, fromSeq);
+      const next = await this.from(seq);
+      if (next.length === 0) return;
+      const holding = next.filter((range) => range.fromSeq <= seq);
+      for (const range of holding) {
+        const { object, pieces } = await this.entry(range);
+        if (pieces.some(({ rows }) => rows > 0)) yield object;
+      }
+      seq = Math.min(...next.map((range) => (holding.includes(range) ? range.toSeq : range.fromSeq)));
+    }
+  }
+
   /** The end of the last entry for which `isBefore` holds, given that all such come first; `fromSeq` when there is none. */
   async endOfLast(fromSeq: number, toSeq: number, isBefore: (range: IndexedRange) => boolean): Promise<number> {
     let low = fromSeq;

@@ -21,6 +21,7 @@ export interface ExportedShard {
 export interface ExportedTopic {
   readonly name: string;
   readonly topic: string;
+  readonly location: string;
   readonly spec: FileSpec;
   /** One for each shard of the topic. A shard of which nothing is exported yet has its present epoch, and any `nextSeq`. */
   readonly shards: readonly ExportedShard[];
@@ -32,7 +33,7 @@ export interface ExportedTopic {
 export interface ExportCatalog {
   /** @throws LogboomError when there is no such export, or none that the caller may see */
   get(name: string, context: CallContext): Promise<ExportedTopic>;
-  ofTopic(topic: string, context: CallContext): Promise<readonly ExportedTopic[]>;
+  ofTopic(topic: string, context: Pick<CallContext, 'caller' | 'signal'>): Promise<readonly ExportedTopic[]>;
 }
 
 export interface FeedOptions {

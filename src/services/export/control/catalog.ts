@@ -4,7 +4,7 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { rightsToSee } from '../../groups/access.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../groups/shards/leader-call.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../../server/api/common/leader-call.js';
 import type { GroupTable } from '../../groups/table/draft.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { ExportCatalog, ExportedTopic } from '../archive/types.js';
@@ -61,20 +61,30 @@ export class Catalog implements ExportCatalog {
     return found;
   }
 
-  ofTopic(topic: string, context: CallContext): Promise<readonly ExportedTopic[]> {
+  ofTopic(topic: string, context: Pick<CallContext, 'caller' | 'signal'>): Promise<readonly ExportedTopic[]> {
     return this.#find({ by: 'topic', value: topic }, context);
   }
 
-  async #find(question: Question, { caller, signal }: CallContext): Promise<ExportedTopic[]> {
+  async #find(
+    question: Question,
+    { caller, signal }: Pick<CallContext, 'caller' | 'signal'>,
+  ): Promise<ExportedTopic[]> {
     const { featureLevel, partitionId, places } = this.#parts;
     if (featureLevel() < secondFeatureLevel) return [];
     return (await this.#call(partitionId(), question, signal))
       .filter(({ definition }) => caller.mayOn(definition.topic, rightsToSee))
       .map(({ definition, shards }) => {
-        const { name, topic, spec } = definition;
+        const { name, topic, location, spec } = definition;
         // The marker is read once, not for each shard.
         let opened: Promise<ObjectStore> | undefined;
-        return { name, topic, spec, shards, store: () => (opened ??= places.open(definition, 'read', signal)) };
+        return {
+          name,
+          topic,
+          location,
+          spec,
+          shards,
+          store: () => (opened ??= places.open(definition, 'read', signal)),
+        };
       });
   }
 }

@@ -4,7 +4,7 @@ import type { Router } from '../../../server/api/common/routing.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
-import type { LeaderCall } from '../../groups/shards/leader-call.js';
+import type { LeaderCall } from '../../../server/api/common/leader-call.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupsState } from '../../groups/table/draft.js';
 import type { Position } from '../../groups/table/group-entries.js';

@@ -8,7 +8,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { historyReader, batchNear, waitsBriefly, seqAtTime } from '../../../core/streams/index.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from './leader-call.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../../server/api/common/leader-call.js';
 import { seqIn } from './positions.js';
 
 export const positionSchema = z.object({ seq: z.int(), epoch: z.int() });

@@ -6,6 +6,7 @@ import { adminRoutes } from './admin-routes.js';
 import { agentRoutes } from './agent-routes.js';
 import { consoleRoutes } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
+import { erasureRoutes } from './erasure-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
@@ -27,6 +28,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
     ...groupRoutes(parts.api),
     ...exportRoutes(parts.api),
     ...alertRoutes(parts.api),
+    ...erasureRoutes(parts),
     ...agentRoutes(parts),
     openApiRoute(),
   ];

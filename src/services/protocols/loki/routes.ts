@@ -6,6 +6,7 @@ import type { Body } from '../http/server/errors.js';
 import type { Exchange, Route } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
 import { lokiProtobuf } from './protobuf-format.js';
+import { deleteRoutes } from './delete-routes.js';
 import { rulerRoutes } from './ruler/ruler-routes.js';
 import { lokiSearchRoutes } from './search/search-routes.js';
 
@@ -34,7 +35,10 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
   return [
     { method: 'POST', path: '/loki/api/v1/push', protocol, handle: push, errorBody },
     { method: 'GET', path: '/ready', isPublic: true, handle: ready, errorBody },
-    ...[...lokiSearchRoutes(parts), ...rulerRoutes(parts)].map((route) => ({ ...route, errorBody })),
+    ...[...lokiSearchRoutes(parts), ...rulerRoutes(parts), ...deleteRoutes(parts)].map((route) => ({
+      ...route,
+      errorBody,
+    })),
   ];
 }
 

@@ -2,8 +2,8 @@
 import type { z } from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { Leaders } from '../../../server/cluster/leadership/leaders.js';
-import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
+import type { Leaders } from '../../cluster/leadership/leaders.js';
+import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
 
 export interface LeaderCallParts {
   readonly leaders: Leaders;

@@ -1,0 +1,126 @@
+/** What the commands of `logboom erase` do. */
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
+import { auditTopic } from '../../lib/base/shards.js';
+import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { plural } from '../common/format.js';
+import { isGlob, topicNames } from '../search/logql.js';
+import { expandGlobs } from '../search/run-search.js';
+import { exportsText, listText, previewJson, previewText } from './views.js';
+
+export interface EraseFlags extends CommonOptions {
+  readonly topic?: string;
+  readonly since?: number;
+  readonly until?: number;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly wait?: boolean;
+  /** A search has none unless it is given. */
+  readonly searchDeadlineMs?: number | undefined;
+}
+
+type Action = (
+  client: LogboomClient,
+  context: CommandContext,
+  args: readonly string[],
+  flags: EraseFlags,
+) => Promise<void>;
+
+const pollMs = 500;
+
+const nanosOf = (ms: number | undefined): bigint | undefined =>
+  ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
+
+export const erase: Action = async (client, context, [query = ''], flags) => {
+  const { io, output, signal } = context;
+  if (!flags.yes && !flags.dryRun && !(io.stdin.isTTY === true && io.stderr.isTTY === true)) {
+    throw new UsageError(
+      'there is no terminal to ask on, and nothing was erased',
+      'See what would be erased with --dry-run, and then give --yes.',
+    );
+  }
+  const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
+  const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
+  const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
+  if (flags.dryRun) {
+    const preview = await client.erasures.preview(query, options);
+    return output.write(context.format === 'json' ? previewJson(preview) : previewText(preview));
+  }
+  // With --yes there are no samples: the output of a script may well be logged.
+  const confirmed = flags.yes ? undefined : await confirm(context, await client.erasures.preview(query, options));
+  const erasure = await client.erasures.erase(query, { ...options, scopeToken: confirmed?.scopeToken });
+  const what = erasure.records === undefined ? 'the matches' : plural(erasure.records, 'record');
+  await report(client, context, erasure, { begun: `hid ${what}`, wait: flags.wait });
+};
+
+export const purge: Action = async (client, context, topics, { wait, searchDeadlineMs: deadlineMs }) => {
+  const erasure = await client.erasures.purge(topics.flatMap(topicNames), { signal: context.signal, deadlineMs });
+  await report(client, context, erasure, { begun: 'has begun to purge', wait });
+};
+
+export const list: Action = async (client, context) => {
+  const erasures = await client.erasures.list({ signal: context.signal });
+  if (context.format === 'json') return context.output.write(erasures.map(toJsonLine).join(''));
+  if (erasures.length === 0) return context.note('there are no erasures');
+  return context.output.write(listText(erasures, context.columns));
+};
+
+async function topicsOf(client: LogboomClient, context: CommandContext, given: string): Promise<string[]> {
+  const names = topicNames(given);
+  if (!names.some(isGlob)) return names;
+  const topics = (await expandGlobs({ client, context, options: {} }, names)).filter(
+    (topic) => topic !== auditTopic || names.includes(topic),
+  );
+  // An empty list would mean all topics.
+  if (topics.length === 0) throw new CommandError('STREAM_NOT_FOUND', `no topic that can be erased matches ${given}`);
+  return topics;
+}
+
+async function confirm({ io, signal }: CommandContext, preview: ErasurePreview): Promise<ErasurePreview> {
+  const question = preview.records === 0 ? 'Purge what was deleted or has expired?' : 'Erase them for good?';
+  io.stderr.write(`${previewText(preview)}${question} [y/N] `);
+  const lines = createInterface({ input: io.stdin, terminal: false, signal });
+  const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
+  lines.close();
+  if (/^y(es)?$/i.test(answer.trim())) return preview;
+  throw new CommandError('NOT_CONFIRMED', 'nothing was erased');
+}
+
+async function report(
+  client: LogboomClient,
+  context: CommandContext,
+  erasure: Erasure,
+  { begun, wait }: { readonly begun: string; readonly wait: boolean | undefined },
+): Promise<void> {
+  const { output, format } = context;
+  if (format !== 'json') await output.write(`erasure ${erasure.id} ${begun}\n`);
+  if (!wait) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
+  const last = wait ? await untilDone(client, context, erasure) : erasure;
+  if (format === 'json') await output.write(toJsonLine(last));
+  else if (wait)
+    await output.write(`erasure ${last.id} is done: no node and no snapshot has the bytes\n${exportsText(last)}`);
+}
+
+/** It waits through elections and restarts. */
+async function untilDone(client: LogboomClient, context: CommandContext, { id }: Erasure): Promise<Erasure> {
+  const { signal } = context;
+  for (let shown = ''; !signal.aborted; await sleep(pollMs, undefined, { signal }).catch(() => {})) {
+    let waitsFor: string;
+    try {
+      const [erasure] = await client.erasures.list({ id, signal });
+      if (erasure === undefined) throw new CommandError('ERASURE_NOT_LISTED', `erasure ${id} is not listed any more`);
+      if (erasure.state === 'done') return erasure;
+      if (erasure.state === 'interrupted') throw new CommandError('ERASURE_INTERRUPTED', erasure.waitsFor);
+      ({ waitsFor } = erasure);
+    } catch (error) {
+      if (signal.aborted) break;
+      if (!isLogboomError(error) || !(error.retryable || error.reason === 'DEADLINE_EXCEEDED')) throw error;
+      waitsFor = `The cluster does not answer: ${error.message}`;
+    }
+    if (waitsFor !== shown) context.note(waitsFor);
+    shown = waitsFor;
+  }
+  throw new CommandError('CANCELLED', `erasure ${id} is not done yet, and goes on`, 'See `logboom erase list`.');
+}

@@ -1,0 +1,67 @@
+/** `logboom erase`: the commands and their help. */
+import { Option, type Command } from 'commander';
+import { makeContext, timeArgument, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import type * as actions from './actions.js';
+
+const overview = `
+Shows how many records the log query finds, with samples, and asks. It then
+hides them from every reader at once, and removes their bytes from all nodes
+and snapshots in the background. This cannot be undone.
+
+It covers all history unless you give --since or --until, but no record that
+is appended after it has counted. It needs the right "erase" on the topics.
+
+Examples:
+  logboom erase '{topic="web"} |= "hunter2"' --dry-run
+  logboom erase '{topic=~"app-.*"} | json | user="ada"' --since 7d
+  logboom erase '{} |= "hunter2"' --topic web,api --yes --wait
+  logboom erase list
+  logboom erase purge old-topic --wait
+`;
+
+const purgeHelp = `
+Deleting a topic and retention free their space later, and leave the records in
+files until then. This erases no further record, and removes those now.
+
+Examples:
+  logboom topic delete web
+  logboom erase purge web --wait
+`;
+
+export function addEraseCommands(program: Command, io: CommandIo): void {
+  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action(async () => {
+        const given = command.opts<actions.EraseFlags>();
+        const isDeadlineGiven = command.getOptionValueSource('deadline') !== 'default';
+        const options = { ...given, searchDeadlineMs: isDeadlineGiven ? given.deadline : undefined };
+        const action = (await import('./actions.js'))[name];
+        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
+      });
+  const aboutWait = 'return only when the bytes are removed';
+
+  const erasing = program
+    .command('erase')
+    .description('erase the records that a log query finds')
+    .enablePositionalOptions()
+    .argument('<logql>', 'a log query')
+    .option('--topic <topics>', 'only these: names with commas between them, or a glob')
+    .option('--since <time>', 'only from this time on', timeArgument)
+    .option('--until <time>', 'only before this time', timeArgument)
+    .option('-y, --yes', 'do not ask')
+    .addOption(new Option('--dry-run', 'only show the count and samples').conflicts(['yes', 'wait']))
+    .option('--wait', aboutWait);
+  finish(erasing, 'erase', overview);
+
+  const listing = erasing.command('list').alias('ls').description('list erasures, and what each waits for');
+  finish(listing, 'list', '\nExamples:\n  logboom erase list\n  logboom erase list -o json\n');
+
+  const purging = erasing
+    .command('purge')
+    .description('remove the bytes of deleted topics and expired records')
+    .argument('<topic...>', 'they need not exist any more')
+    .option('--wait', aboutWait);
+  finish(purging, 'purge', purgeHelp);
+}

@@ -1,0 +1,55 @@
+/** How `logboom erase` shows matches and erasures. */
+import type { Erasure, ErasurePreview, Hit } from '../../client/index.js';
+import { toJsonLine } from '../common/context.js';
+import { escapeControls, formatCount, formatTable, formatTime, plural } from '../common/format.js';
+
+const lineLengthMax = 300;
+
+const timeOf = ({ timeNanos }: Hit): string => formatTime(Number(timeNanos / 1_000_000n));
+
+export function previewText({ records, topics, samples }: ErasurePreview): string {
+  const lines = samples.map((hit) => {
+    const text = hit.text.length > lineLengthMax ? `${hit.text.slice(0, lineLengthMax)}...` : hit.text;
+    return `${hit.topic}#${hit.shard}:${hit.seq}: ${timeOf(hit)} ${text}`;
+  });
+  if (records !== undefined && records > samples.length)
+    lines.push(`... and ${formatCount(records - samples.length)} more`);
+  const counts = topics
+    .filter((count) => count.records !== 0)
+    .map((count) => (count.records === undefined ? count.topic : `${count.topic} (${formatCount(count.records)})`));
+  const found = records === undefined ? 'the token may not read the matches' : `found ${plural(records, 'record')}`;
+  lines.push(counts.length === 0 ? found : `${found} in ${counts.join(', ')}`);
+  return lines.map((line) => `${escapeControls(line)}\n`).join('');
+}
+
+export function previewJson({ records, topics, samples }: ErasurePreview): string {
+  const shown = samples.map((hit) => ({
+    topic: hit.topic,
+    shard: hit.shard,
+    seq: hit.seq,
+    time: timeOf(hit),
+    value: hit.text,
+  }));
+  return toJsonLine({ records, topics, samples: shown });
+}
+
+export function listText(erasures: readonly Erasure[], columns: number | undefined): string {
+  const rows = erasures.map(({ id, state, askedUnixMs, token, records, topics }) => [
+    ...[id, state, formatTime(askedUnixMs), token || '-', records ?? '-'],
+    escapeControls(topics.map(({ topic }) => topic).join(',')) || '-',
+  ]);
+  const notes = erasures.map(
+    (erasure) => (erasure.waitsFor && `${erasure.id}: ${escapeControls(erasure.waitsFor)}\n`) + exportsText(erasure),
+  );
+  const table = formatTable(['ID', 'STATE', 'ASKED', 'TOKEN', 'RECORDS', 'TOPICS'], rows, columns);
+  return [table, ...notes.filter((note) => note !== '')].join('\n');
+}
+
+export function exportsText({ id, exports }: Erasure): string {
+  const lines = exports.flatMap(({ name, location, files, problem }) => [
+    `${id}: export ${name} was not changed, and may have the records in ${location}:`,
+    ...files.map((file) => `  ${file}`),
+    ...(problem === '' ? [] : [`  and perhaps in others: ${problem}`]),
+  ]);
+  return lines.map((line) => `${escapeControls(line)}\n`).join('');
+}

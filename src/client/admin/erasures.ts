@@ -1,0 +1,88 @@
+/** Erases single records: `client.erasures`. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { systemStreams } from '../../lib/base/shards.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/erasures.js';
+import { methods } from '../../lib/proto/methods.js';
+import { isUnknownMethod } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { wholeAnswer } from '../search/calls.js';
+import { hitsOf, type Hit } from '../search/results.js';
+import { nanosField } from '../search/search.js';
+import { bounds } from './streams.js';
+
+/** proto/logboom/v1/erasures.proto explains the fields. */
+export type Erasure = messages.Erasure;
+
+export interface EraseOptions extends CallOptions {
+  /** By default all that the token may read or erase. */
+  readonly topics?: readonly string[] | undefined;
+  /** Event times, as in a search. By default all history. */
+  readonly startNanos?: bigint | undefined;
+  readonly endNanos?: bigint | undefined;
+  /** Of a preview: only the records that it saw are erased. */
+  readonly scopeToken?: string | undefined;
+}
+
+export interface ErasurePreview extends Pick<messages.EraseResponse, 'records' | 'topics' | 'scopeToken'> {
+  readonly samples: readonly Hit[];
+}
+
+export class Erasures {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** What `erase` would erase. It changes nothing. */
+  async preview(query: string, options: EraseOptions = {}): Promise<ErasurePreview> {
+    const { records, topics, samples, scopeToken } = await this.#erase({ query, dryRun: true }, options);
+    return { records, topics, samples: hitsOf(samples), scopeToken };
+  }
+
+  /**
+   * Resolves when no reader gets the matches of the log query any more. `list` tells when their bytes are gone too. Like a query, it
+   * has no default deadline.
+   *
+   * @throws LogboomError ERASURE_INTERRUPTED, ERASURE_LIMIT_REACHED, and as a search
+   */
+  async erase(query: string, options: EraseOptions = {}): Promise<Erasure> {
+    return (await this.#erase({ query }, options)).erasure as Erasure;
+  }
+
+  /** Removes the bytes of deleted topics, and of what retention has deleted from `topics`. These need not exist. */
+  async purge(topics: readonly string[], options: CallOptions = {}): Promise<Erasure> {
+    return (await this.#erase({ purgeOnly: true }, { ...options, topics })).erasure as Erasure;
+  }
+
+  /** Oldest first. */
+  async list(options: CallOptions & { readonly id?: string | undefined } = {}): Promise<readonly Erasure[]> {
+    const how = { ...bounds(options), stream: systemStreams.erasures, idempotent: true };
+    try {
+      return (await this.#connection.unary(methods.ListErasures, { id: options.id }, how)).erasures;
+    } catch (cause) {
+      if (!isUnknownMethod(cause)) throw cause;
+      throw new LogboomError('UNIMPLEMENTED', 'the server cannot erase: upgrade every node', { cause });
+    }
+  }
+
+  #erase(what: Init<messages.EraseRequest>, options: EraseOptions): Promise<messages.EraseResponse> {
+    const { topics, scopeToken, startNanos, endNanos } = options;
+    const request = {
+      ...what,
+      topics,
+      scopeToken,
+      startUnixNanos: nanosField(startNanos),
+      endUnixNanos: nanosField(endNanos),
+    };
+    // A second attempt would also cover newer records, and would not count those that the first one has hidden.
+    const how = { ...options, idempotent: what.dryRun === true };
+    return wholeAnswer(this.#connection, methods.Erase, request, how, async (answers) => {
+      let last: messages.EraseResponse | undefined;
+      for await (const answer of answers) last = answer;
+      if (last === undefined) throw new LogboomError('INTERNAL', 'the server has ended the call without an answer');
+      return last;
+    });
+  }
+}

@@ -1,0 +1,109 @@
+/** Appends to the topics that only nodes write. It goes over the links between nodes, so no call of the API is a way to them. */
+import { z } from 'zod';
+import { appendCommand, createStreamCommand, encodeCommand, expectResult } from '../../../core/streams/index.js';
+import type { StreamsCommand, StreamsLimits, StreamsResult } from '../../../core/streams/index.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { ProtobufWriter } from '../../../lib/base/protobuf.js';
+import { alertTopic, auditTopic } from '../../../lib/base/shards.js';
+import type { AppendAdmission } from '../common/admission.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
+import { ownAuditMark } from '../common/protected-topics.js';
+import type { Router } from '../common/routing.js';
+import { chunkBytes } from '../streams/system-stream.js';
+import { systemTopics } from './system-topics.js';
+
+export interface OwnTopicsParts extends LeaderCallParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly admission: AppendAdmission;
+  readonly limits: StreamsLimits;
+  readonly featureLevel: () => number;
+}
+
+export interface OwnRecord {
+  readonly line: string;
+  readonly attributes: Readonly<Record<string, string>>;
+}
+
+export interface OwnRecords {
+  readonly topic: typeof alertTopic | typeof auditTopic;
+  readonly records: readonly OwnRecord[];
+}
+
+const batchRecordsMax = 100;
+
+const batchSchema = z.object({
+  topic: z.enum([alertTopic, auditTopic]),
+  records: z.array(z.object({ line: z.string(), attributes: z.record(z.string(), z.string()) })).min(1),
+});
+
+export class OwnTopics {
+  readonly #parts: OwnTopicsParts;
+  readonly #call: LeaderCall<OwnRecords, null>;
+
+  constructor(parts: OwnTopicsParts) {
+    this.#parts = parts;
+    this.#call = serveLeaderCall<OwnRecords, null>(parts, {
+      name: 'own-append',
+      request: batchSchema,
+      answer: z.null(),
+      handle: (batch) => this.#appendHere(batch).then(() => null),
+    });
+  }
+
+  /** It creates a topic that is missing. After a failure, some of the records may be stored. */
+  async append({ topic, records }: OwnRecords, signal: AbortSignal): Promise<void> {
+    const batches: OwnRecord[][] = [];
+    let bytes = Infinity;
+    for (const record of records) {
+      const { length } = encodeRecord(record);
+      if (bytes + length > chunkBytes || batches.at(-1)?.length === batchRecordsMax) {
+        batches.push([]);
+        bytes = 0;
+      }
+      batches.at(-1)?.push(record);
+      bytes += length;
+    }
+    for (const batch of batches)
+      await this.#call(this.#parts.router.partitionOf(topic), { topic, records: batch }, signal);
+  }
+
+  async #appendHere({ topic, records }: OwnRecords): Promise<void> {
+    const { environment, router, admission, limits, featureLevel, leaders } = this.#parts;
+    const partitionId = router.partitionOf(topic);
+    if (leaders.routeOf(partitionId)?.type !== 'local') throw leaders.notLeader(partitionId);
+    // The audit's few records may use the disk's reserve, as the deletions do that they tell of.
+    if (topic !== auditTopic) admission.assertDiskHasRoom();
+    const replica = router.replica(partitionId);
+    const propose = async (command: StreamsCommand): Promise<StreamsResult> => {
+      const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
+      return (await replica.propose(encodeCommand(command, stamp))).result;
+    };
+    const stream =
+      replica.machine.streamByName(topic) ??
+      expectResult(await propose(this.#creation(topic)), 'stream-created').stream;
+    const payload = Buffer.concat(records.map(encodeRecord));
+    const sizes = { recordCount: records.length, uncompressedBytes: payload.length };
+    const batch = { codec: Codec.none, ...sizes, contentCrc: environment.crc32(payload), payload };
+    expectResult(await propose(appendCommand(stream, batch, {}, limits)), 'appended');
+  }
+
+  #creation(name: OwnRecords['topic']): StreamsCommand {
+    const { environment, limits } = this.#parts;
+    const { retentionAgeMs = 0, retentionBytes = 0 } = systemTopics.get(name) ?? {};
+    const fencingToken = name === auditTopic ? ownAuditMark : '';
+    const request = { name, config: { retentionAgeMs, retentionBytes }, fencingToken, ifNotExists: true };
+    const command = createStreamCommand(request, nextIdentity(environment.random), limits);
+    return { ...command, streamsMax: Number.MAX_SAFE_INTEGER };
+  }
+}
+
+/** A RecordSet of one Record. */
+function encodeRecord({ line, attributes }: OwnRecord): Uint8Array {
+  const record = new ProtobufWriter().string(1, line);
+  for (const [key, value] of Object.entries(attributes))
+    record.message(3, new ProtobufWriter().string(1, key).string(2, value));
+  return new ProtobufWriter().message(1, record).finish();
+}

@@ -1,0 +1,131 @@
+/** Erase and ListErasures: who may erase what, and who is told what. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { nextIdentity } from '../../lib/base/ports/random.js';
+import { auditTopic, isSystemStream, topicOfStream } from '../../lib/base/shards.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/erasures.js';
+import type { CallContext } from '../../server/api/common/context.js';
+import type { Audit } from '../../server/api/topics/audit.js';
+import type { Caller } from '../../server/auth/authenticator.js';
+import { limits } from './common/limits.js';
+import type { ErasureSearch, ShardPositions } from './common/ports.js';
+import { erasureOf, erasuresOf, inChunks, isOpen, type StoredErasure, type TopicCount } from './common/table.js';
+import type { Coordinator, CoordinatorParts } from './removal/coordinator.js';
+
+export interface MethodParts extends Pick<CoordinatorParts, 'environment' | 'table'> {
+  readonly search: ErasureSearch | undefined;
+  /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
+  readonly coordinator: () => Coordinator;
+  readonly audit: Pick<Audit, 'record'>;
+}
+
+const eraseRight = { on: 'stream', anyOf: ['erase'] } as const;
+
+const invalid = (field: string, message: string): LogboomError =>
+  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
+
+export async function erase(
+  parts: MethodParts,
+  request: messages.EraseRequest,
+  context: CallContext,
+): Promise<Init<messages.EraseResponse>> {
+  const { search, environment, table } = parts;
+  const { caller, signal } = context;
+  if (search === undefined) throw new LogboomError('UNIMPLEMENTED', 'this node cannot search');
+  if (request.purgeOnly && (request.query !== '' || request.topics.length === 0))
+    throw invalid('purge_only', 'A purge takes topics, and no query.');
+  const named = await search.topicsNamed(request, signal);
+  for (const topic of named) requireErasable(caller, topic);
+  const found = await search.find(request, context);
+  const topics = countsOf(named, found.shards);
+  // To pass over matches that the caller can see would leave it believing that they are gone.
+  for (const { topic } of topics) caller.require(eraseRight, topic);
+  const shards = found.shards.filter(({ stream }) => caller.mayOn(stream, eraseRight.anyOf));
+  // Even without a match, it makes the whole cluster work.
+  if (named.length + shards.length === 0) caller.require(eraseRight, topicOfStream(found.shards[0]?.stream ?? '*'));
+  const records = topics.reduce((sum, topic) => sum + topic.records, 0);
+  // Even which topics have a match, or that none has, tells what they hold.
+  const isBlind = shards.some(({ stream }) => !caller.mayOn(stream, ['read']));
+  const shown = topics.filter(({ topic }) => named.includes(topic) || caller.mayOn(topic, ['read']));
+  const counts = { ...shownCounts(caller, { records, topics: shown }), ...(isBlind && { records: undefined }) };
+  if (request.dryRun) return { ...counts, samples: found.samples, scopeToken: found.scopeToken };
+
+  signal.throwIfAborted();
+  const chunks = inChunks(shards);
+  const erasure: StoredErasure = {
+    id: nextIdentity(environment.random).toString(16).padStart(14, '0'),
+    token: caller.name ?? '',
+    askedUnixMs: Math.floor(environment.clock.wallMs()),
+    records,
+    topics: topics.slice(0, limits.listedTopicsMax),
+    startUnixNanos: request.startUnixNanos,
+    endUnixNanos: request.endUnixNanos,
+    chunks: chunks.length,
+  };
+  const coordinator = parts.coordinator();
+  const event = {
+    action: 'erase',
+    topics: erasure.topics.map(({ topic }) => topic),
+    erasure: erasure.id,
+    records,
+  } as const;
+  await coordinator.begin(erasure, chunks, () => parts.audit.record(event, context));
+  const stored = erasureOf((await table.readApplied()).entries, erasure.id) ?? erasure;
+  return { ...counts, erasure: { ...messageOf(coordinator, caller, stored), records: counts.records } };
+}
+
+export async function listErasures(
+  parts: MethodParts,
+  { id }: messages.ListErasuresRequest,
+  { caller, signal }: CallContext,
+): Promise<Init<messages.ListErasuresResponse>> {
+  const coordinator = parts.coordinator();
+  const maySee = ({ token, topics }: StoredErasure): boolean =>
+    token === caller.name ||
+    caller.mayOnCluster(['read', 'admin']) ||
+    (topics.length > 0 && topics.every(({ topic }) => caller.mayOn(topic, eraseRight.anyOf)));
+  const { entries } = await parts.table.read(signal);
+  const listed = erasuresOf(entries).filter((erasure) => (id === '' || erasure.id === id) && maySee(erasure));
+  return { erasures: listed.map((erasure) => messageOf(coordinator, caller, erasure)) };
+}
+
+function requireErasable(caller: Caller, topic: string): void {
+  if (isSystemStream(topic)) throw invalid('topics', 'Records of a system stream cannot be erased.');
+  if (topicOfStream(topic) === auditTopic) throw invalid('topics', `Records of ${auditTopic} cannot be erased.`);
+  caller.require(eraseRight, topic);
+}
+
+/** Of the topics that are named or have a match. */
+function countsOf(named: readonly string[], shards: readonly ShardPositions[]): TopicCount[] {
+  const counts = new Map(named.map((topic) => [topic.slice(0, 255), 0]));
+  for (const { stream, ranges } of shards) {
+    const records = ranges.reduce((sum, seq, at) => (at % 2 === 0 ? sum - seq : sum + seq), 0);
+    if (records > 0) counts.set(topicOfStream(stream), (counts.get(topicOfStream(stream)) ?? 0) + records);
+  }
+  return [...counts].map(([topic, records]) => ({ topic, records }));
+}
+
+/** Counts tell what a topic holds, so they take the right to read. */
+function shownCounts(
+  caller: Caller,
+  { records, topics }: Pick<StoredErasure, 'records' | 'topics'>,
+): Pick<Init<messages.Erasure>, 'records' | 'topics'> {
+  const mayRead = ({ topic }: TopicCount): boolean => caller.mayOn(topic, ['read']);
+  return {
+    records: topics.every(mayRead) ? records : undefined,
+    topics: topics.map((count) => (mayRead(count) ? count : { topic: count.topic })),
+  };
+}
+
+function messageOf(coordinator: Coordinator, caller: Caller, erasure: StoredErasure): Init<messages.Erasure> {
+  const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports } = erasure;
+  const fields = { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports };
+  return { ...fields, ...shownCounts(caller, erasure), ...stateOf(coordinator, erasure) };
+}
+
+function stateOf(coordinator: Coordinator, erasure: StoredErasure): Pick<messages.Erasure, 'state' | 'waitsFor'> {
+  if (erasure.isInterrupted)
+    return { state: 'interrupted', waitsFor: 'Some of its matches can still be read. Ask again.' };
+  if (!isOpen(erasure)) return { state: 'done', waitsFor: '' };
+  return { state: coordinator.isHidden(erasure) ? 'removing' : 'hiding', waitsFor: coordinator.waitsFor(erasure) };
+}

@@ -1,0 +1,201 @@
+/** Drives the open erasures for one term of this node as the leader of `@erasures`: it stores them, hides their records, and removes those. */
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import { limitReached, limits } from '../common/limits.js';
+import type { ExportedFiles, ShardPositions } from '../common/ports.js';
+import { chunkKeys, erasureOf, erasuresOf, isOpen, positionsOf } from '../common/table.js';
+import type { Chunk, Entries, ErasureTable, StoredErasure, Value } from '../common/table.js';
+import { failureOf, problemOf, Removal } from './removal.js';
+import type { StepParts, Steps } from './steps.js';
+
+export interface CoordinatorParts extends StepParts {
+  readonly table: ErasureTable;
+  readonly steps: Steps;
+  readonly clusterId: () => string;
+  readonly exportedFiles: ExportedFiles;
+}
+
+interface Hiding {
+  /** Indexes of its positions. A stream's marks are limited, so none is made twice without need. */
+  readonly marked: Set<number>;
+  problem?: string | undefined;
+  running?: Promise<void> | undefined;
+}
+
+const marksAtOnce = 16;
+/** The caller waits through an election. */
+const attempts = { max: 4, pauseMs: 500 };
+
+export class Coordinator {
+  readonly #parts: CoordinatorParts;
+  readonly #ending = new AbortController();
+  /** The erasures whose caller is still here. */
+  readonly #attended = new Set<string>();
+  readonly #hidings = new Map<string, Hiding>();
+  #removal: Removal | undefined;
+
+  constructor(parts: CoordinatorParts) {
+    this.#parts = parts;
+  }
+
+  get absentNodes(): readonly NodeId[] {
+    return this.#removal?.absent ?? [];
+  }
+
+  end(reason: LogboomError): void {
+    this.#ending.abort(reason);
+  }
+
+  isHidden({ hiddenIn }: StoredErasure): boolean {
+    return hiddenIn === this.#parts.clusterId();
+  }
+
+  /** Of an open erasure. */
+  waitsFor(erasure: StoredErasure): string {
+    if (this.isHidden(erasure)) return this.#removal?.waitsFor ?? 'The removal is about to begin.';
+    const problem = this.#hidings.get(erasure.id)?.problem;
+    return problem === undefined ? 'Its records are being hidden.' : `Some records cannot be hidden yet: ${problem}`;
+  }
+
+  /**
+   * Resolves when all of its records are hidden. Once it is stored it goes on, whether its caller stays or not.
+   *
+   * @param onStored is called before the first record is hidden
+   * @throws LogboomError ERASURE_LIMIT_REACHED, ERASURE_INTERRUPTED, and as a change of the table
+   */
+  async begin(erasure: StoredErasure, chunks: readonly Chunk[], onStored: () => Promise<void>): Promise<void> {
+    const { table } = this.#parts;
+    const { signal } = this.#ending;
+    const { id } = erasure;
+    this.#attended.add(id);
+    try {
+      await table.change(signal, ({ entries }) => {
+        requireRoom(entries, chunks.length);
+        return { edits: new Map([[id, erasure]]), result: undefined };
+      });
+      await Promise.all([onStored(), this.#storeAndHide(erasure, chunks)]);
+    } finally {
+      this.#attended.delete(id);
+    }
+  }
+
+  async round(): Promise<void> {
+    const { signal } = this.#ending;
+    const { entries } = await this.#parts.table.readApplied();
+    const open = erasuresOf(entries).filter(isOpen);
+    const unattended = open.filter((erasure) => !this.isHidden(erasure) && !this.#attended.has(erasure.id));
+    for (const { id } of unattended) void this.#hide(id);
+    const ids = open.filter((erasure) => this.isHidden(erasure)).map(({ id }) => id);
+    // Only a removal makes room for further marks.
+    const isHidingHeld = [...this.#hidings.values()].some(({ problem }) => problem !== undefined);
+    if (ids.length === 0 && !isHidingHeld) return;
+    // Newer erasures wait for the next removal, so that a flow of them cannot hold up the older ones. An absent node holds up all anyway.
+    const current = this.#removal;
+    const isOutrun = current?.awaitsOnlyAbsent === true && ids.some((id) => !current.ids.has(id));
+    const removal = current === undefined || isOutrun ? new Removal(this.#parts, this.#parts.steps, ids) : current;
+    this.#removal = removal;
+    if (!(await removal.round(signal))) return;
+    try {
+      for (const id of removal.ids) await this.#finish(id);
+      this.#removal = undefined;
+    } catch (error) {
+      removal.waitsFor = `The bytes are removed, but the result cannot be stored yet: ${problemOf(error)}`;
+    }
+  }
+
+  async #storeAndHide(erasure: StoredErasure, chunks: readonly Chunk[]): Promise<void> {
+    const { table, environment } = this.#parts;
+    const { signal } = this.#ending;
+    let problem: string | undefined;
+    try {
+      for (const [index, key] of chunkKeys(erasure).entries()) {
+        await table.change(signal, ({ entries }) => {
+          // Another node may have led meanwhile.
+          if (erasureOf(entries, erasure.id)?.isInterrupted) throw new Error('the coordinator has changed');
+          return { edits: new Map([[key, chunks[index]]]), result: undefined };
+        });
+      }
+      for (let attempt = 0; attempt < attempts.max && !signal.aborted; attempt++) {
+        if (attempt > 0) await sleep(environment.clock, attempts.pauseMs, signal);
+        await this.#hide(erasure.id);
+        problem = this.#hidings.get(erasure.id)?.problem;
+        if (problem === undefined) return;
+      }
+    } catch (error) {
+      problem = problemOf(error);
+    }
+    const message = `Erasure ${erasure.id} has begun, but some matches may still be readable. Ask again. Cause: ${problem ?? problemOf(signal.reason)}`;
+    throw outcomeUnknown(new LogboomError('ERASURE_INTERRUPTED', message, { facts: { erasure: erasure.id } }));
+  }
+
+  /** One attempt. If it fails, the erasure stays in `#hidings`, with the problem. */
+  #hide(id: string): Promise<void> {
+    const hiding = this.#hidings.get(id) ?? { marked: new Set<number>() };
+    this.#hidings.set(id, hiding);
+    hiding.running ??= this.#markAll(id, hiding).then(
+      () => void this.#hidings.delete(id),
+      (error: unknown) => {
+        hiding.problem = problemOf(error);
+        hiding.running = undefined;
+      },
+    );
+    return hiding.running;
+  }
+
+  async #markAll(id: string, { marked }: Hiding): Promise<void> {
+    const { table, steps, clusterId } = this.#parts;
+    const { signal } = this.#ending;
+    const { entries } = await table.read(signal);
+    const erasure = erasureOf(entries, id);
+    if (erasure === undefined || !isOpen(erasure) || this.isHidden(erasure)) return;
+    const isInterrupted = chunkKeys(erasure).some((key) => !entries.has(key));
+    // A partition that fails is not asked again in this attempt, and keeps no other from hiding its records.
+    const failures = new Map<number, string>();
+    await inParallel(positionsOf(entries, erasure), { width: marksAtOnce, signal }, async (positions, lane, index) => {
+      const partition = this.#parts.services.router.partitionOf(positions.stream);
+      if (marked.has(index) || failures.has(partition)) return;
+      const failure = await failureOf(this.#parts, lane, (limited) => steps.mark(positions, limited));
+      if (failure === undefined) marked.add(index);
+      else failures.set(partition, `${positions.stream}: ${failure}`);
+    });
+    for (const failure of failures.values()) throw new Error(failure);
+    await table.change(signal, (state) => {
+      const newest = erasureOf(state.entries, id);
+      const edits = new Map(newest && [[id, { ...newest, isInterrupted, hiddenIn: clusterId() }]]);
+      return { edits, result: undefined };
+    });
+  }
+
+  async #finish(id: string): Promise<void> {
+    const { table, environment, exportedFiles } = this.#parts;
+    const { signal } = this.#ending;
+    const { entries } = await table.read(signal);
+    const erasure = erasureOf(entries, id);
+    if (erasure === undefined || !isOpen(erasure)) return;
+    // By now, a file that was being written when the records were hidden is in the index.
+    const matches = positionsOf(entries, erasure).filter(({ ranges }: ShardPositions) => ranges.length > 0);
+    const exports = await exportedFiles(matches, limits.listedFilesMax, signal);
+    await table.change(signal, (state) => {
+      const finished = erasuresOf(state.entries)
+        .filter((each) => !isOpen(each))
+        .toSorted((a, b) => (b.finishedUnixMs ?? 0) - (a.finishedUnixMs ?? 0));
+      const dropped = [...chunkKeys(erasure), ...finished.slice(limits.finishedMax - 1).map((each) => each.id)];
+      const edits = new Map<string, Value | undefined>(dropped.map((key) => [key, undefined]));
+      edits.set(id, { ...erasure, exports, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
+      return { edits, result: undefined };
+    });
+    environment.logger.info('the bytes of an erasure are removed', { erasure: id });
+  }
+}
+
+function requireRoom(entries: Entries, chunks: number): void {
+  const open = erasuresOf(entries).filter(isOpen);
+  const stored = open.reduce((sum, erasure) => sum + erasure.chunks, 0);
+  if (open.length < limits.openMax && stored + chunks <= limits.chunksMax) return;
+  throw limitReached(
+    `There is no room beside the ${open.length} open erasures. \`logboom erase list\` shows what they wait for.`,
+    limits.openMax,
+  );
+}

@@ -1,0 +1,124 @@
+/**
+ * Removes the bytes of all that was hidden before it began. It keeps nothing durable: the next coordinator begins another one, with the
+ * LSNs of its own time, so a restore needs no care either.
+ */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { PartitionLsns, StepParts, Steps } from './steps.js';
+
+const callsAtOnce = 16;
+/** A leader that is cut off may hold a call for good. */
+const answerMs = 10_000;
+const namedMax = 3;
+
+export const problemOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).slice(0, 500);
+
+/** Why a call has failed; undefined if it has not. */
+export async function failureOf(
+  { environment }: Pick<StepParts, 'environment'>,
+  signal: AbortSignal,
+  call: (signal: AbortSignal) => Promise<unknown>,
+): Promise<string | undefined> {
+  const outcome = await ifInTime(environment.clock, { ms: answerMs, signal }, (limited) =>
+    call(limited).then(
+      () => ({ failure: undefined }),
+      (error: unknown) => {
+        if (!isLogboomError(error) && !limited.aborted)
+          environment.logger.warn('a step of an erasure failed', { error });
+        return { failure: problemOf(error) };
+      },
+    ),
+  );
+  return outcome === undefined ? 'its leader does not answer' : outcome.failure;
+}
+
+export class Removal {
+  /** The erasures that it finishes. */
+  readonly ids: ReadonlySet<string>;
+  waitsFor = 'The removal is about to begin.';
+  /** The nodes that did not answer in the last round. */
+  absent: readonly NodeId[] = [];
+  /** In the last round, all others were done. */
+  awaitsOnlyAbsent = false;
+  readonly #parts: StepParts;
+  readonly #steps: Steps;
+  readonly #lsns = new Map<PartitionId, PartitionLsns>();
+
+  constructor(parts: StepParts, steps: Steps, ids: readonly string[]) {
+    this.#parts = parts;
+    this.#steps = steps;
+    this.ids = new Set(ids);
+  }
+
+  /** Answers whether every partition and every node has said in this round that it is done. */
+  async round(signal: AbortSignal): Promise<boolean> {
+    const { nodes } = this.#parts.cluster;
+    const { tableVersion } = nodes;
+    const partitions = nodes.partitions.map(({ id }) => id);
+    if (partitions.length === 0) return false;
+    const ofPartitions = await inParallel(partitions, { width: callsAtOnce, signal }, (...call) =>
+      this.#advance(call[0], call[1]),
+    );
+    if (this.#waits(ofPartitions)) {
+      [this.absent, this.awaitsOnlyAbsent] = [[], false];
+      return false;
+    }
+    if (this.#waits(await this.#purgeNodes(signal))) return false;
+    // A replica may have moved to a node after that node had answered.
+    if (this.#waits([nodes.tableVersion === tableVersion ? '' : 'Replicas are moving.'])) return false;
+    const ofMarks = await inParallel(partitions, { width: callsAtOnce, signal }, async (id, lane) => {
+      const lsn = this.#lsns.get(id)?.markLsn ?? 0;
+      const failure = await failureOf(this.#parts, lane, (limited) => this.#steps.forget(id, lsn, limited));
+      return failure === undefined ? '' : `Partition ${id} cannot drop its marks: ${failure}.`;
+    });
+    return !this.#waits(ofMarks);
+  }
+
+  /** @param sentences empty for those that are done */
+  #waits(sentences: readonly string[]): boolean {
+    const open = sentences.filter((sentence) => sentence !== '').map((sentence) => sentence.replace(/\.*$/, '.'));
+    const more = open.length > namedMax ? [`And ${open.length - namedMax} more.`] : [];
+    if (open.length > 0) this.waitsFor = [...open.slice(0, namedMax), ...more].join(' ');
+    return open.length > 0;
+  }
+
+  async #advance(id: PartitionId, signal: AbortSignal): Promise<string> {
+    let sentence = '';
+    const failure = await failureOf(this.#parts, signal, async (limited) => {
+      const { isDone, waitsFor, ...lsns } = await this.#steps.advance(id, this.#lsns.get(id) ?? {}, limited);
+      limited.throwIfAborted();
+      this.#lsns.set(id, lsns);
+      if (!isDone) sentence = `Partition ${id}: ${waitsFor}`;
+    });
+    return failure === undefined ? sentence : `Partition ${id} does not answer: ${failure}.`;
+  }
+
+  /** The absent nodes come first, because only they need an operator. */
+  async #purgeNodes(signal: AbortSignal): Promise<string[]> {
+    const lsns = [...this.#lsns].map(([id, { purgeLsn = 0 }]) => [id, purgeLsn] as const);
+    const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
+    const answers = await inParallel(nodes, { width: callsAtOnce, signal }, async ({ id, name }, lane) => {
+      const node = `Node ${id} (${name})`;
+      let sentence = '';
+      const failure = await failureOf(this.#parts, lane, async (limited) => {
+        const { isDone, waitsFor } = await this.#steps.purge(id, lsns, limited);
+        if (!isDone) sentence = `${node}: ${waitsFor}`;
+      });
+      if (failure === undefined) return { id, isAbsent: false, sentence };
+      const advice = `Start it, or destroy its disk and run \`logboom cluster remove ${id}\`.`;
+      return {
+        id,
+        isAbsent: true,
+        sentence: `${node} is away, and may still have the records (${failure}). ${advice}`,
+      };
+    });
+    const absent = answers.filter(({ isAbsent }) => isAbsent);
+    const others = answers.filter(({ isAbsent }) => !isAbsent).map(({ sentence }) => sentence);
+    this.absent = absent.map(({ id }) => id);
+    this.awaitsOnlyAbsent = absent.length > 0 && others.every((sentence) => sentence === '');
+    return [...absent.map(({ sentence }) => sentence), ...others];
+  }
+}

@@ -1,0 +1,152 @@
+/** The steps that the coordinator asks of partitions' leaders and of nodes. Each may be repeated. */
+import { z } from 'zod';
+import type { Sealing } from '../../../core/sealing/sealing.js';
+import { encodeCommand, expectResult, forkSeqOf, isRewritten } from '../../../core/streams/index.js';
+import type { StreamsCommand, StreamsResult } from '../../../core/streams/index.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { asLsn, asPartitionId, type Lsn, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
+import { serveLeaderCall } from '../../../server/api/common/leader-call.js';
+import type { ClusterAccess, Services } from '../../../server/api/services.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
+import type { ShardPositions } from '../common/ports.js';
+
+export interface StepParts {
+  readonly environment: Environment;
+  readonly services: Pick<Services, 'router'>;
+  readonly cluster: ClusterAccess;
+  readonly peers: PeerCalls;
+  readonly node: { readonly id: NodeId; readonly name: string };
+  readonly sealing: Pick<Sealing, 'statusOf'>;
+  /** Of this node's files. */
+  readonly purge: (lsns: ReadonlyMap<PartitionId, Lsn>) => PurgeProgress;
+}
+
+/** What a removal has learnt of a partition so far. */
+export interface PartitionLsns {
+  /** It covers the marks up to here. */
+  readonly markLsn?: number | undefined;
+  /** From here on, the partition's logical state has none of their bytes. */
+  readonly purgeLsn?: number | undefined;
+}
+
+export interface Steps {
+  mark(positions: ShardPositions, signal: AbortSignal): Promise<unknown>;
+  /** Rewrites, and then purges the repository. */
+  advance(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<PartitionLsns & PurgeProgress>;
+  purge(node: NodeId, lsns: readonly (readonly [PartitionId, number])[], signal: AbortSignal): Promise<PurgeProgress>;
+  forget(partition: PartitionId, lsn: number, signal: AbortSignal): Promise<unknown>;
+}
+
+const purgeCall = 'erasure-purge';
+const commandsAtOnce = 64;
+
+const partition = z.int().transform(asPartitionId);
+const lsnsSchema = z.object({ markLsn: z.int().optional(), purgeLsn: z.int().optional() });
+const progressSchema = z.object({ isDone: z.boolean(), waitsFor: z.string() });
+const purgeSchema = z.array(z.tuple([partition, z.int().transform(asLsn)]));
+
+const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+const decode = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
+
+/** Serves the steps on this node, and answers the functions that call them. */
+export function serveSteps(parts: StepParts): Steps {
+  const { peers, services, node } = parts;
+  const calls = { peers, leaders: parts.cluster.leaders };
+  const mark = serveLeaderCall<ShardPositions, null>(calls, {
+    name: 'erasure-mark',
+    request: z.object({ stream: z.string(), epoch: z.int(), ranges: z.array(z.int()) }),
+    answer: z.null(),
+    handle: (positions, signal) => markHere(parts, positions, signal).then(() => null),
+  });
+  const advance = serveLeaderCall(calls, {
+    name: 'erasure-advance',
+    request: lsnsSchema.extend({ partition }),
+    answer: lsnsSchema.extend(progressSchema.shape),
+    handle: async (request, signal) => advanceHere(parts, await newest(parts, request.partition, signal), request),
+  });
+  const forget = serveLeaderCall(calls, {
+    name: 'erasure-forget',
+    request: z.object({ partition, lsn: z.int() }),
+    answer: z.null(),
+    handle: async (request, signal) => {
+      const replica = await newest(parts, request.partition, signal);
+      const { lsn } = request;
+      const marked = [...replica.machine.streams()].filter(({ erasures }) =>
+        erasures.marks.some((each) => each.lsn <= lsn),
+      );
+      await inParallel(marked, { width: commandsAtOnce, signal }, ({ id }) =>
+        propose(parts, replica, { type: 'forget-erased', streamId: id, lsn }, 'erased-forgotten'),
+      );
+      return null;
+    },
+  });
+  const purgeHere = (lsns: unknown): PurgeProgress => parts.purge(new Map(purgeSchema.parse(lsns)));
+  peers.handle(purgeCall, {
+    kind: 'unary',
+    access: 'members',
+    requestBytesMax: 1024 * 1024,
+    handle: (bytes) => Promise.resolve().then(() => encode(purgeHere(decode(bytes)))),
+  });
+  return {
+    mark: (positions, signal) => mark(services.router.partitionOf(positions.stream), positions, signal),
+    advance: (id, { markLsn, purgeLsn }, signal) => advance(id, { partition: id, markLsn, purgeLsn }, signal),
+    forget: (id, lsn, signal) => forget(id, { partition: id, lsn }, signal),
+    purge: async (id, lsns, signal) =>
+      id === node.id
+        ? purgeHere(lsns)
+        : progressSchema.parse(decode(await orAborted(peers.call(id, purgeCall, encode(lsns)), signal))),
+  };
+}
+
+/** The leading replica, with everything that was acknowledged before the call. */
+async function newest({ services, cluster }: StepParts, id: PartitionId, signal: AbortSignal): Promise<StreamsReplica> {
+  if (cluster.leaders.routeOf(id)?.type !== 'local') throw cluster.leaders.notLeader(id);
+  const replica = services.router.replica(id);
+  await replica.awaitLinearizable(signal);
+  return replica;
+}
+
+async function markHere(parts: StepParts, positions: ShardPositions, signal: AbortSignal): Promise<void> {
+  const replica = await newest(parts, parts.services.router.partitionOf(positions.stream), signal);
+  const stream = replica.machine.streamByName(positions.stream);
+  if (stream === undefined) return;
+  // After a restore, the seqs from the fork on belong to other records. In a new stream of the same name all do.
+  const endSeq = stream.epoch === positions.epoch ? stream.nextSeq : forkSeqOf(stream, positions.epoch);
+  if (endSeq === undefined) return;
+  const count = positions.ranges.filter((seq, at) => at % 2 === 0 && seq < endSeq).length;
+  const ranges = positions.ranges.slice(0, 2 * count).map((seq) => Math.min(seq, endSeq));
+  await propose(parts, replica, { type: 'erase-records', streamId: stream.id, ranges }, 'records-erased');
+}
+
+function advanceHere(parts: StepParts, replica: StreamsReplica, known: PartitionLsns): PartitionLsns & PurgeProgress {
+  const { applied } = replica.lsns;
+  const { markLsn = applied, purgeLsn = isRewritten(replica.machine, markLsn) ? applied : undefined } = known;
+  if (purgeLsn !== undefined) return { markLsn, purgeLsn, ...replica.purgeArchive(asLsn(purgeLsn)) };
+  const problem = parts.sealing.statusOf(replica.partitionId)?.problem;
+  return {
+    markLsn,
+    isDone: false,
+    waitsFor: problem ? `Its segments cannot be rewritten: ${problem}` : 'Its segments are being rewritten.',
+  };
+}
+
+/** A stream that was deleted meanwhile needs nothing. */
+async function propose(
+  { environment, cluster }: StepParts,
+  replica: StreamsReplica,
+  command: StreamsCommand,
+  expected: Extract<StreamsResult['type'], 'records-erased' | 'erased-forgotten'>,
+): Promise<void> {
+  const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: cluster.featureLevel() };
+  const { result } = await replica.propose(encodeCommand(command, stamp));
+  try {
+    expectResult(result, expected);
+  } catch (error) {
+    if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+  }
+}

@@ -1,0 +1,34 @@
+/** The seqs of one shard's matches. They come by event time, which is mostly their own order, and each comes once. */
+export class SeqSet {
+  #froms: number[] = [];
+  #tos: number[] = [];
+
+  /** Only `join` makes it exact. */
+  get rangeCount(): number {
+    return this.#froms.length;
+  }
+
+  add(seq: number): void {
+    const last = this.#froms.length - 1;
+    if (this.#tos[last] === seq) this.#tos[last] = seq + 1;
+    else {
+      this.#froms.push(seq);
+      this.#tos.push(seq + 1);
+    }
+  }
+
+  /** Answers ascending pairs of a first seq and one above the last. */
+  join(): number[] {
+    // The ranges do not overlap, so their beginnings and their ends have the same order.
+    const [froms, tos] = [Float64Array.from(this.#froms).sort(), Float64Array.from(this.#tos).sort()];
+    const ranges: number[] = [];
+    for (const [at, from] of froms.entries()) {
+      if (ranges.at(-1) === from) ranges.pop();
+      else ranges.push(from);
+      ranges.push(tos[at] as number);
+    }
+    this.#froms = ranges.filter((_, at) => at % 2 === 0);
+    this.#tos = ranges.filter((_, at) => at % 2 === 1);
+    return ranges;
+  }
+}

@@ -1,0 +1,59 @@
+/** `/v1/erasures`: the methods of ErasureService. The query comes in the body, because proxies log URLs. */
+import { z } from 'zod';
+import type { ListenerParts } from '../common/listener.js';
+import { timeOf, timeParameters } from './search/time-range.js';
+import type { Route } from './server/exchange.js';
+import { parsedBody, route } from './server/json-route.js';
+import { Query } from './server/query.js';
+
+/** A scope token names every shard. */
+const bodyBytesMax = 1024 * 1024;
+
+const text = z.string().optional();
+const flag = z.boolean().optional();
+
+const eraseBody = z.strictObject({
+  query: text,
+  topics: z.array(z.string()).optional(),
+  since: text,
+  since_unix_nanos: text,
+  until: text,
+  until_unix_nanos: text,
+  allow_missing_topics: flag,
+  dry_run: flag,
+  scope_token: text,
+  purge_only: flag,
+});
+
+export function erasureRoutes({ api, environment }: ListenerParts): Route[] {
+  return [
+    route('GET', '/v1/erasures', ['id'], async ({ context }, query) => [
+      200,
+      await api.call('ListErasures', { id: query.text('id') }, context),
+    ]),
+    route('POST', '/v1/erasures', [], async (exchange) => {
+      const body = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), eraseBody);
+      // The search may last, and the budget is for senders.
+      exchange.release();
+      const times = new URLSearchParams();
+      for (const name of timeParameters) if (body[name] !== undefined) times.set(name, body[name]);
+      const { fields } = timeOf(new Query(times, timeParameters), environment.clock.wallMs());
+      const { query, topics, allow_missing_topics: allowMissingTopics, dry_run: dryRun } = body;
+      const request = {
+        query,
+        topics,
+        ...fields,
+        allowMissingTopics,
+        dryRun,
+        scopeToken: body.scope_token,
+        purgeOnly: body.purge_only,
+      };
+      const answer = await api.call('Erase', request, exchange.context);
+      const samples = answer.samples.map(({ topic, shard, seq, timeUnixNanos, line }) => ({
+        ...{ topic, shard, seq, timeUnixNanos },
+        value: line.toString('utf8'),
+      }));
+      return [dryRun ? 200 : 201, { ...answer, samples }];
+    }),
+  ];
+}

@@ -1,0 +1,57 @@
+/** Loki's requests to delete lines, as erasures. Loki waits a day before it begins; an erasure does not, so none can be cancelled. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Erasure } from '../../../lib/proto/generated/logboom/v1/erasures.js';
+import { inLokiMode } from '../../query/common/loki-mode.js';
+import type { ListenerParts } from '../common/listener.js';
+import type { Exchange, Route } from '../http/server/exchange.js';
+import { parametersOf } from '../http/server/form.js';
+import { badParameter } from '../http/server/query.js';
+import { LokiRequest, rangeFields, tenantTopics } from './search/request.js';
+
+const path = '/loki/api/v1/delete';
+
+export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
+  const ask = async (exchange: Exchange): Promise<void> => {
+    const request = new LokiRequest(exchange, await parametersOf(exchange), environment.clock.wallMs());
+    const query = inLokiMode(request.query());
+    const startNanos = request.time('start');
+    if (startNanos === undefined) throw badParameter('start', 'is needed; 0 covers all history');
+    // Unlike that of a search, the end is included.
+    const end = request.time('end');
+    const endNanos = end === undefined ? request.nowNanos : end + 1n;
+    if (endNanos <= startNanos) throw badParameter('end', 'must not be before start');
+    await api.call('Erase', { query, ...request.tenants, ...rangeFields({ startNanos, endNanos }) }, exchange.context);
+    exchange.send(204);
+  };
+  const list = async (exchange: Exchange): Promise<void> => {
+    const tenants = tenantTopics(exchange);
+    const { erasures } = await api.call('ListErasures', {}, exchange.context);
+    const own = erasures.filter(
+      ({ topics }) => tenants.length === 0 || topics.some(({ topic }) => tenants.includes(topic)),
+    );
+    exchange.json(200, own.map(deleteRequestOf));
+  };
+  const cancel = (): never => {
+    const message = 'An erasure cannot be cancelled: its records were hidden for good when it was accepted.';
+    throw new LogboomError('INVALID_ARGUMENT', message);
+  };
+  return [
+    { method: 'POST', path, handle: ask },
+    { method: 'PUT', path, handle: ask },
+    { method: 'GET', path, handle: list },
+    { method: 'DELETE', path, handle: cancel },
+  ];
+}
+
+/** Its times are in seconds. The query is not kept. */
+function deleteRequestOf({ id, state, askedUnixMs, startUnixNanos = '0', endUnixNanos }: Erasure): object {
+  const seconds = (nanos: string): number => Number(BigInt(nanos) / 1_000_000n) / 1000;
+  return {
+    request_id: id,
+    start_time: seconds(startUnixNanos),
+    end_time: endUnixNanos === undefined ? askedUnixMs / 1000 : seconds(endUnixNanos),
+    query: '',
+    status: { done: 'processed', interrupted: 'interrupted' }[state] ?? 'received',
+    created_at: askedUnixMs / 1000,
+  };
+}

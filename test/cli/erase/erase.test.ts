@@ -1,0 +1,46 @@
+/** `logboom erase` against a node. */
+import { Readable } from 'node:stream';
+import { expect, test } from 'vitest';
+import type { CommandResult } from '../command-runner.js';
+import { ServedCommands } from '../served-commands.js';
+
+const { run } = new ServedCommands(['--partitions=1', '--wal-segment-bytes=32MiB']);
+const query = '{} |= "hunter2"';
+const left = async (): Promise<string> => (await run(['query', '{}', '-o', 'raw'])).text;
+
+/** Answers when it is asked, after `meanwhile`. */
+function asked(answer: string, meanwhile?: () => Promise<unknown>): Promise<CommandResult> {
+  const stdin = Object.assign(new Readable({ read() {} }), { isTTY: true });
+  const reply = async (): Promise<void> => {
+    await meanwhile?.();
+    stdin.push(answer);
+  };
+  return run(['erase', query], {
+    stdin,
+    errorTerminal: true,
+    onError: (text) => void (text.includes('[y/N]') && reply()),
+  });
+}
+
+test('it shows and asks, erases no more than it has shown, and waits', async () => {
+  await run(['topic', 'create', 'web']);
+  await run(['append', 'web'], { stdin: 'one\nhunter2 \u001b[31m\nthree\n' });
+  expect(await run(['erase', query])).toMatchObject({ code: 2, errors: expect.stringContaining('--yes') as string });
+  const { text } = await run(['erase', query, '--dry-run', '--topic', 'w*']);
+  expect(text).toMatch(/^web#0:1: \S+ hunter2 .*\nfound 1 record in web \(1\)\n$/);
+  expect(text).not.toContain('\u001b');
+  expect((await run(['erase', query, '--dry-run', '--until', '1h'])).text).toBe('found 0 records\n');
+  expect(await asked('\n')).toMatchObject({ code: 1, errors: expect.stringContaining('nothing was erased') as string });
+  expect((await run(['erase', 'list'])).text).toBe('');
+
+  const confirmed = await asked('y\n', () => run(['append', 'web'], { stdin: 'hunter2 later\n' }));
+  expect(confirmed.text).toMatch(/^erasure \w+ hid 1 record\n$/);
+  expect(await left()).toBe('one\nthree\nhunter2 later\n');
+  const waited = await run(['erase', query, '--yes', '--wait', '-o', 'json']);
+  expect(JSON.parse(waited.text)).toMatchObject({ state: 'done', records: 1 });
+  expect(await left()).toBe('one\nthree\n');
+  expect((await run(['erase', 'list'])).text).toMatch(
+    /^ID +STATE +ASKED +TOKEN +RECORDS +TOPICS\n(\w+ +done .* 1 +web\n){2}$/,
+  );
+  expect((await run(['erase', 'purge', 'gone'])).text).toMatch(/^erasure \w+ has begun to purge\n$/);
+});

@@ -1,0 +1,85 @@
+/** What `logboom.audit` records, and that nobody else can change it. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { ClusterView } from '../../../../src/server/cluster/common/cluster-view.js';
+import { append, search } from '../../../services/alerts/support.js';
+import { callsOf } from '../../../services/groups/support.js';
+import { eventually } from '../../../support/patience.js';
+import { startSecuredNode } from '../../../support/secured-node.js';
+import { startTestNode } from '../../../support/test-node.js';
+
+const audit = 'logboom.audit';
+const query = `{topic="${audit}"}`;
+
+test('changes are recorded with the name of the token, in a topic that no token can change', async () => {
+  const grants = [{ streams: '*', rights: ['read', 'append', 'admin', 'erase'] }];
+  const { node } = await startSecuredNode({ ada: { token: 'secret', grants } }, ['--api-port=0']);
+  const context = { authorization: 'Bearer secret' };
+  const call = callsOf(() => node.api, context);
+  const denied = { reason: 'PERMISSION_DENIED' };
+  for (const method of ['CreateTopic', 'CreateStream', 'EnsureTopic'] as const)
+    await expect(call(method, { name: audit }), method).rejects.toMatchObject(denied);
+
+  for (const name of ['web', 'app']) await call('CreateTopic', { name });
+  for (const line of ['one', 'hunter2']) await append(call, 'web', [line]);
+  await call('UpdateTopic', { name: 'web', retentionBytes: 1e9, rateLimit: 1e6, indexDisabled: false });
+  await call('UpdateTopic', { name: 'web', retentionBytes: 1e9 });
+  await call('UpdateStream', { name: 'web', deleteBeforeSeq: 1 });
+  const { erasure } = await call('Erase', { query: '{} |= "hunter2"' });
+  await expect(call('DeleteTopic', { name: 'web', expectedEpoch: 1 })).rejects.toThrow();
+  await call('DeleteStream', { name: 'app' });
+  await call('DeleteTopic', { name: 'web' });
+  const by = { time: expect.any(String) as string, token: 'ada', topics: ['web'] };
+  const done = { ...by, stream: 'web', outcome: 'done' };
+  const changes = { retention_bytes: { from: 0, to: 1e9 }, rate_limit: { from: null, to: 1e6 } };
+  await eventually(async () =>
+    expect((await search(node.api, query, context)).map((line): unknown => JSON.parse(line))).toEqual([
+      { ...done, action: 'configure', changes },
+      { ...done, action: 'delete-records', before_seq: 1 },
+      { ...by, action: 'erase', erasure: erasure?.id, records: 1 },
+      { ...done, action: 'delete', topics: ['app'], stream: 'app' },
+      { ...done, action: 'delete' },
+    ]),
+  );
+  expect((await call('ListTopics', {})).topics).toEqual([]);
+  expect((await call('ListTopics', { prefix: audit })).topics).toHaveLength(1);
+
+  for (const name of [audit, 'logboom.alerts']) {
+    await expect(append(call, name, ['forged'])).rejects.toMatchObject(denied);
+    const posted = await fetch(`${node.addresses.api}/v1/topics/${name}/records`, {
+      method: 'POST',
+      body: 'forged',
+      headers: context,
+    });
+    expect(posted.status).toBe(403);
+    for (const method of ['DeleteTopic', 'DeleteStream'] as const)
+      await expect(call(method, { name })).rejects.toMatchObject(denied);
+    for (const change of [{ retentionAgeMs: 1 }, { retentionBytes: 1 }, { deleteBeforeSeq: 1 }, { fencingToken: '' }])
+      await expect(call('UpdateStream', { name, ...change })).rejects.toMatchObject(denied);
+    await expect(call('UpdateTopic', { name, retentionAgeMs: 1 })).rejects.toMatchObject(denied);
+  }
+  await call('UpdateTopic', { name: audit, retentionAgeMs: 0 });
+  await call('Erase', { query: '{}' });
+  await eventually(async () => expect(await search(node.api, query, context)).toHaveLength(7));
+});
+
+test('a topic of that name from a release keeps its records, and its place in the list', async () => {
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(2);
+  onTestFinished(() => level.mockRestore());
+  const old = await startTestNode();
+  const before = callsOf(() => old.node.api);
+  await before('CreateTopic', { name: audit });
+  await append(before, audit, ['mine']);
+  await expect(before('Erase', { query: '{}' })).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+  await old.stop();
+  level.mockRestore();
+
+  const { node } = await startTestNode({ directory: old.directory });
+  const call = callsOf(() => node.api);
+  await eventually(() => call('Erase', { query: '{}', dryRun: true }));
+  await call('CreateTopic', { name: 'web' });
+  await call('DeleteTopic', { name: 'web' });
+  await eventually(async () =>
+    expect(await search(node.api, query)).toEqual(['mine', expect.stringContaining('"delete"')]),
+  );
+  expect((await call('ListTopics', {})).topics).toMatchObject([{ name: audit, config: { retentionAgeMs: 0 } }]);
+});

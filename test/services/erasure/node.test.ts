@@ -1,0 +1,106 @@
+/** Erasure on one node, over the API, HTTP and Loki's route. */
+import { access } from 'node:fs/promises';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode } from '../../support/test-node.js';
+import { append, search } from '../alerts/support.js';
+import { callsOf } from '../groups/support.js';
+import { checkedFetch } from '../protocols/http/openapi.js';
+import { filesWith, untilDone } from './support.js';
+
+test('it erases all pages of what the dry run saw, and neither they nor the query stay in a file', async () => {
+  const { node, directory, metrics } = await startTestNode({ flags: ['--query-hits=100'] });
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web', shards: 2 });
+  // More separate places than one command takes, and times that are neither recent nor in the order of the seqs.
+  const many = Array.from({ length: 600 }, (_, at) => [`hunter2 ${at}`, 'kept']).flat();
+  await append(call, 'web', many.slice(0, 600), Date.now() + 1e9);
+  await append(call, 'web', many.slice(600), 1000);
+  await append(call, 'web#1', ['first', 'hunter2', 'hunter2', 'last']);
+  const query = '{topic="web"} |= "hunter2" | line_format "x"';
+  const preview = await call('Erase', { query, dryRun: true });
+  expect(preview).toMatchObject({ erasure: undefined, records: 602, topics: [{ topic: 'web', records: 602 }] });
+  expect(preview.samples.map(({ seq }) => seq)).toEqual([600, 602, 604, 606, 608, 610, 612, 614, 616, 618]);
+  expect(await call('ListErasures', {})).toEqual({ erasures: [] });
+
+  await append(call, 'web#1', ['hunter2 later']);
+  const { erasure } = await call('Erase', { query, scopeToken: preview.scopeToken });
+  expect(erasure).toMatchObject({ records: 602 });
+  expect(await search(node.api, '{topic="web"} != "kept"')).toEqual(['first', 'last', 'hunter2 later']);
+  expect((await call('Erase', { query: '{topic="web"} |= "kept"', dryRun: true })).records).toBe(600);
+
+  await call('CreateTopic', { name: 'gone' });
+  await append(call, 'gone', ['hunter2 gone']);
+  await call('DeleteTopic', { name: 'gone' });
+  await call('Erase', { query });
+  const purge = await call('Erase', { purgeOnly: true, topics: ['gone', 'web'] });
+  expect(purge.records).toBe(0);
+  for (const { id } of (await call('ListErasures', {})).erasures) await untilDone(call, id);
+  expect(await filesWith(directory, 'hunter2')).toEqual([]);
+  expect(await search(node.api, '{topic="web"} != "kept"')).toEqual(['first', 'last']);
+  expect(await metrics()).toContain('logboom_erasure_open');
+});
+
+test('it refuses what it cannot erase, and stores nothing then', async () => {
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  const { scopeToken } = await call('Erase', { query: '{}', dryRun: true });
+  await call('DeleteTopic', { name: 'web' });
+  await call('CreateTopic', { name: 'web' });
+  for (const [request, reason] of [
+    [{ query: 'count_over_time({} [1h])' }, 'QUERY_INVALID'],
+    [{ query: '' }, 'QUERY_INVALID'],
+    [{ query: '{topic="@groups"}' }, 'INVALID_ARGUMENT'],
+    [{ query: '{}', topics: ['logboom.audit'] }, 'INVALID_ARGUMENT'],
+    [{ query: '{}', topics: ['typo'] }, 'STREAM_NOT_FOUND'],
+    [{ query: '{}', topics: ['web'], purgeOnly: true }, 'INVALID_ARGUMENT'],
+    [{ query: '{}', scopeToken }, 'STREAM_EPOCH_MISMATCH'],
+  ] as const)
+    await expect(call('Erase', request), JSON.stringify(request)).rejects.toMatchObject({ reason });
+  expect(await call('ListErasures', {})).toEqual({ erasures: [] });
+});
+
+test('HTTP and the route of Loki erase, and the exported files with the records are listed', async () => {
+  const location = await temporaryDirectory();
+  const { node } = await startTestNode({ flags: ['--api-port=0', `--export-allowed-locations=${location}`] });
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  await call('CreateExport', { definition: { name: 'all', topic: 'web', location, format: 'json' } });
+  for (const second of [1, 2, 3, 4]) {
+    await append(call, 'web', [`line ${second}`], second * 1000);
+    await call('FlushExport', { name: 'all' });
+  }
+  const url = `${node.addresses.api}/v1/erasures`;
+  const post = (body: object): ReturnType<typeof checkedFetch> =>
+    checkedFetch(url, { method: 'POST', body: JSON.stringify(body) });
+  const asked = { query: '{}', until: '1970-01-01T00:00:02Z' };
+  expect(await post({ ...asked, dry_run: true })).toMatchObject({
+    status: 200,
+    body: { samples: [{ value: 'line 1' }] },
+  });
+  expect(await post(asked)).toMatchObject({ status: 201, body: { records: 1, samples: [] } });
+
+  const loki = `${node.addresses.api}/loki/api/v1/delete`;
+  const query = `query=${encodeURIComponent('{topic="web"}')}`;
+  expect((await fetch(`${loki}?${query}`, { method: 'POST' })).status).toBe(400);
+  expect((await fetch(`${loki}?${query}&start=3&end=4`, { method: 'PUT' })).status).toBe(204);
+  expect(await search(node.api, '{topic="web"}')).toEqual(['line 2']);
+  const cancelled = await fetch(`${loki}?request_id=1`, { method: 'DELETE' });
+  expect([cancelled.status, await cancelled.text()]).toEqual([400, expect.stringContaining('cannot be cancelled')]);
+
+  const { erasures } = await call('ListErasures', {});
+  const done = await Promise.all(erasures.map(({ id }) => untilDone(call, id)));
+  expect(done.map(({ exports }) => exports.map(({ name, files }) => [name, files.length]))).toEqual([
+    [['all', 1]],
+    [['all', 2]],
+  ]);
+  for (const file of done.flatMap(({ exports }) => exports[0]!.files)) await access(path.join(location, file));
+  expect(await checkedFetch(url)).toMatchObject({ body: { erasures: [{ state: 'done' }, { state: 'done' }] } });
+  expect(await (await fetch(loki)).json()).toMatchObject([
+    {},
+    { status: 'processed', start_time: 3, end_time: 4, query: '' },
+  ]);
+  expect(await (await fetch(loki, { headers: { 'x-scope-orgid': 'other' } })).json()).toEqual([]);
+});
