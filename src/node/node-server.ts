@@ -210,6 +210,7 @@ export class NodeServer {
     services.streamGrowth.run();
     this.#stops.push(() => services.streamGrowth.stop());
     this.#stops.push(() => services.audit.stop());
+    security.authenticator.watchLimits?.((...entries) => services.audit.tokenLimits(this.#parts.name, ...entries));
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
     const { walHealth } = this.#openedManager();

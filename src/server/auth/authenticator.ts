@@ -36,6 +36,8 @@ export interface Authenticator {
   readonly passes?: NodePasses;
   /** What the token of this name may read now; undefined if there is none, or if it has expired. */
   readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
+  /** Calls back for each token whose limits a reload of the tokens file changes. */
+  watchLimits?(onChange: (before: TokenEntry, after: TokenEntry) => void): void;
   /** The error for a caller with this header; undefined if authentication succeeds. */
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined;
   /**
@@ -73,6 +75,7 @@ export class TokenAuthenticator implements Authenticator {
   readonly #logRates = new Map<string, LogRate>();
   readonly #callers = new Set<TokenCaller>();
   #table: TokenTable;
+  #onLimitsChange: ((before: TokenEntry, after: TokenEntry) => void) | undefined;
 
   constructor(environment: Pick<Environment, 'clock' | 'logger' | 'metrics'>, table: TokenTable) {
     this.#environment = environment;
@@ -119,8 +122,17 @@ export class TokenAuthenticator implements Authenticator {
     return this.#hasExpired(entry) ? { refusal: tokenExpired(entry) } : { digest, entry };
   }
 
+  watchLimits(onChange: (before: TokenEntry, after: TokenEntry) => void): void {
+    this.#onLimitsChange = onChange;
+  }
+
   /** Another tokens file is in force: calls in progress that it does not allow any more end at once. */
   replace(table: TokenTable): void {
+    for (const after of table.entries) {
+      const before = this.#table.named(after.name) ?? after;
+      if (before.rateLimit !== after.rateLimit || before.concurrentQueries !== after.concurrentQueries)
+        this.#onLimitsChange?.(before, after);
+    }
     this.#table = table;
     this.#tokens.set(table.size);
     for (const caller of this.#callers) {

@@ -36,6 +36,10 @@ export class TokenTable {
     }
   }
 
+  get entries(): Iterable<TokenEntry> {
+    return this.#byName.values();
+  }
+
   named(name: string): TokenEntry | undefined {
     return this.#byName.get(name);
   }

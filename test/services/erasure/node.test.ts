@@ -64,7 +64,7 @@ test('it refuses what it cannot erase, and stores nothing then', async () => {
 
 test('HTTP and the route of Loki erase, and the exported files with the records are listed', async () => {
   const location = await temporaryDirectory();
-  const { node } = await startTestNode({ flags: ['--api-port=0', `--export-allowed-locations=${location}`] });
+  const { node } = await startTestNode({ flags: ['--api-enabled', `--export-allowed-locations=${location}`] });
   const call = callsOf(() => node.api);
   await call('CreateTopic', { name: 'web' });
   await call('CreateExport', { definition: { name: 'all', topic: 'web', location, format: 'json' } });

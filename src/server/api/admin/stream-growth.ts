@@ -6,6 +6,7 @@ import { isSystemStream } from '../../../lib/base/shards.js';
 import type { TopicGrowth } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import { isUnlisted } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import { streamMessage, type TierSizes } from '../streams/stream-message.js';
 
@@ -97,7 +98,8 @@ export class StreamGrowth {
   *#streams(): Iterable<readonly [StreamView, StreamsReplica]> {
     for (const replica of this.#parts.router.replicas()) {
       try {
-        for (const stream of replica.machine.streams()) if (!isSystemStream(stream.name)) yield [stream, replica];
+        for (const stream of replica.machine.streams())
+          if (!isSystemStream(stream.name) && !isUnlisted(stream)) yield [stream, replica];
       } catch (error) {
         // The replica has stopped, or its store is being reopened. The other replicas of its partition tell.
         if (!isLogboomError(error)) throw error;

@@ -4,7 +4,7 @@ import type { Counter, Metrics } from '../../../lib/base/ports/metrics.js';
 import type { Caller } from '../../auth/authenticator.js';
 
 /** The parts that these ask of other nodes are methods of their own, so a query counts once. A tail does little and lasts long. */
-const queryMethods: ReadonlySet<string> = new Set(['Query', 'FindPatterns', 'ExecuteSql']);
+const queryMethods: ReadonlySet<string> = new Set(['Query', 'Erase', 'FindPatterns', 'ExecuteSql']);
 
 export class QueryLimits {
   /** By token. Those without a limit count too, because they may get one meanwhile. */

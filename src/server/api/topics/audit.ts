@@ -10,6 +10,8 @@ import type { Counter } from '../../../lib/base/ports/metrics.js';
 import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import type { UpdateStreamRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { UpdateTopicRequest } from '../../../lib/proto/generated/logboom/v1/topics.js';
+import { anyone } from '../../auth/authenticator.js';
+import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { CallContext } from '../common/context.js';
 import { requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
@@ -23,7 +25,7 @@ export interface AuditParts {
 }
 
 export interface AuditEvent {
-  readonly action: 'erase' | 'delete' | 'delete-records' | 'configure';
+  readonly action: 'erase' | 'delete' | 'delete-records' | 'configure' | 'limit-token';
   readonly topics: readonly string[];
   readonly [detail: string]: unknown;
 }
@@ -78,6 +80,14 @@ export class Audit {
     if ((deleteBeforeSeq ?? 0) > (before?.firstSeq ?? 0))
       events.push({ action: 'delete-records', ...about, before_seq: deleteBeforeSeq });
     return this.#recording(name, events, context, work);
+  }
+
+  /** No call makes such a change, so its `token` is empty. */
+  tokenLimits(node: string, before: TokenEntry, after: TokenEntry): void {
+    const change = (field: 'rateLimit' | 'concurrentQueries'): object | undefined =>
+      before[field] === after[field] ? undefined : { from: before[field] ?? null, to: after[field] ?? null };
+    const changes = { rate_limit: change('rateLimit'), concurrent_queries: change('concurrentQueries') };
+    void this.record({ action: 'limit-token', topics: [], node, of_token: after.name, changes }, { caller: anyone });
   }
 
   /** It never fails, so that a topic can be deleted on a full disk, or while the audit topic has no leader. */

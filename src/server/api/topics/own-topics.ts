@@ -87,7 +87,8 @@ export class OwnTopics {
     const payload = Buffer.concat(records.map(encodeRecord));
     const sizes = { recordCount: records.length, uncompressedBytes: payload.length };
     const batch = { codec: Codec.none, ...sizes, contentCrc: environment.crc32(payload), payload };
-    expectResult(await propose(appendCommand(stream, batch, {}, limits)), 'appended');
+    const { fencingToken } = stream;
+    expectResult(await propose(appendCommand(stream, batch, { fencingToken }, limits)), 'appended');
   }
 
   #creation(name: OwnRecords['topic']): StreamsCommand {

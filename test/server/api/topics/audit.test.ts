@@ -1,4 +1,5 @@
 /** What `logboom.audit` records, and that nobody else can change it. */
+import { readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ClusterView } from '../../../../src/server/cluster/common/cluster-view.js';
 import { append, search } from '../../../services/alerts/support.js';
@@ -12,7 +13,7 @@ const query = `{topic="${audit}"}`;
 
 test('changes are recorded with the name of the token, in a topic that no token can change', async () => {
   const grants = [{ streams: '*', rights: ['read', 'append', 'admin', 'erase'] }];
-  const { node } = await startSecuredNode({ ada: { token: 'secret', grants } }, ['--api-port=0']);
+  const { node, tokensFile } = await startSecuredNode({ ada: { token: 'secret', grants } }, ['--api-enabled']);
   const context = { authorization: 'Bearer secret' };
   const call = callsOf(() => node.api, context);
   const denied = { reason: 'PERMISSION_DENIED' };
@@ -60,6 +61,14 @@ test('changes are recorded with the name of the token, in a topic that no token 
   await call('UpdateTopic', { name: audit, retentionAgeMs: 0 });
   await call('Erase', { query: '{}' });
   await eventually(async () => expect(await search(node.api, query, context)).toHaveLength(7));
+
+  const text = await readFile(tokensFile, 'utf8');
+  await writeFile(tokensFile, text.replace('"name":', '"concurrentQueries":5,"name":'));
+  await eventually(async () =>
+    expect(await search(node.api, `${query} | action="limit-token"`, context)).toEqual([
+      expect.stringContaining('"of_token":"ada","changes":{"concurrent_queries":{"from":null,"to":5}}'),
+    ]),
+  );
 });
 
 test('a topic of that name from a release keeps its records, and its place in the list', async () => {
