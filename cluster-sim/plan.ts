@@ -14,6 +14,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
  * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
+ * `erasure` is either of these with an operator who erases records, in place of most other clients.
  */
 export const profiles = [
   'swarm',
@@ -30,10 +31,11 @@ export const profiles = [
   'alerts',
   'sealing',
   'tiering',
+  'erasure',
 ] as const;
 export type Profile = (typeof profiles)[number];
 
-export const isAboutSegments = (profile: Profile): boolean => profile === 'sealing' || profile === 'tiering';
+export const isAboutSegments = (profile: Profile): boolean => ['sealing', 'tiering', 'erasure'].includes(profile);
 
 /** Odds a million operations. */
 export interface DiskWeather {
@@ -365,6 +367,17 @@ export interface TieringPlan {
   readonly objectLossEveryMs: number;
 }
 
+/** Two topics that are written all the time, and some that are deleted again. */
+export interface ErasurePlan {
+  /** Both on average; the first of each shard. */
+  readonly appendEveryMs: number;
+  readonly eraseEveryMs: number;
+  /** Of one of the topics. */
+  readonly retentionBytes: number;
+  /** Of both; 0 sets no limit. */
+  readonly localBytes: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -395,6 +408,7 @@ export interface Plan {
   readonly group?: GroupPlan;
   readonly export?: ExportPlan;
   readonly alerts?: AlertPlan;
+  readonly erasure?: ErasurePlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
   /** Undefined: no stream has local limits. */

@@ -233,6 +233,15 @@ export class SimulatedDisk {
     return this.#namespace.files().map(([path]) => path);
   }
 
+  /** Each file as processes see it, and as a power loss would leave it. */
+  *everyContent(): Generator<{ readonly path: string; readonly bytes: Uint8Array; readonly isDurable: boolean }> {
+    for (const [path, inode] of this.#namespace.files()) yield { path, bytes: inode.contents(), isDurable: false };
+    for (const [path, inode] of this.#namespace.durableFiles()) {
+      if (!inode.isSynced || this.#namespace.get(path) !== inode)
+        yield { path, bytes: inode.syncedContents(), isDurable: true };
+    }
+  }
+
   /** A synced copy of everything, without the original's faults. */
   copy(clock: Clock, random: Random): SimulatedDisk {
     const copy = new SimulatedDisk(clock, random, this.options);

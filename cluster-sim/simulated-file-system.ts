@@ -238,6 +238,14 @@ export class Namespace {
       .sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
+  /** Also those that were removed or renamed, and that a power loss may bring back. */
+  durableFiles(): [string, Inode][] {
+    const isReached = (path: string): boolean => path === '/' || (this.#durable.has(path) && isReached(parentOf(path)));
+    return [...this.#durable].filter(
+      (named): named is [string, Inode] => named[1] instanceof Inode && isReached(named[0]),
+    );
+  }
+
   directories(): string[] {
     return [...this.#seen].filter(([, node]) => node === 'directory').map(([path]) => path);
   }

@@ -70,6 +70,8 @@ export class SimulatedObjectStore {
   readonly contents: MemoryObjectStore;
   /** Asked at the start of every operation. */
   intercept: ((operation: ObjectOperation) => ObjectFault | undefined) | undefined;
+  /** Told of each put that arrives when nobody waits for its answer any more. */
+  onAbandonedPut: (name: string) => void = () => {};
   /** While false every request that arrives fails with UNAVAILABLE. */
   available = true;
   /** False makes it a store that lacks put-if-absent: a put replaces what is there and answers `created`. */
@@ -111,7 +113,13 @@ export class SimulatedObjectStore {
       putIfAbsent: (name, parts, { signal } = {}) => {
         const copies = parts.map((part) => new Uint8Array(part));
         const bytes = copies.reduce((sum, { length }) => sum + length, 0);
-        return this.#operation({ life, signal, kind: 'put', name, bytes }, () => this.#put(name, copies));
+        let isAnswered = false;
+        const put = this.#operation({ life, signal, kind: 'put', name, bytes }, () => {
+          if (isAnswered || life.over) this.onAbandonedPut(name);
+          return this.#put(name, copies);
+        });
+        put.catch(() => (isAnswered = true));
+        return put;
       },
       get: (name, { signal, ...part }) =>
         this.#operation({ life, signal, kind: 'get', name }, (fault) => this.#get(name, part, fault)),

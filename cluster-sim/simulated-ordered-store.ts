@@ -9,10 +9,12 @@ import { type Clock, sleep } from '../src/lib/base/ports/clock.js';
 import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 import { keyString } from '../src/core/state-store/common/key-strings.js';
 import {
+  type KeyRange,
   memtableCharge,
   type OrderedStore,
   type OrderedStoreOptions,
   type OrderedStoreProvider,
+  type PurgeStep,
   type StoreEntry,
   StoreFailure,
   type StoreOperation,
@@ -33,6 +35,8 @@ export interface SimulatedStoreFaults {
   readMsMax: number;
   flushMsMin: number;
   flushMsMax: number;
+  /** Deleted and replaced values stay in the files until they are purged. */
+  keepsDeleted?: boolean;
   /** A deliberate bug: a database opens with what its own log replays after a power loss, holes and all. */
   keepsLog?: boolean;
   /** A deliberate bug: what rots has a right checksum all the same, as if nobody looked at it. */
@@ -105,6 +109,12 @@ class Contents {
   readonly #keys = new SortedKeys();
   /** Oldest first. */
   readonly recent: Batch[] = [];
+  /** The values that no key has any more, and that the files still hold. Undefined if they are not kept. */
+  readonly deleted: Set<{ readonly name: string; readonly value: string }> | undefined;
+
+  constructor(keepsDeleted: boolean) {
+    this.deleted = keepsDeleted ? new Set() : undefined;
+  }
 
   get(name: string): string | undefined {
     return this.#cells.get(name)?.value;
@@ -124,7 +134,11 @@ class Contents {
   }
 
   write(operations: NamedOperations, charge: number): void {
-    this.recent.push({ operations, replaced: this.#apply(operations), charge });
+    const replaced = this.#apply(operations);
+    this.recent.push({ operations, replaced, charge });
+    if (this.deleted === undefined) return;
+    for (const [at, value] of replaced.entries())
+      if (value !== undefined) this.deleted.add({ name: operations.names[at] as string, value });
   }
 
   /** The `count` oldest recent batches become durable. */
@@ -242,11 +256,18 @@ export class SimulatedStoreProvider implements OrderedStoreProvider {
     return this.#contents.has(name);
   }
 
+  /** The keys and values in a database's files, live or not. */
+  bytesInFiles(name: string): Uint8Array[] {
+    const contents = this.#contents.get(name);
+    const live = contents?.namesIn('', endOfNames).map((key) => key + contents.get(key)) ?? [];
+    return [...live, ...Array.from(contents?.deleted ?? [], (entry) => entry.name + entry.value)].map(bytesOf);
+  }
+
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {
     if (this.#open.has(directory)) throw new StoreFailure(`${directory} is open already`);
     let contents = this.#contents.get(directory);
     if (contents === undefined) {
-      contents = new Contents();
+      contents = new Contents(this.faults.keepsDeleted === true);
       this.#contents.set(directory, contents);
     }
     const store = new SimulatedStore({
@@ -326,6 +347,7 @@ class SimulatedStore implements OrderedStore {
   #lastWrite: Promise<void> | undefined;
   /** Recent batches at the start of the oldest flush under way; they and later ones may be durable. */
   #flushesUnderWay: { batches: number }[] = [];
+  readonly #views = new Set<View>();
   #failed: StoreFailure | undefined;
   #crashed = false;
   #closed = false;
@@ -393,6 +415,7 @@ class SimulatedStore implements OrderedStore {
   snapshot(): StoreSnapshot {
     this.#throwClosed();
     const view = new View(this.#contents);
+    this.#views.add(view);
     return {
       get: (key) => {
         this.#beforeRead();
@@ -404,7 +427,7 @@ class SimulatedStore implements OrderedStore {
         await this.#delay(0, this.#parts.faults.readMsMax);
         return entries;
       },
-      close: () => Promise.resolve(),
+      close: () => Promise.resolve(void this.#views.delete(view)),
     };
   }
 
@@ -427,6 +450,21 @@ class SimulatedStore implements OrderedStore {
 
   compactRange(): Promise<void> {
     return this.flush();
+  }
+
+  async planPurge(ranges: readonly KeyRange[]): Promise<PurgeStep[]> {
+    const { deleted } = this.#contents;
+    if (deleted === undefined) return [];
+    const unseen = [...deleted].filter(({ name, value }) => [...this.#views].every((view) => view.get(name) !== value));
+    const within = unseen.filter(({ name }) =>
+      ranges.some(({ from, to }) => keyString(from) <= name && name <= keyString(to)),
+    );
+    await this.flush();
+    const step = async (): Promise<void> => {
+      await this.flush();
+      for (const entry of within) deleted.delete(entry);
+    };
+    return [step];
   }
 
   async approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number> {

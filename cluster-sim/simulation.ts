@@ -21,6 +21,7 @@ import { StreamKeeper } from './clients/stream-keeper.js';
 import { TimeKeeper } from './clients/time-keeper.js';
 import { withoutReality } from './engine/guards.js';
 import { World } from './engine/world.js';
+import { ErasureWorkload } from './erasure/erasure-workload.js';
 import { ExportWorkload } from './exports/export-workload.js';
 import { Ending } from './faults/ending.js';
 import { noMemberYet } from './faults/operators.js';
@@ -197,10 +198,11 @@ class Simulation {
     return failure() ?? { type: 'passed' };
   }
 
-  #operatorsOfServices(): (ExportWorkload | AlertWorkload)[] {
-    const { plan, exports, alerts } = this.#cluster;
+  #operatorsOfServices(): (ExportWorkload | AlertWorkload | ErasureWorkload)[] {
+    const { plan, exports, alerts, erasures } = this.#cluster;
     const place = { cluster: this.#cluster, id: 1, isRunning: () => this.#clientsRun };
     if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports.book)];
+    if (plan.erasure && erasures) return [new ErasureWorkload(place, plan.erasure, erasures)];
     return plan.alerts && alerts ? [new AlertWorkload(place, plan.alerts, alerts)] : [];
   }
 

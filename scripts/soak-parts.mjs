@@ -45,6 +45,7 @@ export const parts = {
       range('alerts', 100, '1m'),
       range('sealing', 100, '1m'),
       range('tiering', 100, '1m'),
+      range('erasure', 100, '1m'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),
       range('lease', 30, '1m'),

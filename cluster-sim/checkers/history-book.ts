@@ -23,6 +23,8 @@ export interface KnownBatch {
   readonly bytesBefore: number;
   /** As readers see it, after all resets. */
   appendTimeMs: number;
+  /** Some of its records are, so it no longer has the checksum that it was sent with. */
+  isErased?: boolean;
 }
 
 export class KnownStream {
@@ -159,6 +161,7 @@ export class HistoryBook {
     if (command.type === 'append') this.#appended(command, step);
     else if (result.type === 'refused') return;
     else if (command.type === 'seal-segment') this.#sealed(command.segment, step);
+    else if (command.type === 'erase-records') this.#erased(command.ranges, stream);
     else if (command.type === 'set-first-seq') this.#retained(command.firstSeq, step);
     else if (command.type === 'reset-time') this.#reset(Math.max(step.timeMs, command.callerTimeMs), stream);
     else if (command.type === 'drop-producers') for (const id of command.producerIds) stream.epochs.delete(id);
@@ -245,6 +248,14 @@ export class HistoryBook {
     stream.segments = stream.segments.filter(({ toSeq }) => toSeq > seq);
   }
 
+  #erased(ranges: readonly number[], { batches }: KnownStream): void {
+    for (let at = 0; at < ranges.length; at += 2) {
+      const [from, to] = ranges.slice(at, at + 2) as [number, number];
+      for (const batch of batches)
+        if (batch.firstSeq < to && from < batch.firstSeq + batch.recordCount) batch.isErased = true;
+    }
+  }
+
   #reset(timeMs: number, stream: KnownStream): void {
     const later = stream.batches.filter(({ appendTimeMs }) => appendTimeMs > timeMs);
     for (const batch of later) batch.appendTimeMs = timeMs;
@@ -255,10 +266,12 @@ export class HistoryBook {
 
   #sealed(descriptor: SealedSegment, step: Step): void {
     const { history, stream, partitionId, lsn, values } = step;
-    const { id, sha256, fromSeq } = descriptor;
+    const { id, sha256, fromSeq, toSeq, generation } = descriptor;
     const tailSeq = stream.segments.at(-1)?.toSeq;
     const follows = tailSeq === undefined ? fromSeq <= stream.firstSeq : fromSeq === tailSeq;
-    this.#require(history.begun.delete(id) && follows, step, () => `segment ${id} is not begun, or leaves a gap`);
+    const old = stream.segments.find((each) => each.fromSeq === fromSeq && each.toSeq === toSeq);
+    const fits = generation === 0 ? follows : old?.generation === generation - 1;
+    this.#require(history.begun.delete(id) && fits, step, () => `segment ${id} is not begun, or leaves a gap`);
     this.#parts.verdict.require(
       values.some((value) => Buffer.from(value).includes(sha256)),
       'apply-needs-no-segment',
@@ -266,9 +279,15 @@ export class HistoryBook {
     );
     const segment = { ...descriptor, sealLsn: lsn, partitionId };
     history.sealed.set(id, segment);
-    stream.segments.push(segment);
+    if (old === undefined) stream.segments.push(segment);
+    else {
+      stream.segments[stream.segments.indexOf(old)] = segment;
+      history.ended.set(old.id, lsn);
+      this.#parts.count('segments rewritten');
+    }
     this.#parts.count(segment.search === undefined ? 'plain segments sealed' : 'segments sealed in columns');
-    if (fromSeq < stream.firstSeq) this.#parts.count('segments that retention overtook while they were built');
+    if (old === undefined && fromSeq < stream.firstSeq)
+      this.#parts.count('segments that retention overtook while they were built');
     this.#parts.onSealed(segment);
   }
 

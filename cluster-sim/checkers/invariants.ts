@@ -16,6 +16,11 @@ export const invariants = {
   'checkpoints-match-records':
     'A client that takes over a producer reads a checkpoint that matches the stored records and includes every acknowledged change. The previous instance stores nothing after that.',
   'clients-are-answered-as-documented': 'A client gets only the errors that are documented for its situation.',
+  'erased-bytes-are-gone':
+    'From the moment an erasure is done, no file of a member and no object holds its records, also after a power loss. The same holds for the deleted topics and the expired records that it covers.',
+  'erased-records-are-hidden': 'No read that begins after an erasure has returned gets any content of its records.',
+  'erasure-changes-no-other-record':
+    'A record that no erasure names is read as it was sent. A repeat of a batch with erased records gets its first answer.',
   'histories-are-decided': 'The linearizability search finishes within its step limit.',
   'installs-what-was-committed': "An installed snapshot ends at a committed entry above the replica's commit LSN.",
   'commit-never-regresses': 'An entry that a replica knows is committed stays committed.',

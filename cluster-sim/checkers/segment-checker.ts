@@ -103,12 +103,16 @@ export class SegmentChecker {
 
   #releases(nodeId: number, partitionId: number, { streamId, seq }: { streamId: number; seq: number }): void {
     const node = this.#cluster.node(nodeId) as SimulatedNode;
-    const { segments = [] } = this.history.of(partitionId).streams.get(streamId) ?? {};
-    const segment = segments.find(({ fromSeq, toSeq }) => fromSeq < seq && seq <= toSeq);
+    const history = this.history.of(partitionId);
+    const holdsSeq = (each: KnownSegment): boolean =>
+      each.streamId === streamId && each.fromSeq < seq && seq <= each.toSeq;
+    const segment = history.streams.get(streamId)?.segments.find(holdsSeq);
     if (segment === undefined) return;
+    // The replica may not know yet that an erasure has replaced its file.
+    const generations = segment.generation === 0 ? [segment] : [...history.sealed.values()].filter(holdsSeq);
     this.#cluster.count('segments released');
     this.#cluster.verdict.require(
-      this.#mayLack(node, segment) || this.hasSoundFile(node, segment),
+      generations.some((each) => this.#mayLack(node, each) || this.hasSoundFile(node, each)),
       'replicas-read-their-own-disks',
       () =>
         `node ${nodeId}, partition ${partitionId}: deletes the batches of ${segmentPath(segment)} without that file`,
@@ -135,7 +139,8 @@ export class SegmentChecker {
     for (const segment of history.segmentsAt(reader.appliedLsn)) {
       if (node.disk.durableContents(segmentPath(segment))?.length === segment.fileBytes) continue;
       if (this.tiers.mayBeRemote(segment)) this.#requireCopy(segment);
-      if (this.#mayLack(node, segment)) continue;
+      // A replica outside the quorum that got a rewritten file may have released its batches long before.
+      if (this.#mayLack(node, segment) || segment.generation > 0) continue;
       const { streamId, fromSeq, toSeq, last } = segment;
       const firstSeq = Math.max(fromSeq, history.streams.get(streamId)?.firstSeq ?? toSeq);
       const seqs = [Math.min(firstSeq, toSeq - last.recordCount), toSeq - last.recordCount];

@@ -198,6 +198,8 @@ export class SegmentObjects {
       'needed-segments-stay',
       () => `${name} is deleted, and ${kept?.manifest} names it`,
     );
+    // A purge goes by an order of events, and waits for no grace period.
+    if (plan.erasure !== undefined) return;
     const idleMs = world.nowMs - (this.#neededAtMs.get(name) ?? 0);
     // Clocks drift.
     const graceMs = (plan.snapshots?.graceMs ?? 0) / 2;

@@ -63,10 +63,10 @@ export class TierChecker {
     const { localAgeMs = 0, localBytes = 0 } = stream.limits.at(-1) ?? {};
     const mayBeOld = localAgeMs > 0 && node.clock.wallMs() - oldestTimeOf(stream, segment) >= localAgeMs;
     if (!mayBeOld && (localBytes === 0 || 2 * this.#bytesFrom(segment, stream) <= localBytes)) return 'disk';
-    const newer = stream.segments.filter(({ id }) => id >= segment.id);
+    const newer = stream.segments.filter(({ toSeq }) => toSeq >= segment.toSeq);
     const files = newer.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
     const newestMs = Math.max(
-      ...stream.segments.map(({ id, appendTimeMsMax }) => (id > segment.id ? 0 : appendTimeMsMax)),
+      ...stream.segments.map(({ toSeq, appendTimeMsMax }) => (toSeq > segment.toSeq ? 0 : appendTimeMsMax)),
     );
     const isOld = localAgeMs > 0 && node.clock.wallMs() - newestMs > 2 * localAgeMs;
     return isOld || (localBytes > 0 && files > localBytes) ? 'repository' : undefined;
@@ -75,7 +75,7 @@ export class TierChecker {
   /** At most what the stream takes on a disk that has this file and all newer ones: each batch may be in the store as well. */
   #bytesFrom(segment: KnownSegment, stream: KnownStream): number {
     const files = [...this.#history.of(segment.partitionId).sealed.values()]
-      .filter(({ streamId, id }) => streamId === segment.streamId && id >= segment.id)
+      .filter(({ streamId, toSeq }) => streamId === segment.streamId && toSeq >= segment.toSeq)
       .reduce((sum, { fileBytes }) => sum + fileBytes, 0);
     return files + stream.bytesThrough - segment.bytesThrough;
   }

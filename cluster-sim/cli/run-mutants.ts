@@ -2,6 +2,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
+import { erasureMutants } from '../mutants/erasure-mutants.js';
 import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
 import { tieringMutants } from '../mutants/tiering-mutants.js';
@@ -38,6 +39,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
+  ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
   'conf-change-before-current-term-commit': 'churn',
@@ -80,10 +82,9 @@ const profileOf: Readonly<Record<string, Profile>> = {
 /** What has to catch a bug whose consequences others may stumble over as well; of the rest, any check will do. */
 const provenBy: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    Object.entries({ ...alertMutants, ...sealingMutants, ...tieringMutants }).map(([name, mutant]) => [
-      name,
-      mutant.provenBy,
-    ]),
+    Object.entries({ ...alertMutants, ...erasureMutants, ...sealingMutants, ...tieringMutants }).map(
+      ([name, mutant]) => [name, mutant.provenBy],
+    ),
   ),
   'accept-append-below-snapshot': 'commit-never-regresses',
   'collect-without-grace': 'needed-chunks-stay',

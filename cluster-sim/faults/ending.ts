@@ -6,6 +6,7 @@ import type { History } from '../clients/history.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { contentDigest, type ContentDigest } from '../checkers/content-digest.js';
 import { FinalClient } from '../clients/final-client.js';
+import { ErasureEnding } from '../erasure/erasure-ending.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import { isQuorum, membersOf } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
@@ -66,15 +67,29 @@ export class Ending {
       this.#equalStates() ??
       this.#placement() ??
       this.#newcomer() ??
+      this.#erasures() ??
       this.#sealing() ??
       this.#equalContents() ??
       this.#nothingLeft() ??
+      this.#nothingErasedLeft() ??
       this.#loss()
     );
   }
 
   #alerts(): undefined {
     this.#parts.cluster.alerts?.awaitDelivery((limitMs, isSo) => this.#until(limitMs, 'all alerts delivered', isSo));
+    return undefined;
+  }
+
+  #erasures(): string | undefined {
+    const { cluster } = this.#parts;
+    if (cluster.erasures === undefined) return undefined;
+    const ending = new ErasureEnding(cluster, cluster.erasures);
+    return ending.run((limitMs, isSo) => this.#until(limitMs, '', isSo)) ?? this.#converge();
+  }
+
+  #nothingErasedLeft(): undefined {
+    this.#parts.cluster.erasures?.searchFiles();
     return undefined;
   }
 
@@ -198,7 +213,7 @@ export class Ending {
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
     if (
       cluster.plan.profile === 'calm' ||
-      (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts) !== undefined
+      (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts ?? cluster.plan.erasure) !== undefined
     )
       return undefined;
     return loseForGood({

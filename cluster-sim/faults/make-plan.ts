@@ -1,6 +1,7 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
 import { withAlerts } from '../alerts/draw-alerts.js';
 import { RandomStream } from '../engine/random.js';
+import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
 import { isAboutSegments, type ClientPlan, type DiskWeather, type Plan, type Profile } from '../plan.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
@@ -50,6 +51,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return withSealing(swarmPlan(seed, durationMs, profile));
     case 'tiering':
       return withTiering(withSealing(swarmPlan(seed, durationMs, profile)));
+    case 'erasure':
+      return withErasure(withSealing(withFewClients(swarmPlan(seed, durationMs, profile))));
     case 'wired':
     case 'bootstrap':
     case 'churn':
@@ -143,9 +146,10 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = ['swarm', 'groups', 'exports', 'alerts', 'sealing', 'tiering'].includes(profile)
-    ? ofWholeServer(wired)
-    : wired;
+  const base =
+    ['swarm', 'groups', 'exports', 'alerts'].includes(profile) || isAboutSegments(profile)
+      ? ofWholeServer(wired)
+      : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
@@ -162,7 +166,7 @@ function quietPlan(seed: number, durationMs: number): Plan {
   };
 }
 
-/** The processor's time goes to the group, the export or the alerts. */
+/** The processor's time goes to the group, the export, the alerts or the erasures. */
 function withFewClients(plan: Plan): Plan {
   return {
     ...plan,

@@ -55,7 +55,8 @@ export class Nemesis {
       const onDamaged = (node: SimulatedNode): void => this.#damaged(node);
       void rotUnflushedLog(this.#cluster, { mayDamage, isOver, onDamaged });
     }
-    if (this.#has('starvation', 'bootstrap') || isAboutSegments(plan.profile)) void starveNodes(this.#cluster, isOver);
+    const starves = isAboutSegments(plan.profile) && plan.erasure === undefined;
+    if (this.#has('starvation', 'bootstrap') || starves) void starveNodes(this.#cluster, isOver);
     if (this.#has('archive-races', 'bootstrap')) void raceArchives(this.#cluster, isOver);
     const isUnheard = plan.membership === undefined || this.#has('unheard-step-downs');
     if (plan.clients.lullEveryMs > 0 && isUnheard) void stepDownUnheard(this.#cluster, isOver);

@@ -8,6 +8,7 @@ import { isSystemStream } from '../../src/lib/base/shards.js';
 import type { KnownBatch, KnownStream } from '../checkers/history-book.js';
 import { replicaOn, type SegmentChecker } from '../checkers/segment-checker.js';
 import { isOfSegments, segmentPath } from '../checkers/segment-places.js';
+import { recordsOf } from '../clients/records.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager } from '../nodes/surroundings.js';
@@ -166,16 +167,20 @@ export class SealingEnding {
     const batches = [...stream.batches];
     const { machine } = replica;
     const pages = new PageReader({ machine, compressor: new SimulatedCompressor(node.clock), crc32 });
+    const name = machine.streamById(id)?.name ?? '';
     const read = async (start: ReadStart): Promise<readonly PageSlice[]> => {
       const acceptCodecs = [Codec.none, Codec.zstd, Codec.zstdLabels];
       const request = { start, direction: 'forward', limit: 10_000, acceptCodecs } as const;
-      return (await pages.readPage(historyReader(replica), machine.streamById(id)?.name ?? '', request)).slices;
+      return (await pages.readPage(historyReader(replica), name, request)).slices;
     };
     for (let at = 0; at < batches.length;) {
       const slices = await read({ type: 'seq', seq: (batches[at] as KnownBatch).firstSeq });
+      cluster.erasures?.read(name, recordsOf(slices), cluster.world.nowMs);
       // A page may end inside of its last batch.
       for (const slice of slices.length > 1 ? slices.slice(0, -1) : [slices[0]]) {
-        const [expected, found] = [batches[at++], slice && { ...slice, contentCrc: crcOf(slice) }].map(describe);
+        const batch = batches[at++];
+        const given = slice && { ...slice, contentCrc: batch?.isErased === true ? batch.contentCrc : crcOf(slice) };
+        const [expected, found] = [batch, given].map(describe);
         if (at <= batches.length && found !== expected) return `reads ${found} in place of ${expected}`;
       }
     }

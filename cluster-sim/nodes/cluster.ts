@@ -13,6 +13,7 @@ import { AppliedCommands, ObservedMachine } from '../clients/observed-machine.js
 import { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
 import { AlertWorld } from '../alerts/alert-world.js';
+import { ErasureBook } from '../erasure/erasure-book.js';
 import { ExportWorld } from '../exports/export-world.js';
 import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
@@ -62,6 +63,7 @@ export class Cluster implements Surroundings {
   readonly objects: SharedObjects;
   readonly exports: ExportWorld | undefined;
   readonly alerts: AlertWorld | undefined;
+  readonly erasures: ErasureBook | undefined;
   readonly fabric: LinkFabric;
   readonly sockets: Sockets;
   readonly tables: TableChecker;
@@ -113,6 +115,7 @@ export class Cluster implements Surroundings {
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
     this.exports = plan.export && new ExportWorld(this, plan.export);
     this.alerts = plan.alerts && new AlertWorld(this, plan.alerts);
+    this.erasures = plan.erasure && new ErasureBook(this);
     this.segments = plan.sealing && new SegmentChecker(this);
     this.archives = new ArchiveChecker({
       verdict: this.verdict,

@@ -11,6 +11,7 @@ import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { inProcessSegmentCodec } from '../../src/services/query/sealed/in-process-codec.js';
+import { simulatedSearch } from '../erasure/positions.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
@@ -125,6 +126,7 @@ export class MemberProgram implements ServerProgram {
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       alertPorts: this.#cluster.alerts?.portsOf(environment.clock),
+      erasureSearch: () => simulatedSearch,
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId) =>

@@ -1,9 +1,9 @@
 /** Log lines of a node, as far as they tell someone who looks at a run what happened. */
 import type { Logger, LogFields } from '../../src/lib/base/ports/logger.js';
 
-/** The background work of consumer groups, exports, alerts and sealing logs what it throws, and goes on. No fault explains these errors. */
+/** The background work of consumer groups, exports, alerts, sealing and erasure logs what it throws, and goes on. No fault explains these errors. */
 export const loggedBug =
-  /(group|export|alert|sealing|segment)s? failed.*error=(TypeError|RangeError|ReferenceError|InvariantViolation|RealityError)/;
+  /(group|export|alert|sealing|segment|erasure)s? failed.*error=(TypeError|RangeError|ReferenceError|InvariantViolation|RealityError)/;
 
 export function nodeLogger(write: (level: 'warn' | 'error', message: string) => void, known: LogFields = {}): Logger {
   const line = (level: 'warn' | 'error', message: string, fields: LogFields = {}): void => {

@@ -111,6 +111,7 @@ export class NodeRepository {
     };
     this.#shared = this.#storeOf(cluster.objects);
     this.#own = this.#storeOf(new MemoryObjectStore(() => this.#clock.wallMs()));
+    this.#shared.onAbandonedPut = (name) => cluster.objects.abandonedAtMs.set(name, cluster.world.nowMs);
     this.#shared.intercept = (operation) => this.#intercept(operation);
   }
 

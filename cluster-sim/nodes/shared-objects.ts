@@ -11,6 +11,9 @@ export class SharedObjects extends MemoryObjectStore {
   /** Objects that a node has stored in a copy of the repository instead. */
   readonly elsewhere = new Set<string>();
 
+  /** By name: when an object arrived whose sender had died or given up. */
+  readonly abandonedAtMs = new Map<string, number>();
+
   override put(name: string, parts: readonly Uint8Array[]): void {
     super.put(name, parts);
     this.onChange(name, 'put');

@@ -1,4 +1,5 @@
 /** What a range of runs must have met: a fault that never happened has proved nothing. */
+import { placeKinds } from '../erasure/secrets.js';
 import { outageCounts } from '../nodes/object-outages.js';
 import { topologies } from '../network/topologies.js';
 import { sealingSteps, type Profile } from '../plan.js';
@@ -302,6 +303,22 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'snapshots installed',
     'streams read back from the repository',
     'wiped disks',
+  ],
+  erasure: [
+    ...placeKinds.map((kind) => `searches that found other records in ${kind}`),
+    'crashes',
+    'deleted topics purged',
+    'erased records read',
+    'erasures done after the faults',
+    'erasures done under faults',
+    'expired records in erasures',
+    'files given up',
+    'network cuts',
+    'power losses',
+    'repeats of erased batches',
+    'runs ended with all erasures done',
+    'segments rewritten',
+    'snapshots installed',
   ],
   lease: [
     'appends acknowledged',

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
+import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { tieringMutants } from '../../../cluster-sim/mutants/tiering-mutants.js';
@@ -45,7 +46,11 @@ const uncaught = [
 ] as const;
 type SoupMutant = Exclude<
   SourceMutant,
-  (typeof uncaught)[number] | keyof typeof alertMutants | keyof typeof sealingMutants | keyof typeof tieringMutants
+  | (typeof uncaught)[number]
+  | keyof typeof alertMutants
+  | keyof typeof erasureMutants
+  | keyof typeof sealingMutants
+  | keyof typeof tieringMutants
 >;
 
 /** The first seed from 1 that catches each, so that this test is quick. A change of the soup moves them: search again. */
@@ -91,7 +96,7 @@ describe('consensus under random schedules', () => {
       [
         ...Object.keys(caughtAt),
         ...uncaught,
-        ...Object.keys({ ...alertMutants, ...sealingMutants, ...tieringMutants }),
+        ...Object.keys({ ...alertMutants, ...erasureMutants, ...sealingMutants, ...tieringMutants }),
       ].toSorted(),
     ).toEqual(Object.keys(sourceMutants).toSorted());
   });

@@ -1,0 +1,152 @@
+/** Writers that leak secrets, readers, and an operator who erases records and deletes topics. */
+import { shardName } from '../../src/lib/base/shards.js';
+import type { AppendBatchResult, RecordFields } from '../../src/client/index.js';
+import type { ActorPlace } from '../clients/actor.js';
+import type { ErasurePlan } from '../plan.js';
+import { ErasureActor } from './erasure-actor.js';
+import type { ErasureBook, KnownRecord } from './erasure-book.js';
+import { queryOf } from './positions.js';
+import { secretOf } from './secrets.js';
+
+type Content = Pick<KnownRecord, 'id' | 'value' | 'labels' | 'attributes'> & RecordFields;
+
+interface SentBatch {
+  readonly send: () => Promise<AppendBatchResult>;
+  readonly answer: AppendBatchResult;
+  readonly records: readonly KnownRecord[];
+}
+
+const [kept, expiring] = ['leaky', 'expiring'];
+const deadlineMs = 10_000;
+
+export class ErasureWorkload extends ErasureActor {
+  readonly #plan: ErasurePlan;
+  readonly #streams = [kept, shardName(kept, 1), expiring];
+  readonly #batches: SentBatch[] = [];
+  #records = 0;
+
+  constructor(place: ActorPlace, plan: ErasurePlan, book: ErasureBook) {
+    super(place, 'operator of erasures', book);
+    this.#plan = plan;
+  }
+
+  async run(): Promise<void> {
+    const { retentionBytes, localBytes } = this.#plan;
+    const limits = { ifNotExists: true, ...(localBytes > 0 && { localBytes }) };
+    await this.#insist(() => this.client.topics.create(kept, { ...limits, shards: 2 }));
+    await this.#insist(() => this.client.topics.create(expiring, { ...limits, retentionBytes }));
+    await Promise.all([
+      ...this.#streams.map((stream) => this.#write(stream, Infinity)),
+      this.#every(this.#plan.eraseEveryMs, () => this.#erase()),
+      this.#every(3 * this.#plan.eraseEveryMs, () => this.#deleteTopic()),
+      this.#every(300, () => this.#read(this.#recordToRead())),
+      this.#every(4000, () => this.#repeat()),
+      this.#every(200, async () => this.book.openErasures.length > 0 && this.list()),
+    ]);
+    await this.client.close();
+  }
+
+  async #write(stream: string, batches: number): Promise<void> {
+    const { random } = this;
+    for (let [batch, firstRecordNumber] = [0, 0]; batch < batches && this.isRunning(); batch += 1) {
+      const contents = Array.from({ length: random.integer(1, 4) }, () => this.#content());
+      const options = {
+        producer: { id: 'leaker', firstRecordNumber },
+        codec: random.pick(['zstd', 'none'] as const),
+      };
+      const send = (): Promise<AppendBatchResult> => this.client.append(stream, contents, options);
+      await this.#insist(async () => {
+        const answer = await send();
+        const { firstSeq, streamEpoch: epoch } = answer;
+        const records = contents.map((content, at) => ({ ...content, stream, epoch, seq: firstSeq + at }));
+        for (const record of records) this.book.acknowledged(record);
+        if (batches === Infinity) this.#batches.push({ send, answer, records });
+      });
+      firstRecordNumber += contents.length;
+      await this.sleep(random.exponential(this.#plan.appendEveryMs));
+    }
+  }
+
+  /** Some are large enough for a blob file, and some share their labels with others. */
+  #content(): Content {
+    const { random } = this;
+    const id = (this.#records += 1);
+    const secret = secretOf(id);
+    return {
+      id,
+      value: `${secret}${'padding '.repeat(random.pick([0, 0, 2, 30]))}`,
+      labels: random.pick<Content['labels']>([{}, {}, { host: 'shared' }, { token: secret }]),
+      attributes: random.chance(0.3) ? { password: secret } : {},
+    };
+  }
+
+  async #erase(): Promise<void> {
+    const { random, book, client } = this;
+    const streams = random.shuffled(this.#streams).slice(0, random.integer(1, 3));
+    const erased = streams.flatMap((stream) => {
+      const records = book.recordsOf(stream);
+      const share = random.pick([0.03, 0.15]);
+      return records.filter((_, at) => random.chance(at >= records.length - 3 ? 0.5 : share));
+    });
+    const firstSeq = streams.includes(expiring) ? (await client.streams.get(expiring)).firstSeq : 0;
+    const expired = book.recordsOf(expiring).filter(({ seq }) => seq < firstSeq);
+    for (const record of erased) record.isAsked = true;
+    const { id } = await client.erasures.erase(queryOf(streams, erased, book), { deadlineMs });
+    book.returned(id, erased, expired);
+    this.cluster.count('expired records in erasures', expired.length);
+    for (const record of random.shuffled(erased).slice(0, 3)) await this.#read(record);
+  }
+
+  async #deleteTopic(): Promise<void> {
+    const { client, book } = this;
+    const topic = `passing-${this.#records}`;
+    await client.topics.create(topic, { ifNotExists: true });
+    await this.#write(topic, this.random.integer(1, 8));
+    await client.topics.delete(topic);
+    const { id } = await client.erasures.purge([topic], { deadlineMs });
+    book.returned(id, [], book.recordsOf(topic));
+    this.cluster.count('deleted topics purged');
+  }
+
+  #recordToRead(): KnownRecord | undefined {
+    const records = this.book.recordsOf(this.random.pick(this.#streams));
+    return records.length === 0 ? undefined : this.random.pick(records);
+  }
+
+  async #read(record: KnownRecord | undefined): Promise<void> {
+    if (record === undefined) return;
+    const { random, client } = this;
+    const { stream, seq } = record;
+    const limit = random.integer(1, 20);
+    await this.judge(stream, async () =>
+      random.chance(0.3)
+        ? (await client.context(stream, seq, { before: limit, after: 2, sameProducer: random.chance(0.5) })).records
+        : client.readPage(stream, { fromSeq: seq, limit, reverse: random.chance(0.3) }),
+    );
+  }
+
+  /** Retention makes a stream forget its batches, so those of `expiring` are not sent again. */
+  async #repeat(): Promise<void> {
+    const erased = this.#batches.filter(
+      ({ records }) => records[0]?.stream !== expiring && records.some(({ hiddenAtMs }) => hiddenAtMs !== undefined),
+    );
+    if (erased.length === 0) return;
+    const { send, answer, records } = this.random.pick(erased);
+    for (const record of records) record.isRepeated = true;
+    const [first, again] = [{ ...answer, repeated: true }, await send()].map((each) => JSON.stringify(each));
+    const what = (): string => `a repeat in ${records[0]?.stream} is answered ${again}, and not ${first}`;
+    this.cluster.verdict.require(again === first, 'erasure-changes-no-other-record', what);
+    this.cluster.count('repeats of erased batches');
+  }
+
+  async #every(meanMs: number, work: () => Promise<unknown>): Promise<void> {
+    while (this.isRunning()) {
+      await this.sleep(this.random.exponential(meanMs));
+      if (this.isRunning()) await this.attempt(work);
+    }
+  }
+
+  async #insist(work: () => Promise<unknown>): Promise<void> {
+    while (!(await this.attempt(work)));
+  }
+}
