@@ -1,6 +1,6 @@
 /**
  * Where a log query goes on. After its kind (token-bytes.ts) a token has: the direction, a hash of the query's scope, the last hit's
- * time, shard and seq, whether the first page lacked shards, and for each shard its name, epoch, first seq and count of records.
+ * time, shard and seq, flags, and for each shard its name, epoch, first seq and count of records, and with a flag its last erasure.
  */
 import { createHash } from 'node:crypto';
 import { requireDirection, type Direction } from '../../../core/streams/index.js';
@@ -32,15 +32,20 @@ export interface PagePosition {
 }
 
 const directions = ['forward', 'backward'] as const;
+/** A token has no erasures while its shards have none, so nodes of earlier releases can read it. */
+const flag = { isPartial: 1, hasErasures: 2 } as const;
 
 export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last }: PagePosition): string {
   const writer = new TokenWriter('page');
   const time = BigInt.asUintN(64, last.timeNanos);
   writer.numbers(directions.indexOf(scope.direction), hashOf(scope));
-  writer.numbers(Number(time >> 32n), Number(time & 0xffff_ffffn), last.rank, last.seq, Number(isPartial));
-  for (const { stream, epoch, firstSeq, nextSeq } of shards) {
+  const hasErasures = shards.some(({ erasedLsn = 0 }) => erasedLsn > 0);
+  const flags = (isPartial ? flag.isPartial : 0) | (hasErasures ? flag.hasErasures : 0);
+  writer.numbers(Number(time >> 32n), Number(time & 0xffff_ffffn), last.rank, last.seq, flags);
+  for (const { stream, epoch, firstSeq, nextSeq, erasedLsn = 0 } of shards) {
     writer.name(stream);
     writer.numbers(epoch, firstSeq, nextSeq - firstSeq);
+    if (hasErasures) writer.numbers(erasedLsn);
   }
   return writer.finish();
 }
@@ -53,7 +58,8 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
     throw reader.invalid('it belongs to another query, other topics or other times');
   const timeNanos = BigInt.asIntN(64, (BigInt(reader.number()) << 32n) | BigInt(reader.number()));
   const last = { timeNanos, rank: reader.number(), seq: reader.number() };
-  const isPartial = reader.number() === 1;
+  const flags = reader.number();
+  const isPartial = (flags & flag.isPartial) !== 0;
   const shards: PinnedShard[] = [];
   while (reader.hasMore) {
     const [name, epoch, firstSeq] = [shardOf(reader.name()), reader.number(), reader.number()];
@@ -62,7 +68,8 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
     if (!Number.isSafeInteger(nextSeq) || (before !== undefined && compareShards(before, name) >= 0)) {
       throw reader.invalid('its content is impossible');
     }
-    shards.push({ ...name, epoch, firstSeq, nextSeq });
+    const erasure = (flags & flag.hasErasures) === 0 ? {} : { erasedLsn: reader.number() };
+    shards.push({ ...name, epoch, firstSeq, nextSeq, ...erasure });
   }
   return { shards, isPartial, last };
 }
