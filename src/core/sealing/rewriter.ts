@@ -1,6 +1,7 @@
 /** The leader's part of an erasure: it writes each segment anew that has marked records, one at a time. */
 import { backoffMs } from '../../lib/async/backoff.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
+import type { Lsn } from '../../lib/base/ids.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { headerAt, type SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
@@ -17,6 +18,8 @@ import type { ReplicaSealingParts } from './types.js';
 
 /** One read of the old file. Other readers of sealed segments wait for it. */
 const readMax = { bytes: 2 ** 21, batches: 1024 };
+/** In whole segments before their compression: so much may come back to the disks before a snapshot lets it leave again. */
+const returnedSegmentsMax = 16;
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
@@ -32,6 +35,8 @@ export class Rewriter {
   readonly #logRate = new LogRate(logEveryMs);
   /** The applied LSN at which there was nothing to do. */
   #settledLsn: number | undefined;
+  /** The replacements of files that had left the disks. They stay until a snapshot has them. */
+  #returned: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
@@ -58,8 +63,23 @@ export class Rewriter {
         ({ streamId }) => (this.#failures.get(streamId)?.retryAtMs ?? 0) <= nowMs,
       );
       if (due.length === 0) return;
-      for (const segment of due) if (!signal.aborted) await this.#tryToRewrite(segment, signal);
+      for (const segment of due) {
+        if (signal.aborted || (await this.#waitsForSnapshot())) return;
+        await this.#tryToRewrite(segment, signal);
+      }
     }
+  }
+
+  /** A history may be far larger than the disks, and nothing else makes a snapshot due, because the log hardly grows. */
+  async #waitsForSnapshot(): Promise<boolean> {
+    const { replica, options, room } = this.#parts;
+    this.#returned = this.#returned.filter((segment) => !replica.segments.remote.holds(segment));
+    const last = this.#returned.at(-1);
+    if (last === undefined) return false;
+    const bytes = this.#returned.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+    if (bytes < returnedSegmentsMax * options.segmentBytes && !(await room.isShort())) return false;
+    replica.askToPurge(last.sealLsn);
+    return true;
   }
 
   /** By stream id. */
@@ -80,9 +100,11 @@ export class Rewriter {
   async #tryToRewrite(old: SealedSegment, signal: AbortSignal): Promise<void> {
     const parts = this.#parts;
     try {
+      const wasRemote = parts.replica.segments.reads.isRemote(old);
       const segment = await this.#build(old, signal);
       await copyToQuorum(parts, segment, signal);
       await commitSegment(parts, segment);
+      if (wasRemote) this.#returned.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
       this.#failures.delete(old.streamId);
       parts.metrics.count('rewrites');
     } catch (error) {

@@ -38,6 +38,7 @@ export type SealedReplica = Pick<
   | 'confState'
   | 'propose'
   | 'awaitApplied'
+  | 'askToPurge'
   | 'watchLeadership'
   | 'fail'
 >;

@@ -100,3 +100,23 @@ test('a segment that cannot be written anew shows in the status, until it can', 
   await finish();
   expect([node.status.problem, await inFiles()]).toEqual(['', [1, 2, 3]]);
 });
+
+test('a history that has left the disks is written anew in parts, each of which leaves again', async () => {
+  const { node, partition, streamId, erase } = await started(80, { segmentBytes: 200 });
+  const unchanged = { fencingToken: undefined, expectedFencingToken: undefined };
+  partition.run({ type: 'update-stream', streamId, localBytes: 1, ...unchanged });
+  await node.tick(5);
+  await partition.release();
+  await node.archive();
+  await node.tick(5);
+  expect(await node.fileNames()).toEqual([]);
+  erase(0, 160);
+  let mostFiles = 0;
+  for (let round = 0; round < 50 && !isRewritten(partition.machine, partition.log.length); round++) {
+    await node.tick(3);
+    mostFiles = Math.max(mostFiles, (await node.fileNames()).length);
+    if (node.wantedLsn > node.archivedLsn) await node.archive();
+  }
+  expect(isRewritten(partition.machine, partition.log.length)).toBe(true);
+  expect(mostFiles).toBeLessThan(0.6 * node.sealed.length);
+});

@@ -71,9 +71,13 @@ export class SealingNode {
   /** The repository: the files by id, and the LSN of its snapshot. */
   readonly objects = new Map<number, Uint8Array>();
   archivedLsn = 0;
+  /** That of the snapshot which was last asked for. */
+  wantedLsn = 0;
   readonly remote = {
     holds: ({ sealLsn }: { sealLsn: number }) => sealLsn <= this.archivedLsn,
     isKept: async ({ id }: { id: number }) => this.objects.has(id),
+    readWhole: async ({ id }: { id: number }) => this.objects.get(id)!.slice(),
+    readRange: async ({ id }: { id: number }, at: number, bytes: number) => this.objects.get(id)!.slice(at, at + bytes),
     lost: new Map<number, string>(),
   };
   sealing!: Sealing;
@@ -159,6 +163,7 @@ export class SealingNode {
       segments,
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
+      askToPurge: (lsn: number) => (this.wantedLsn = lsn),
       watchLeadership: (watcher: () => void) => {
         this.#onLeadership = watcher;
         return () => {};
