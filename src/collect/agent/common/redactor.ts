@@ -37,11 +37,14 @@ export class Redactor {
 
   /** Counts the record if it is to be dropped. */
   drops(bytes: Buffer): boolean {
-    if (this.#rules.drop.length === 0) return false;
-    const text = bytes.toString().replaceAll('\0', '');
-    const isDropped = this.#rules.drop.some((pattern) => pattern.test(text));
+    const isDropped = this.#isDropped(bytes);
     if (isDropped) this.counts.droppedRecords += 1;
     return isDropped;
+  }
+
+  /** Whether a record with this text would be dropped or masked. Counts nothing. */
+  matches(bytes: Buffer): boolean {
+    return this.#isDropped(bytes) || this.#find(bytes).length > 0;
   }
 
   /** Answers the same Buffer if nothing is replaced. */
@@ -87,6 +90,12 @@ export class Redactor {
       this.#labels.set(labels, masked);
     }
     return masked;
+  }
+
+  #isDropped(bytes: Buffer): boolean {
+    if (this.#rules.drop.length === 0) return false;
+    const text = bytes.toString().replaceAll('\0', '');
+    return this.#rules.drop.some((pattern) => pattern.test(text));
   }
 
   /** Every pattern sees the original text, so that no mask takes away what another one looks for. */

@@ -157,7 +157,7 @@ export class CsvRows implements Joiner {
     const held = [this.#candidate, this.#row].filter(({ isOpen }) => isOpen);
     const shape = this.#header === undefined ? 0 : this.#shape ^ Shape.isKnown;
     const phase = this.#phase | (this.#candidate.isOpen ? hasCandidate : 0) | (shape << shapeShift);
-    return { held, phase, memory };
+    return { held, phase, memory, rememberedLine: this.#header };
   }
 
   restore({ held, phase, memory }: JoinerState): void {

@@ -25,6 +25,8 @@ export interface JoinerState {
   /** Only this kind of joiner knows what the two mean. */
   readonly phase: number;
   readonly memory: Buffer | undefined;
+  /** A line of the source that `memory` repeats. It is not stored by itself. */
+  readonly rememberedLine?: Buffer | undefined;
 }
 
 /** Each line is a record. */

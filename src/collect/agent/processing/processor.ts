@@ -19,7 +19,7 @@ export interface Plan {
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
   readonly redactor: Redactor | undefined;
-  /** With a redactor there is one, and states are encrypted. Without, it opens the states of earlier versions of the pipeline. */
+  /** With a redactor there is one, and states with unfinished text are encrypted. Without, it opens the states of earlier versions of the pipeline. */
   readonly stateKey: Buffer | undefined;
   readonly time: TimePlan;
   /** As that of LineProcessor. */
@@ -157,14 +157,21 @@ export class Processor implements LineProcessor {
       outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved, times });
     }
     const state = outputs.length === 0 ? undefined : encodeState({ configuration: this.#plan.configuration, outputs });
-    if (state === undefined || this.#plainState?.equals(state) !== true) this.#keep(state);
+    if (state === undefined || this.#plainState?.equals(state) !== true)
+      this.#keep(state, outputs.some(this.#mayShowSecret));
     return this.#state;
   }
 
-  #keep(state: Buffer | undefined): void {
+  /** Other states are not encrypted, so that a CSV header and the order of dates outlast the loss of the key. */
+  readonly #mayShowSecret = ({ partial, joiner }: OutputState): boolean =>
+    partial !== undefined ||
+    (joiner?.held.length ?? 0) > 0 ||
+    (joiner?.rememberedLine !== undefined && this.#plan.redactor?.matches(joiner.rememberedLine) === true);
+
+  #keep(state: Buffer | undefined, mayShowSecret: boolean): void {
     const { redactor, stateKey } = this.#plan;
     this.#plainState = state;
-    this.#state = state && redactor && stateKey && !isEncrypted(state) ? encryptState(state, stateKey) : state;
+    this.#state = state && mayShowSecret && redactor && stateKey ? encryptState(state, stateKey) : state;
   }
 
   #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: Line): Entry {
@@ -235,7 +242,9 @@ export class Processor implements LineProcessor {
       const writer = output?.writer ?? new RecordWriter(labels, limits, new EventTimes(time), redactor);
       for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
     }
-    this.#keep(bytes);
+    this.#keep(bytes, !isEncrypted(bytes));
+    // The joiners know which of its parts are text, so `state` judges it anew.
+    if (redactor !== undefined) this.#plainState = undefined;
     this.#hasChanged = true;
     if (steps.length === 0) return;
     this.#writeForeign = (out) => {

@@ -107,6 +107,33 @@ test('a checkpoint does not show an unfinished record, which goes on after a res
   expect((await resumed(pipeline, newStateKey())).losses).toMatchObject([{ cause: 'damaged', detail }]);
 });
 
+test.each<[object, string, string]>([
+  [{ time: 'auto' }, '2026-01-31T12:00:00Z failed', '  at main'],
+  [{ parser: 'csv' }, 'level,count\ninfo,1\nwarn,2', 'error,3'],
+])('without an unfinished record, a lost key costs nothing with %j', async (parsing, before, after) => {
+  const pipeline = pipelineOf({ ...parsing, mask: password });
+  const out = new Collected();
+  let state: Buffer | undefined;
+  // Each run has a new key, and one of them reads nothing.
+  for (const lines of [linesOf(`${before}\n`), [], linesOf(`${after}\n`)]) {
+    const processor = (await loadProcessor(pipeline))({ ...defaults, state });
+    if (state === undefined) processor.beginFile();
+    for (const line of lines) push(processor, line, out);
+    state = processor.state();
+    expect(state).toBeDefined();
+  }
+  const unbroken = await processed(pipeline, `${before}\n${after}\n`);
+  expect([out.texts, out.fields, out.losses]).toEqual([unbroken.texts, unbroken.fields, []]);
+});
+
+test('a checkpoint does not show a CSV header that a mask matches', async () => {
+  const processor = (await loadProcessor(pipelineOf({ parser: 'csv', mask: '^hunter' })))(defaults);
+  const out = new Collected();
+  processor.beginFile();
+  for (const line of linesOf('hunter,count\ninfo,1\nwarn,2\n')) push(processor, line, out);
+  expect([out.fields.at(-1)?.['count'], processor.state()?.includes('hunter')]).toEqual(['2', false]);
+});
+
 test("a journal entry's fields and labels are masked, and a dropped one leaves nothing", async () => {
   const written = { files: undefined, journald: 'all', drop: '^noise$', mask: `(?i)${password}` };
   const pipeline = pipelineOf(written) as PipelineSpec & { source: JournaldSource };
