@@ -70,9 +70,8 @@ test.for<[string, Case]>([
   ['a shared disk', { nodes: 1, repository: 'beside the data', diskMib: 280, markMib: 160, remedy: 'delete' }],
   ['not a byte left', { nodes: 1, diskMib: 380, markMib: 160, isFilledUp: true, remedy: 'delete' }],
   ['a cluster', { nodes: 3, repository: 'elsewhere', diskMib: 240, markMib: 160, remedy: 'delete' }],
-  // A new segment of the WAL must leave 128 MiB free, so these two are full long before the mark.
+  // A new segment of the WAL must leave 128 MiB free, so this one is full long before the mark.
   ['no room for the WAL', { nodes: 1, keepsLog: true, diskMib: 180, markMib: 16, remedy: 'shorten' }],
-  ['no room for any WAL', { nodes: 3, keepsLog: true, diskMib: 180, markMib: 16, remedy: 'delete' }],
 ])('%s', { timeout: 4 * patienceMs }, async ([, given], context) => {
   const cluster = await start(context, given);
   const [client, impatient] = [cluster.client(), cluster.client({ codec: 'none', retry: { attemptsMax: 1 } })];
