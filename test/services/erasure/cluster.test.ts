@@ -1,6 +1,7 @@
 /** Erasure on three nodes with tokens, in this process. */
 import { expect, test } from 'vitest';
 import { freePorts } from '../../integration/support/free-ports.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { eventually } from '../../support/patience.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -11,8 +12,10 @@ import { filesWith, untilDone } from './support.js';
 test('a node that is away holds an erasure open by name, and a new coordinator finishes it', async () => {
   const first = await freePorts(9);
   const listed = [0, 1, 2].map((index) => `${index + 1}@127.0.0.1:${first + 3 * index + 2}`);
+  // A cluster trims its log only to a snapshot.
+  const repository = temporaryDirectory();
   const flagsOf = (index: number): string[] => [
-    ...[`--cluster-nodes=${listed.join(',')}`, '--partitions=3'],
+    ...[`--cluster-nodes=${listed.join(',')}`, '--partitions=3', `--snapshots-repository=${repository}`],
     ...[`--node-id=${index + 1}`, `--port=${first + 3 * index}`],
   ];
   const tokens = {
@@ -56,5 +59,6 @@ test('a node that is away holds an erasure open by name, and a new coordinator f
   await nodes[coordinator]!.stop();
   await Promise.all([restart(coordinator), restart(2)]);
   await untilDone(call, erasure?.id);
-  for (const { directory } of nodes) expect(await filesWith(directory, 'hunter2')).toEqual([]);
+  for (const directory of [repository, ...nodes.map((node) => node.directory)])
+    expect(await filesWith(directory, 'hunter2')).toEqual([]);
 });
