@@ -1,7 +1,7 @@
 /** Watches the free space of the data directory: below the low-water mark appends are refused, until there is space. */
 import type { Environment } from '../lib/base/ports/environment.js';
 import { Rounds } from '../lib/async/rounds.js';
-import type { DiskForecast } from '../lib/proto/generated/logboom/v1/cluster.js';
+import type { DiskForecast } from '../server/api/admin/cluster-service.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
 import { resumeMarkBytes } from '../server/cluster/common/partition-options.js';
 import { DiskTrend } from './disk-trend.js';

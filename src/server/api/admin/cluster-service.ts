@@ -25,6 +25,8 @@ import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { StreamsLimits } from '../../../core/streams/index.js';
 import { methods } from '../../../lib/proto/methods.js';
 
+export type DiskForecast = messages.DiskForecast;
+
 /** What the node says of itself, at the moment of the question. */
 export interface NodeFacts {
   readonly identity: NodeIdentity;
@@ -37,7 +39,7 @@ export interface NodeFacts {
   readonly dataDirectory: string;
   readonly advertisedAddresses: readonly string[];
   readonly diskFreeBytes: number;
-  readonly diskForecast?: messages.DiskForecast | undefined;
+  readonly diskForecast?: DiskForecast | undefined;
   readonly walStats: WalStats;
   readonly memoryRssBytes: number;
   /** What keeps the node from accepting appends; undefined: nothing. */
