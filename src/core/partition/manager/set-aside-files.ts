@@ -36,7 +36,8 @@ export class SetAsideFiles {
   }
 
   #look(): void {
-    this.#looking ??= this.#find()
+    if (this.#looking !== undefined) return;
+    this.#looking = this.#find()
       .catch((error: unknown) => `the data directory cannot be listed: ${String(error)}`)
       .then((found) => {
         this.#found = found;

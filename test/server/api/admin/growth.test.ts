@@ -4,7 +4,6 @@ import { growthOf, growthSections } from '../../../../src/cli/output/growth-view
 import { toJsonLine } from '../../../../src/cli/common/context.js';
 import { makePalette } from '../../../../src/cli/common/format.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import type { Clock } from '../../../../src/lib/base/ports/clock.js';
 import { nodeClock } from '../../../../src/lib/platform/node-clock.js';
 import { GrowthMethod, type GrowthParts } from '../../../../src/server/api/admin/growth-method.js';
 import { StreamGrowth, type StreamGrowthParts } from '../../../../src/server/api/admin/stream-growth.js';
@@ -46,7 +45,7 @@ test('rates cover five minutes: a burst passes, and what retention deletes is no
   let nowMs = 0;
   let wake = (): void => {};
   const setTimer = (_ms: number, fire: () => void): { cancel(): void } => ((wake = fire), { cancel() {} });
-  const clock = { monotonicMs: () => nowMs, wallMs: () => 1e12 + nowMs, setTimer } as unknown as Clock;
+  const clock = { monotonicMs: () => nowMs, wallMs: () => 1e12 + nowMs, setTimer };
   const old = { id: 1, createdMs: 0, bytesThrough: 1e9, storedBytes: 1e9 };
   const [burst, capped] = [
     { ...old, name: 'burst' },
