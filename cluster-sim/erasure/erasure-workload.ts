@@ -1,4 +1,5 @@
 /** Writers that leak secrets, readers, and an operator who erases records and deletes topics. */
+import { isLogboomError } from '../../src/lib/base/errors.js';
 import { shardName } from '../../src/lib/base/shards.js';
 import type { AppendBatchResult, RecordFields } from '../../src/client/index.js';
 import type { ActorPlace } from '../clients/actor.js';
@@ -56,7 +57,11 @@ export class ErasureWorkload extends ErasureActor {
       };
       const send = (): Promise<AppendBatchResult> => this.client.append(stream, contents, options);
       await this.#insist(async () => {
-        const answer = await send();
+        const answer = await send().catch((error: unknown) => {
+          // An earlier attempt was stored, and has expired already.
+          if (stream !== expiring || !isLogboomError(error, 'PRODUCER_OVERLAP')) throw error;
+        });
+        if (answer === undefined) return;
         const { firstSeq, streamEpoch: epoch } = answer;
         const records = contents.map((content, at) => ({ ...content, stream, epoch, seq: firstSeq + at }));
         for (const record of records) this.book.acknowledged(record);
