@@ -62,6 +62,26 @@ test('it refuses what it cannot erase, and stores nothing then', async () => {
   expect(await call('ListErasures', {})).toEqual({ erasures: [] });
 });
 
+test('the route of Loki refuses times in other units, and without an end it covers times to come', async () => {
+  const { node } = await startTestNode({ flags: ['--api-enabled'] });
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  const now = Date.now();
+  await append(call, 'web', ['old'], now - 3_600_000);
+  await append(call, 'web', ['ahead'], now + 3_600_000);
+  const ask = (times: string): Promise<Response> =>
+    fetch(`${node.addresses.api}/loki/api/v1/delete?query={topic="web"}&${times}`, { method: 'POST' });
+  const left = async (): Promise<string[]> =>
+    (await call('Erase', { query: '{}', dryRun: true })).samples.map(({ line }) => line.toString());
+  for (const times of [`start=${now}`, `start=${now}000`, `start=0&end=${now}`]) {
+    const refused = await ask(times);
+    expect([refused.status, await refused.text()], times).toEqual([400, expect.stringContaining('give seconds')]);
+  }
+  expect(await left()).toEqual(['old', 'ahead']);
+  expect((await ask(`start=${now}000000`)).status).toBe(204);
+  expect(await left()).toEqual(['old']);
+});
+
 test('HTTP and the route of Loki erase, and the exported files with the records are listed', async () => {
   const location = await temporaryDirectory();
   const { node } = await startTestNode({ flags: ['--api-enabled', `--export-allowed-locations=${location}`] });

@@ -3,10 +3,11 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Erasure } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { inLokiMode } from '../../query/common/loki-mode.js';
 import type { ListenerParts } from '../common/listener.js';
+import { asField } from '../http/search/time-range.js';
 import type { Exchange, Route } from '../http/server/exchange.js';
 import { parametersOf } from '../http/server/form.js';
 import { badParameter } from '../http/server/query.js';
-import { LokiRequest, rangeFields, tenantTopics } from './search/request.js';
+import { LokiRequest, tenantTopics } from './search/request.js';
 
 const path = '/loki/api/v1/delete';
 
@@ -14,13 +15,17 @@ export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
   const ask = async (exchange: Exchange): Promise<void> => {
     const request = new LokiRequest(exchange, await parametersOf(exchange), environment.clock.wallMs());
     const query = inLokiMode(request.query());
-    const startNanos = request.time('start');
+    const startNanos = boundOf(request, 'start');
     if (startNanos === undefined) throw badParameter('start', 'is needed; 0 covers all history');
     // Unlike that of a search, the end is included.
-    const end = request.time('end');
-    const endNanos = end === undefined ? request.nowNanos : end + 1n;
-    if (endNanos <= startNanos) throw badParameter('end', 'must not be before start');
-    await api.call('Erase', { query, ...request.tenants, ...rangeFields({ startNanos, endNanos }) }, exchange.context);
+    const end = boundOf(request, 'end');
+    if (end !== undefined && end < startNanos) throw badParameter('end', 'must not be before start');
+    // Without an end there is none, because a sender whose clock is ahead has stored times that are yet to come.
+    const range = {
+      startUnixNanos: asField(startNanos),
+      endUnixNanos: end === undefined ? undefined : asField(end + 1n),
+    };
+    await api.call('Erase', { query, ...request.tenants, ...range }, exchange.context);
     exchange.send(204);
   };
   const list = async (exchange: Exchange): Promise<void> => {
@@ -41,6 +46,16 @@ export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
     { method: 'GET', path, handle: list },
     { method: 'DELETE', path, handle: cancel },
   ];
+}
+
+/** A search takes milliseconds and microseconds for nanoseconds of 1970. Here that would erase all history, or nothing. */
+function boundOf(request: LokiRequest, name: 'start' | 'end'): bigint | undefined {
+  if (/^\d{11,17}(\.\d*)?$/.test(request.parameters.text(name) ?? ''))
+    throw badParameter(
+      name,
+      'looks like milliseconds or microseconds; give seconds, or a time such as 2026-01-31T12:00:00Z',
+    );
+  return request.time(name);
 }
 
 /** Its times are in seconds. The query is not kept. */
