@@ -184,6 +184,9 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return 'See docs/operate/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
   if (reason === 'QUEUE_FULL' && ['rate_limit', 'concurrent_queries'].includes(String(facts['limit'])))
     return 'Try again later, or have the limit raised; see docs/operate/limits.md.';
+  // A protected topic is refused to every token.
+  if (reason === 'PERMISSION_DENIED' && Object.keys(facts).join() === 'stream')
+    return 'See "The audit topic" in docs/operate/erasure.md.';
   return hints[reason];
 }
 

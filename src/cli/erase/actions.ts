@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { auditTopic } from '../../lib/base/shards.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
+import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { plural } from '../common/format.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
@@ -29,11 +29,24 @@ type Action = (
 ) => Promise<void>;
 
 const pollMs = 500;
+const bytesGone = 'no node and no snapshot has the bytes';
+const noMatchHint =
+  'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write {} | name="value".';
 
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
 
-export const erase: Action = async (client, context, [query = ''], flags) => {
+export const erase: Action = (...given) =>
+  eraseMatches(...given).catch((error: unknown) => {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND'))
+      setHint(
+        error,
+        'See `logboom topic list`. If the topic was deleted, `logboom erase purge NAME` removes its bytes.',
+      );
+    throw error;
+  });
+
+const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const { io, output, signal } = context;
   if (!flags.yes && !flags.dryRun && !(io.stdin.isTTY === true && io.stderr.isTTY === true)) {
     throw new UsageError(
@@ -52,12 +65,16 @@ export const erase: Action = async (client, context, [query = ''], flags) => {
   const confirmed = flags.yes ? undefined : await confirm(context, await client.erasures.preview(query, options));
   const erasure = await client.erasures.erase(query, { ...options, scopeToken: confirmed?.scopeToken });
   const what = erasure.records === undefined ? 'the matches' : plural(erasure.records, 'record');
-  await report(client, context, erasure, { begun: `hid ${what}`, wait: flags.wait });
+  // Whoever has mistyped the query must not be told that the secret is gone.
+  const isMiss = erasure.records === 0;
+  if (isMiss) context.note(noMatchHint);
+  const done = isMiss ? 'nothing matched, so only what was deleted or had expired is gone' : bytesGone;
+  await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait });
 };
 
 export const purge: Action = async (client, context, topics, { wait, searchDeadlineMs: deadlineMs }) => {
   const erasure = await client.erasures.purge(topics.flatMap(topicNames), { signal: context.signal, deadlineMs });
-  await report(client, context, erasure, { begun: 'has begun to purge', wait });
+  await report(client, context, erasure, { begun: 'has begun to purge', done: bytesGone, wait });
 };
 
 export const list: Action = async (client, context) => {
@@ -92,15 +109,14 @@ async function report(
   client: LogboomClient,
   context: CommandContext,
   erasure: Erasure,
-  { begun, wait }: { readonly begun: string; readonly wait: boolean | undefined },
+  { begun, done, wait }: { readonly begun: string; readonly done: string; readonly wait: boolean | undefined },
 ): Promise<void> {
   const { output, format } = context;
   if (format !== 'json') await output.write(`erasure ${erasure.id} ${begun}\n`);
   if (!wait) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
   const last = wait ? await untilDone(client, context, erasure) : erasure;
   if (format === 'json') await output.write(toJsonLine(last));
-  else if (wait)
-    await output.write(`erasure ${last.id} is done: no node and no snapshot has the bytes\n${exportsText(last)}`);
+  else if (wait) await output.write(`erasure ${last.id} is done: ${done}\n${exportsText(last)}`);
 }
 
 /** It waits through elections and restarts. */

@@ -42,5 +42,12 @@ test('it shows and asks, erases no more than it has shown, and waits', async () 
   expect((await run(['erase', 'list'])).text).toMatch(
     /^ID +STATE +ASKED +TOKEN +RECORDS +TOPICS\n(\w+ +done .* 1 +web\n){2}$/,
   );
+  const missed = await run(['erase', query, '--yes', '--wait']);
+  expect(missed.text).toMatch(/^erasure \w+ hid 0 records\nerasure \w+ is done: nothing matched, /);
+  expect(missed.errors).toContain('for a label or an attribute');
+  expect((await run(['erase', query, '--yes', '--topic', 'gone'])).errors).toContain('`logboom erase purge NAME`');
+  expect((await run(['topic', 'delete', 'logboom.audit'])).errors).toMatch(
+    /whatever the token.*\nSee "The audit topic"/,
+  );
   expect((await run(['erase', 'purge', 'gone'])).text).toMatch(/^erasure \w+ has begun to purge\n$/);
 });
