@@ -22,6 +22,11 @@ test.each<[unknown, string, string]>([
   ['(?i)user=(?<a>\\w+):(?<b>\\w+)', 'é😀 USER=me:pw é', 'é😀 USER=***:*** é'],
   [{ pattern: card, with: '$& [card]' }, 'n 1234567812345678.', 'n $& [card].'],
   [['password', password, 'd=x'], 'password=xyz!', '***'],
+  [
+    String.raw`(?i)(password|token)=(?<value>"(\\.|[^"\\])*"|\S+)`,
+    'password="a \\" b" token=c d',
+    'password=*** token=*** d',
+  ],
   ['x*', 'axxb', 'a***b'],
 ])('the mask %j', async (mask, line, expected) => {
   // A long line goes to the other engine.
