@@ -1,20 +1,32 @@
-/** From feature level 3 on, only nodes write to `logboom.audit` and `logboom.alerts`, and no token may delete or shorten them. */
+/**
+ * From feature level 3 on, only nodes write to `logboom.audit` and `logboom.alerts`, and no token may delete or shorten them. Earlier
+ * releases did not reserve these names, so a topic that a user has under one of them stays the user's.
+ */
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { alertTopic, auditTopic, topicOfStream } from '../../../lib/base/shards.js';
+import { alertTopic, auditTopic } from '../../../lib/base/shards.js';
 
-/** The fencing token of an audit topic that a node has created. One that a user had under that name stays in the lists. */
-export const ownAuditMark = '@audit';
+/** The fencing token of such a topic that a node has created. It has one shard. */
+export const ownTopicMark = '@logboom';
 
 /** It comes into being by itself, so it is in no list and no count: programs that go through all topics must not meet it. */
 export const isUnlisted = (stream: StreamView | undefined): boolean =>
-  stream?.name === auditTopic && stream.fencingToken === ownAuditMark;
+  stream?.name === auditTopic && stream.fencingToken === ownTopicMark;
 
-/** @param what such as `deleted` @throws LogboomError PERMISSION_DENIED */
-export function requireUnprotected(stream: string, featureLevel: number, what: string): void {
-  const topic = topicOfStream(stream);
-  if ((topic !== auditTopic && topic !== alertTopic) || featureLevel < thirdFeatureLevel) return;
-  const message = `Topic ${topic} belongs to Logboom itself, and cannot be ${what}, whatever the token.`;
-  throw new LogboomError('PERMISSION_DENIED', message, { facts: { stream: topic } });
+/**
+ * @param stream of that name, if there is one
+ * @param what such as `deleted`
+ * @throws LogboomError PERMISSION_DENIED
+ */
+export function requireUnprotected(
+  name: string,
+  stream: StreamView | undefined,
+  featureLevel: number,
+  what: string,
+): void {
+  if ((name !== auditTopic && name !== alertTopic) || featureLevel < thirdFeatureLevel) return;
+  if (stream !== undefined && stream.fencingToken !== ownTopicMark) return;
+  const message = `Topic ${name} belongs to Logboom itself, and cannot be ${what}, whatever the token.`;
+  throw new LogboomError('PERMISSION_DENIED', message, { facts: { stream: name } });
 }

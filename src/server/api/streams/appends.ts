@@ -246,10 +246,11 @@ export class Appender {
     signal: AbortSignal,
     turn?: AppendTurn,
   ): Promise<StreamsResult> {
-    requireUnprotected(name, this.#featureLevel(), 'written to');
     const replica = this.#router.replicaOfStream(name);
+    const known = replica.machine.streamByName(name);
+    requireUnprotected(name, known, this.#featureLevel(), 'written to');
     // Asked for before its turn, so that all appends of a session to a stream that is gone share a round.
-    const confirmed = replica.machine.streamByName(name) ? undefined : replica.awaitLinearizable(signal);
+    const confirmed = known ? undefined : replica.awaitLinearizable(signal);
     confirmed?.catch(() => {});
     // Verified side by side, proposed one after another: the order of a session is the order of its messages.
     if (turn) await turn.previous;

@@ -262,10 +262,11 @@ export class StreamMethods {
   }
 
   async #create(name: string, command: StreamsCommand): Promise<Created> {
+    const stream = this.#parts.router.replicaOfStream(name).machine.streamByName(name);
     // Whoever created it would choose its retention.
-    if (name === topicOfStream(name)) requireUnprotected(name, this.#parts.featureLevel(), 'created or written to');
+    requireUnprotected(name, stream, this.#parts.featureLevel(), 'created or written to');
     // Advisory: streams that other partitions create at this moment are not counted.
-    if (!this.#parts.router.replicaOfStream(name).machine.streamByName(name)) this.#requireRoomForStream();
+    if (stream === undefined) this.#requireRoomForStream();
     return expectResult(await this.#proposeFor(name, command), 'stream-created');
   }
 

@@ -58,8 +58,7 @@ export class Audit {
 
   /** Runs `work`, which deletes a topic or a stream. */
   async deletion<Result>(name: string, context: CallContext, work: () => Promise<Result>): Promise<Result> {
-    const before = this.#streamOf(name);
-    if (before?.sharding?.isDeleting !== true) requireUnprotected(name, this.#parts.featureLevel(), 'deleted');
+    requireUnprotected(name, this.#streamOf(name), this.#parts.featureLevel(), 'deleted');
     return this.#recording(name, [{ action: 'delete', topics: [topicOfStream(name)], stream: name }], context, work);
   }
 
@@ -74,7 +73,8 @@ export class Audit {
     const isShorter = (field: 'retentionAgeMs' | 'retentionBytes'): boolean =>
       (request[field] || Infinity) < (before?.config[field] || Infinity);
     if (mayShorten || isShorter('retentionAgeMs') || isShorter('retentionBytes'))
-      requireUnprotected(name, this.#parts.featureLevel(), 'shortened');
+      requireUnprotected(name, before, this.#parts.featureLevel(), 'shortened');
+    if ((request.shards ?? 1) > 1) requireUnprotected(name, before, this.#parts.featureLevel(), 'given more shards');
     const about = { topics: [topicOfStream(name)], stream: name };
     const events: AuditEvent[] = Object.keys(changes).length > 0 ? [{ action: 'configure', ...about, changes }] : [];
     if ((deleteBeforeSeq ?? 0) > (before?.firstSeq ?? 0))

@@ -9,7 +9,7 @@ import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 import { alertTopic, auditTopic } from '../../../lib/base/shards.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
-import { ownAuditMark } from '../common/protected-topics.js';
+import { ownTopicMark } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import { chunkBytes } from '../streams/system-stream.js';
 import { systemTopics } from './system-topics.js';
@@ -94,8 +94,7 @@ export class OwnTopics {
   #creation(name: OwnRecords['topic']): StreamsCommand {
     const { environment, limits } = this.#parts;
     const { retentionAgeMs = 0, retentionBytes = 0 } = systemTopics.get(name) ?? {};
-    const fencingToken = name === auditTopic ? ownAuditMark : '';
-    const request = { name, config: { retentionAgeMs, retentionBytes }, fencingToken, ifNotExists: true };
+    const request = { name, config: { retentionAgeMs, retentionBytes }, fencingToken: ownTopicMark, ifNotExists: true };
     const command = createStreamCommand(request, nextIdentity(environment.random), limits);
     return { ...command, streamsMax: Number.MAX_SAFE_INTEGER };
   }

@@ -56,7 +56,8 @@ test('changes are recorded with the name of the token, in a topic that no token 
       await expect(call(method, { name })).rejects.toMatchObject(denied);
     for (const change of [{ retentionAgeMs: 1 }, { retentionBytes: 1 }, { deleteBeforeSeq: 1 }, { fencingToken: '' }])
       await expect(call('UpdateStream', { name, ...change })).rejects.toMatchObject(denied);
-    await expect(call('UpdateTopic', { name, retentionAgeMs: 1 })).rejects.toMatchObject(denied);
+    for (const change of [{ retentionAgeMs: 1 }, { shards: 2 }])
+      await expect(call('UpdateTopic', { name, ...change })).rejects.toMatchObject(denied);
   }
   await call('UpdateTopic', { name: audit, retentionAgeMs: 0 });
   await call('Erase', { query: '{}' });
@@ -71,7 +72,7 @@ test('changes are recorded with the name of the token, in a topic that no token 
   );
 });
 
-test('a topic of that name from a release keeps its records, and its place in the list', async () => {
+test("a topic of that name from a release stays the user's, until it is deleted", async () => {
   const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(2);
   onTestFinished(() => level.mockRestore());
   const old = await startTestNode();
@@ -91,4 +92,9 @@ test('a topic of that name from a release keeps its records, and its place in th
     expect(await search(node.api, query)).toEqual(['mine', expect.stringContaining('"delete"')]),
   );
   expect((await call('ListTopics', {})).topics).toMatchObject([{ name: audit, config: { retentionAgeMs: 0 } }]);
+  await call('EnsureTopic', { name: audit });
+  await append(call, audit, ['mine too']);
+  await call('UpdateTopic', { name: audit, retentionAgeMs: 1e12 });
+  await call('DeleteTopic', { name: audit });
+  await expect(append(call, audit, ['forged'])).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
 });
