@@ -39,6 +39,12 @@ test('a node that is away holds an erasure open by name, and a new coordinator f
   const { erasure } = await eventually(() =>
     nodes[0]!.node.api.call('Erase', request, { authorization: 'Bearer eraser' }),
   );
+  for (const { node } of nodes.slice(0, 2)) {
+    for (const name of ['web', 'web#1', 'web#2']) {
+      const { stream } = await node.api.call('GetStream', { name, bound: { stale: true } }, context);
+      expect(stream?.erasedLsn, 'a follower has applied the erasure').toBeGreaterThan(0);
+    }
+  }
   expect(new Set(await eventually(() => search(nodes[1]!.node.api, '{topic="web"}', context)))).toEqual(
     new Set(['kept']),
   );

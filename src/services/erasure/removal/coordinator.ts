@@ -2,7 +2,7 @@
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
-import type { NodeId } from '../../../lib/base/ids.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ExportedFiles, ShardPositions } from '../common/ports.js';
 import { chunkKeys, erasureOf, erasuresOf, isOpen, positionsOf } from '../common/table.js';
@@ -20,6 +20,8 @@ export interface CoordinatorParts extends StepParts {
 interface Hiding {
   /** Indexes of its positions. A stream's marks are limited, so none is made twice without need. */
   readonly marked: Set<number>;
+  /** By partition, an LSN at which those are hidden. */
+  readonly lsns: Map<PartitionId, number>;
   problem?: string | undefined;
   running?: Promise<void> | undefined;
 }
@@ -132,7 +134,7 @@ export class Coordinator {
 
   /** One attempt. If it fails, the erasure stays in `#hidings`, with the problem. */
   #hide(id: string): Promise<void> {
-    const hiding = this.#hidings.get(id) ?? { marked: new Set<number>() };
+    const hiding = this.#hidings.get(id) ?? { marked: new Set<number>(), lsns: new Map<PartitionId, number>() };
     this.#hidings.set(id, hiding);
     hiding.running ??= this.#markAll(id, hiding).then(
       () => void this.#hidings.delete(id),
@@ -144,7 +146,7 @@ export class Coordinator {
     return hiding.running;
   }
 
-  async #markAll(id: string, { marked }: Hiding): Promise<void> {
+  async #markAll(id: string, { marked, lsns }: Hiding): Promise<void> {
     const { table, steps, clusterId } = this.#parts;
     const { signal } = this.#ending;
     const { entries } = await table.read(signal);
@@ -156,11 +158,19 @@ export class Coordinator {
     await inParallel(positionsOf(entries, erasure), { width: marksAtOnce, signal }, async (positions, lane, index) => {
       const partition = this.#parts.services.router.partitionOf(positions.stream);
       if (marked.has(index) || failures.has(partition)) return;
-      const failure = await failureOf(this.#parts, lane, (limited) => steps.mark(positions, limited));
+      const failure = await failureOf(this.#parts, lane, async (limited) => {
+        const lsn = await steps.mark(positions, limited);
+        lsns.set(partition, Math.max(lsn, lsns.get(partition) ?? 0));
+      });
       if (failure === undefined) marked.add(index);
       else failures.set(partition, `${positions.stream}: ${failure}`);
     });
     for (const failure of failures.values()) throw new Error(failure);
+    // Followers serve tails, stale reads and later pages. One that does not get there in time must not keep the caller for good.
+    const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
+    await Promise.all(
+      nodes.map((node) => failureOf(this.#parts, signal, (limited) => steps.catchUp(node.id, [...lsns], limited))),
+    );
     await table.change(signal, (state) => {
       const newest = erasureOf(state.entries, id);
       const edits = new Map(newest && [[id, { ...newest, isInterrupted, hiddenIn: clusterId() }]]);

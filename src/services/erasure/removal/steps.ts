@@ -17,7 +17,7 @@ import type { ShardPositions } from '../common/ports.js';
 
 export interface StepParts {
   readonly environment: Environment;
-  readonly services: Pick<Services, 'router'>;
+  readonly services: Pick<Services, 'router' | 'hasReplica'>;
   readonly cluster: ClusterAccess;
   readonly peers: PeerCalls;
   readonly node: { readonly id: NodeId; readonly name: string };
@@ -34,34 +34,44 @@ export interface PartitionLsns {
   readonly purgeLsn?: number | undefined;
 }
 
+export type Lsns = readonly (readonly [PartitionId, number])[];
+
 export interface Steps {
-  mark(positions: ShardPositions, signal: AbortSignal): Promise<unknown>;
+  /** Answers an LSN at which the records are hidden. */
+  mark(positions: ShardPositions, signal: AbortSignal): Promise<number>;
+  /** Resolves when the node's replicas have applied these LSNs. */
+  catchUp(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<unknown>;
   /** Rewrites, and then purges the repository. */
   advance(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<PartitionLsns & PurgeProgress>;
-  purge(node: NodeId, lsns: readonly (readonly [PartitionId, number])[], signal: AbortSignal): Promise<PurgeProgress>;
+  purge(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<PurgeProgress>;
   forget(partition: PartitionId, lsn: number, signal: AbortSignal): Promise<unknown>;
 }
 
 const purgeCall = 'erasure-purge';
+const catchUpCall = 'erasure-catch-up';
 const commandsAtOnce = 64;
 
 const partition = z.int().transform(asPartitionId);
 const lsnsSchema = z.object({ markLsn: z.int().optional(), purgeLsn: z.int().optional() });
 const progressSchema = z.object({ isDone: z.boolean(), waitsFor: z.string() });
-const purgeSchema = z.array(z.tuple([partition, z.int().transform(asLsn)]));
+const lsnListSchema = z.array(z.tuple([partition, z.int().transform(asLsn)]));
 
 const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 const decode = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
 
 /** Serves the steps on this node, and answers the functions that call them. */
 export function serveSteps(parts: StepParts): Steps {
-  const { peers, services, node } = parts;
+  const { peers, services } = parts;
   const calls = { peers, leaders: parts.cluster.leaders };
-  const mark = serveLeaderCall<ShardPositions, null>(calls, {
+  const mark = serveLeaderCall<ShardPositions, number>(calls, {
     name: 'erasure-mark',
     request: z.object({ stream: z.string(), epoch: z.int(), ranges: z.array(z.int()) }),
-    answer: z.null(),
-    handle: (positions, signal) => markHere(parts, positions, signal).then(() => null),
+    answer: z.int(),
+    handle: async (positions, signal) => {
+      const replica = await newest(parts, services.router.partitionOf(positions.stream), signal);
+      await markHere(parts, replica, positions);
+      return replica.lsns.applied;
+    },
   });
   const advance = serveLeaderCall(calls, {
     name: 'erasure-advance',
@@ -85,21 +95,36 @@ export function serveSteps(parts: StepParts): Steps {
       return null;
     },
   });
-  const purgeHere = (lsns: unknown): PurgeProgress => parts.purge(new Map(purgeSchema.parse(lsns)));
-  peers.handle(purgeCall, {
-    kind: 'unary',
-    access: 'members',
-    requestBytesMax: 1024 * 1024,
-    handle: (bytes) => Promise.resolve().then(() => encode(purgeHere(decode(bytes)))),
-  });
   return {
     mark: (positions, signal) => mark(services.router.partitionOf(positions.stream), positions, signal),
     advance: (id, { markLsn, purgeLsn }, signal) => advance(id, { partition: id, markLsn, purgeLsn }, signal),
     forget: (id, lsn, signal) => forget(id, { partition: id, lsn }, signal),
-    purge: async (id, lsns, signal) =>
-      id === node.id
-        ? purgeHere(lsns)
-        : progressSchema.parse(decode(await orAborted(peers.call(id, purgeCall, encode(lsns)), signal))),
+    ...serveNodeSteps(parts),
+  };
+}
+
+function serveNodeSteps(parts: StepParts): Pick<Steps, 'catchUp' | 'purge'> {
+  const { peers, services, node } = parts;
+  const serve = (name: string, here: (lsns: Map<PartitionId, Lsn>, signal: AbortSignal) => unknown) => {
+    const run = async (lsns: unknown, signal: AbortSignal): Promise<unknown> =>
+      await here(new Map(lsnListSchema.parse(lsns)), signal);
+    peers.handle(name, {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax: 1024 * 1024,
+      handle: async (bytes, { signal }) => encode(await run(decode(bytes), signal)),
+    });
+    return async (id: NodeId, lsns: Lsns, signal: AbortSignal): Promise<unknown> =>
+      id === node.id ? run(lsns, signal) : decode(await orAborted(peers.call(id, name, encode(lsns)), signal));
+  };
+  const purge = serve(purgeCall, (lsns) => parts.purge(lsns));
+  return {
+    purge: async (...call) => progressSchema.parse(await purge(...call)),
+    catchUp: serve(catchUpCall, async (lsns, signal) => {
+      const here = [...lsns].filter(([id]) => services.hasReplica(id));
+      await Promise.allSettled(here.map(async ([id, lsn]) => services.router.replica(id).awaitApplied(lsn, signal)));
+      return null;
+    }),
   };
 }
 
@@ -111,8 +136,7 @@ async function newest({ services, cluster }: StepParts, id: PartitionId, signal:
   return replica;
 }
 
-async function markHere(parts: StepParts, positions: ShardPositions, signal: AbortSignal): Promise<void> {
-  const replica = await newest(parts, parts.services.router.partitionOf(positions.stream), signal);
+async function markHere(parts: StepParts, replica: StreamsReplica, positions: ShardPositions): Promise<void> {
   const stream = replica.machine.streamByName(positions.stream);
   if (stream === undefined) return;
   // After a restore, the seqs from the fork on belong to other records. In a new stream of the same name all do.
