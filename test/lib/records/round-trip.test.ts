@@ -60,7 +60,7 @@ function read(bytes: Buffer, recordCount?: number): RecordSet {
 /** Text is much quicker to compare than bytes. */
 const comparable = ({ labelSets, records }: RecordSet): unknown => [
   labelSets,
-  records.map((record) => ({ ...record, value: record.value.toString('hex') })),
+  records.map((record) => ({ erased: false, ...record, value: record.value.toString('hex') })),
 ];
 
 test('the reader reads what the generated code writes', () => {

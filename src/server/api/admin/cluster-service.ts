@@ -1,5 +1,6 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
 import { isSystemStream } from '../../../lib/base/shards.js';
+import { isUnlisted } from '../common/protected-topics.js';
 import { userStreamCount } from '../streams/list-streams.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
@@ -340,7 +341,7 @@ const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
   countOrZero(
     () =>
       [...replica.machine.streams()].filter(
-        (one) => one.lastAppendMs > nowMs + clockToleranceMs && !isSystemStream(one.name),
+        (one) => one.lastAppendMs > nowMs + clockToleranceMs && !isSystemStream(one.name) && !isUnlisted(one),
       ).length,
   );
 

@@ -67,9 +67,8 @@ export class Audit {
     const { name, deleteBeforeSeq } = request;
     const before = this.#streamOf(name);
     const changes = changesOf(request, before);
-    const mayShorten = [deleteBeforeSeq, request.resetAppendTimeUnixMs, request.fencingToken].some(
-      (field) => field !== undefined,
-    );
+    // A reset of the time is allowed: it never goes back beyond the present.
+    const mayShorten = deleteBeforeSeq !== undefined || request.fencingToken !== undefined;
     const isShorter = (field: 'retentionAgeMs' | 'retentionBytes'): boolean =>
       (request[field] || Infinity) < (before?.config[field] || Infinity);
     if (mayShorten || isShorter('retentionAgeMs') || isShorter('retentionBytes'))

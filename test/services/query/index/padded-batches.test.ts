@@ -27,9 +27,11 @@ beforeAll(async () => {
 
 it('the sealer loads no more of them than a segment weighs', async () => {
   const range = { streamId: partition.view('web').id, fromSeq: 0, toSeq: 100 };
-  const bounds = { ...range, weightMax, batchesMax: Infinity, spanMsMax: Infinity };
+  const bounds = { ...range, weightMax, batchesMax: Infinity, spanMsMax: Infinity, marks: [] };
   const draft = codecOver().draft({ topic: 'web', blockBytes: 1024 });
-  expect((await loadSealed(partition.store, bounds, draft, signal)).facts).toMatchObject({ fromSeq: 0, toSeq: 5 });
+  expect(
+    (await loadSealed({ replica: { reader: partition.store } } as never, bounds, draft, signal)).facts,
+  ).toMatchObject({ fromSeq: 0, toSeq: 5 });
 });
 
 it('nor does the indexer', async () => {
