@@ -15,8 +15,8 @@ const bodyBytes = 250_000;
 const recordBytes = 250;
 const keptShareMin = 0.8;
 
-/** Sends `bodyBytes`, and answers whether they were stored. */
-type Send = () => Promise<boolean>;
+/** Sends up to `bodyBytes`, and answers how many were stored. */
+type Send = () => Promise<number>;
 
 const payloads = makePayloads();
 const node = await startNodeProcess({ parentDirectory: tmpdir() });
@@ -28,14 +28,18 @@ const senders: Record<string, (topic: string, signal: AbortSignal) => Promise<Se
     const response = await fetch(url, { method: 'POST', body: payloads.next('text', bodyBytes) });
     const answer = await response.text();
     if (!response.ok && response.status !== 429) throw new Error(answer);
-    return response.ok;
+    return response.ok ? bodyBytes : 0;
   },
   gRPC: async (topic, signal) => {
     const appender = await client.appender(topic, { signal });
     return async () => {
-      for (let bytes = recordBytes; bytes < bodyBytes && !appender.full; bytes += recordBytes)
+      let bytes = recordBytes;
+      for (; bytes < bodyBytes && !appender.full; bytes += recordBytes)
         appender.enqueue({ value: payloads.next('text', recordBytes) });
-      return appender.append({ value: payloads.next('text', recordBytes) }).then(Boolean, () => false);
+      return appender.append({ value: payloads.next('text', recordBytes) }).then(
+        () => bytes,
+        () => 0,
+      );
     };
   },
 };
@@ -47,7 +51,8 @@ async function measure(protocol: string, hasFlood: boolean): Promise<{ quiet: nu
   const sends = { quiet: await open('quiet', over.signal), noisy: await open('noisy', over.signal) };
   const stored = { quiet: 0, noisy: 0 };
   const send = async (who: keyof typeof sends): Promise<void> => {
-    if (await sends[who]()) stored[who] += bodyBytes;
+    const bytes = await sends[who]();
+    stored[who] += bytes;
   };
   const loops = Array.from({ length: 4 }, async () => {
     while (!over.signal.aborted) await send('quiet');
