@@ -6,6 +6,7 @@ import { formatBytes, plural } from '../lib/base/format.js';
 import { shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
 import { restoredHoldBytes } from '../core/retention/retention-task.js';
 import type { StreamView } from '../core/streams/index.js';
+import { isUnlisted } from '../server/api/common/protected-topics.js';
 import { topicIdsOf } from '../server/api/topics/shard-sync.js';
 import { definitionsOf } from '../services/export/control/export-table.js';
 import { seqIn } from '../services/groups/shards/positions.js';
@@ -122,7 +123,8 @@ function lostTopics({ streams, groups }: RestoredState): RestoreNotice[] {
 /** No snapshot shows a hold or a longer retention that was set after it, so every topic with a limit is concerned. */
 function delayedRetention({ streams, retentionResumesMs }: RestoredState): RestoreNotice[] {
   const limited = [...streams.values()].filter(
-    (stream) => recordsIn(stream) > 0 && stream.config.retentionAgeMs + stream.config.retentionBytes > 0,
+    (stream) =>
+      !isUnlisted(stream) && recordsIn(stream) > 0 && stream.config.retentionAgeMs + stream.config.retentionBytes > 0,
   );
   const when =
     retentionResumesMs === undefined

@@ -261,13 +261,16 @@ export class StreamMethods {
     return isOff || featureLevel() >= secondFeatureLevel ? command : { ...command, indexDisabled: undefined };
   }
 
-  async #create(name: string, command: StreamsCommand): Promise<Created> {
+  async #create(name: string, command: Extract<StreamsCommand, { streamsMax: number }>): Promise<Created> {
     const stream = this.#parts.router.replicaOfStream(name).machine.streamByName(name);
     // Whoever created it would choose its retention.
     requireUnprotected(name, stream, this.#parts.featureLevel(), 'created or written to');
     // Advisory: streams that other partitions create at this moment are not counted.
     if (stream === undefined) this.#requireRoomForStream();
-    return expectResult(await this.#proposeFor(name, command), 'stream-created');
+    // Apply counts all streams of the partition, and those that nodes make for themselves must not take a user's place.
+    const { machine } = this.#parts.router.replicaOfStream(name);
+    const streamsMax = command.streamsMax + machine.streamCount - userStreamCount(machine);
+    return expectResult(await this.#proposeFor(name, { ...command, streamsMax }), 'stream-created');
   }
 
   async #proposeFor(name: string, command: StreamsCommand): Promise<StreamsResult> {
