@@ -3,10 +3,9 @@
  * somebody would skip, repeat or lose records because of that. docs/operate/recovery.md describes the codes.
  */
 import { formatBytes, plural } from '../lib/base/format.js';
-import { shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
+import { isUnlisted, shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
 import { restoredHoldBytes } from '../core/retention/retention-task.js';
 import type { StreamView } from '../core/streams/index.js';
-import { isUnlisted } from '../server/api/common/protected-topics.js';
 import { topicIdsOf } from '../server/api/topics/shard-sync.js';
 import { definitionsOf } from '../services/export/control/export-table.js';
 import { seqIn } from '../services/groups/shards/positions.js';

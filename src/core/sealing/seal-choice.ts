@@ -1,5 +1,5 @@
 /** Which streams of a partition are due to be sealed. Age alone makes none due, because it would make many tiny files. */
-import { isSystemStream } from '../../lib/base/shards.js';
+import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
 import type { Tail, TailSize } from './tail-sizes.js';
@@ -41,7 +41,7 @@ export function tailOf(
 ): Tail | undefined {
   const before = reserved !== undefined && reserved.toSeq > stream.firstSeq ? reserved : undefined;
   const fromSeq = before?.toSeq ?? stream.firstSeq;
-  if (fromSeq >= stream.nextSeq || isSystemStream(stream.name)) return undefined;
+  if (fromSeq >= stream.nextSeq || isSystemStream(stream.name) || isUnlisted(stream)) return undefined;
   const storedBytes = before ? stream.bytesThrough - before.bytesThrough : stream.storedBytes;
   return { streamId: stream.id, fromSeq, records: stream.nextSeq - fromSeq, storedBytes };
 }

@@ -82,3 +82,10 @@ export function gapText(gap: {
   const what = toSeq > fromSeq ? `records ${fromSeq} to ${toSeq - 1}` : 'records';
   return `${what} of ${topic}#${shard} are missing: ${message}`;
 }
+
+/** The fencing token of an audit or alert topic that a node has created. It has one shard. */
+export const ownTopicMark = '@logboom';
+
+/** The audit topic comes into being by itself, so it is in no list and no count, and has no files: it must not show where nobody asks for it. */
+export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
+  stream?.name === auditTopic && stream.fencingToken === ownTopicMark;

@@ -7,7 +7,7 @@ import type { RetentionTask } from '../../../src/core/retention/retention-task.j
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
 import { Tiers } from '../../../src/core/sealing/tiers.js';
-import { isSystemStream } from '../../../src/lib/base/shards.js';
+import { isSystemStream, isUnlisted } from '../../../src/lib/base/shards.js';
 import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
 import { Indexer } from '../../../src/services/query/index/indexer.js';
 import { patienceMs } from '../patience.js';
@@ -66,7 +66,9 @@ export class SealingControl {
   async seal(replica: OwnStreamsReplica): Promise<void> {
     const leads = (): boolean => this.replicas.has(replica) && replica.isLeader;
     if (!leads()) return;
-    const streams = [...replica.machine.streams()].filter(({ name }) => !isSystemStream(name));
+    const streams = [...replica.machine.streams()].filter(
+      (stream) => !isSystemStream(stream.name) && !isUnlisted(stream),
+    );
     const ends = streams.map(({ id, nextSeq }) => ({ id, nextSeq }));
     const waitUntil = async (what: string, seqOf: (id: number) => number): Promise<void> => {
       const isLeft = ({ id, nextSeq }: (typeof ends)[number]): boolean =>

@@ -1,6 +1,5 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
-import { isSystemStream } from '../../../lib/base/shards.js';
-import { isUnlisted } from '../common/protected-topics.js';
+import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
 import { userStreamCount } from '../streams/list-streams.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';

@@ -5,14 +5,7 @@
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { alertTopic, auditTopic } from '../../../lib/base/shards.js';
-
-/** The fencing token of such a topic that a node has created. It has one shard. */
-export const ownTopicMark = '@logboom';
-
-/** It comes into being by itself, so it is in no list and no count: programs that go through all topics must not meet it. */
-export const isUnlisted = (stream: StreamView | undefined): boolean =>
-  stream?.name === auditTopic && stream.fencingToken === ownTopicMark;
+import { alertTopic, auditTopic, ownTopicMark } from '../../../lib/base/shards.js';
 
 /**
  * @param stream of that name, if there is one

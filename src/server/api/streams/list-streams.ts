@@ -1,11 +1,10 @@
 /** ListStreams over all partitions of the node: the pages of each, merged by name. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { auditTopic, systemStreams } from '../../../lib/base/shards.js';
+import { auditTopic, isUnlisted, systemStreams } from '../../../lib/base/shards.js';
 import { listStreams, readLimits } from '../../../core/streams/index.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import { isUnlisted } from '../common/protected-topics.js';
 import type { ListStreamsRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface ListedStreams {

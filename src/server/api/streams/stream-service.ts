@@ -1,7 +1,7 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
+import { auditTopic, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   batchHolding,
@@ -34,7 +34,7 @@ import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
 import { streamMessage, type TierSizes } from './stream-message.js';
-import { isUnlisted, requireUnprotected } from '../common/protected-topics.js';
+import { requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';

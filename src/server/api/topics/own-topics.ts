@@ -6,10 +6,9 @@ import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
-import { alertTopic, auditTopic } from '../../../lib/base/shards.js';
+import { alertTopic, auditTopic, ownTopicMark } from '../../../lib/base/shards.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
-import { ownTopicMark } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import { chunkBytes } from '../streams/system-stream.js';
 import { systemTopics } from './system-topics.js';
@@ -94,7 +93,9 @@ export class OwnTopics {
   #creation(name: OwnRecords['topic']): StreamsCommand {
     const { environment, limits } = this.#parts;
     const { retentionAgeMs = 0, retentionBytes = 0 } = systemTopics.get(name) ?? {};
-    const request = { name, config: { retentionAgeMs, retentionBytes }, fencingToken: ownTopicMark, ifNotExists: true };
+    // The audit's few records are found quickly without an index.
+    const config = { retentionAgeMs, retentionBytes, ...(name === auditTopic && { indexDisabled: true }) };
+    const request = { name, config, fencingToken: ownTopicMark, ifNotExists: true };
     const command = createStreamCommand(request, nextIdentity(environment.random), limits);
     return { ...command, streamsMax: Number.MAX_SAFE_INTEGER };
   }
