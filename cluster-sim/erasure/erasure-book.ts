@@ -1,7 +1,8 @@
 /** What each record of the profile `erasure` holds, and what its writer was promised about it. */
+import type { Verdict } from '../checkers/verdict.js';
 import { pairsText, type ReadRecord } from '../clients/records.js';
-import type { Cluster } from '../nodes/cluster.js';
-import { sightings } from './secrets.js';
+import type { World } from '../engine/world.js';
+import { sightings, type Places } from './secrets.js';
 
 export interface KnownRecord {
   readonly id: number;
@@ -21,16 +22,24 @@ export interface KnownRecord {
   isRepeated?: boolean;
 }
 
+export interface ErasureBookParts extends Places {
+  readonly world: World;
+  readonly verdict: Verdict;
+  readonly faultsOn: boolean;
+  count(what: string): void;
+  note(nodeId: number, text: string): void;
+}
+
 export class ErasureBook {
   /** By stream and seq, the acknowledged records. */
   readonly streams = new Map<string, Map<number, KnownRecord>>();
-  readonly #cluster: Cluster;
+  readonly #cluster: ErasureBookParts;
   /** By id of an erasure that is not known to be done: the records whose bytes it must remove. */
   readonly #promised = new Map<string, readonly KnownRecord[]>();
   /** By id of the record, with that of its erasure. */
   readonly #removed = new Map<number, { readonly record: KnownRecord; readonly erasure: string }>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ErasureBookParts) {
     this.#cluster = cluster;
   }
 

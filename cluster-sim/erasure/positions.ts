@@ -1,5 +1,5 @@
-/** A stand-in for the search of an erasure: a simulated query is the list of its matches. */
-import type { ErasureSearch, ShardPositions } from '../../src/services/erasure/common/ports.js';
+/** Writes the queries that simulated-search.ts answers. */
+import type { ShardPositions } from '../../src/services/erasure/common/ports.js';
 import type { ErasureBook, KnownRecord } from './erasure-book.js';
 
 /** @param matches ascending within each stream */
@@ -11,9 +11,3 @@ export function queryOf(streams: readonly string[], matches: readonly KnownRecor
   });
   return JSON.stringify(shards);
 }
-
-export const simulatedSearch: ErasureSearch = {
-  topicsNamed: ({ topics }) => Promise.resolve(topics),
-  find: ({ query }) =>
-    Promise.resolve({ shards: JSON.parse(query || '[]') as ShardPositions[], samples: [], scopeToken: '' }),
-};

@@ -1,6 +1,7 @@
 /** The text that names a record of the profile `erasure`, and the search for it in all that a cluster keeps. */
-import type { Cluster } from '../nodes/cluster.js';
+import type { TableChecker } from '../checkers/table-checker.js';
 import { databaseNameFile } from '../nodes/node-stores.js';
+import type { SharedObjects } from '../nodes/shared-objects.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import { unpacked } from './unpacked.js';
 
@@ -29,8 +30,14 @@ function kindOf(path: string): Sighting['kind'] {
   return path.includes('blob') ? 'blob files' : 'segments';
 }
 
+export interface Places {
+  readonly nodes: readonly SimulatedNode[];
+  readonly tables: TableChecker;
+  readonly objects: SharedObjects;
+}
+
 /** The disk of a node that was removed is its operator's to destroy. */
-export function* sightings({ nodes, tables, objects }: Cluster): Generator<Sighting> {
+export function* sightings({ nodes, tables, objects }: Places): Generator<Sighting> {
   for (const node of nodes) if (tables.node(node.id)?.state !== 'removed') yield* onDisk(node);
   for (const [place, { bytes }] of objects.objects) {
     const kind = place.includes('/segments/') ? 'objects of segments' : 'chunks';
