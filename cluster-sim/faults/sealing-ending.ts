@@ -4,7 +4,7 @@ import { batchKey } from '../../src/core/streams/format/keys.js';
 import { historyReader, PageReader, type PageSlice, type ReadStart } from '../../src/core/streams/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
-import { isSystemStream } from '../../src/lib/base/shards.js';
+import { auditTopic, isSystemStream } from '../../src/lib/base/shards.js';
 import type { KnownBatch, KnownStream } from '../checkers/history-book.js';
 import { replicaOn, type SegmentChecker } from '../checkers/segment-checker.js';
 import { isOfSegments, segmentPath } from '../checkers/segment-places.js';
@@ -90,7 +90,7 @@ export class SealingEnding {
     let batches = 0;
     for (const [id, { tail, retention, storedBytes }] of streams) {
       const name = machine.streamById(id)?.name ?? '';
-      if (isSystemStream(name)) continue;
+      if (isSystemStream(name) || name === auditTopic) continue;
       const { retentionBytes = 1, retentionAgeMs } = retention ?? {};
       const isLong = tail.length > estimateSlack * plan.segmentBatches;
       if (isLong && retentionBytes === 0 && retentionAgeMs === 0)
