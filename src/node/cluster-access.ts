@@ -2,7 +2,8 @@
 import { makeNodeChannels, makeStreamChannels } from '../server/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../server/api/forwarding/remote-calls.js';
 import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';
-import type { NodeId } from '../lib/base/ids.js';
+import { requireQuorumWithSpace } from '../server/cluster/leadership/quorum-space.js';
+import type { NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
@@ -37,8 +38,13 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   });
   const featureLevel = (): number => member.view.featureLevel;
   const levelOfNode = (id: NodeId): number => member.view.state?.nodes.get(id)?.featureLevel ?? featureLevel();
+  const isShortOfSpace = (id: NodeId): boolean => member.leadership.gossip.isShortOfSpace(id);
+  const requireSpace = (partitionId: PartitionId): void => {
+    const partition = member.view.partition(partitionId);
+    if (partition !== undefined) requireQuorumWithSpace(partition, isShortOfSpace);
+  };
   return {
-    access: { leaders, remote, nodes, membership, peers: member.peerCalls, featureLevel, levelOfNode },
+    access: { leaders, remote, nodes, membership, peers: member.peerCalls, featureLevel, levelOfNode, requireSpace },
     close: () => all.forEach((each) => each.close()),
   };
 }

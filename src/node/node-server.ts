@@ -214,6 +214,7 @@ export class NodeServer {
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
     const { walHealth } = this.#openedManager();
+    walHealth.onSpaceChanged = () => member.leadership.gossip.changed();
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
       services.admission.setDiskFull(state);
       walHealth.isShortOfSpace = state !== undefined;

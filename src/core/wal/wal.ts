@@ -206,6 +206,11 @@ export class Wal implements WriteAheadLog {
     return this.supply.space;
   }
 
+  get isExhausted(): boolean {
+    const { roomBytes, pendingBytes } = this.groupCommit;
+    return this.space === 'low' && roomBytes - pendingBytes < this.options.segmentBytes / 4;
+  }
+
   deleteSpares(): void {
     this.supply.deleteSpares();
   }

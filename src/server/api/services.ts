@@ -93,6 +93,8 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
   /** The feature level that a node's build supports, as it last reported. */
   readonly levelOfNode: (nodeId: NodeId) => number;
+  /** @throws LogboomError DISK_FULL if too many of the partition's other replicas are short of disk space */
+  readonly requireSpace: (partitionId: PartitionId) => void;
 }
 
 interface SharedServices extends Pick<
@@ -225,6 +227,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     ...writing,
     sealing,
     rateLimits,
+    requireSpace: cluster.requireSpace,
     kafkaBatchRecordsMax: configuration.kafka.batchRecords,
   });
   const sessionOptions = {

@@ -15,6 +15,8 @@ interface Case {
   readonly nodes: number;
   readonly repository?: 'beside the data' | 'elsewhere';
   readonly diskMib: number;
+  /** The first node has a disk of this size instead. */
+  readonly firstDiskMib?: number;
   readonly markMib: number;
   /** Another program takes what the node has left. */
   readonly isFilledUp?: boolean;
@@ -28,7 +30,8 @@ async function start(context: TestContext, given: Case): Promise<ClusterHosts> {
   const root = temporaryDirectory();
   const directories: Record<number, string> = {};
   for (let node = 1; node <= nodes; node++) {
-    const refusal = mountSmallFileSystem(path.join(root, `${node}`), diskMib * mib);
+    const sizeMib = node === 1 ? (given.firstDiskMib ?? diskMib) : diskMib;
+    const refusal = mountSmallFileSystem(path.join(root, `${node}`), sizeMib * mib);
     if (refusal !== undefined) context.skip(refusal);
     directories[node] = path.join(root, `${node}`, 'data');
   }
@@ -70,8 +73,13 @@ test.for<[string, Case]>([
   ['a shared disk', { nodes: 1, repository: 'beside the data', diskMib: 280, markMib: 160, remedy: 'delete' }],
   ['not a byte left', { nodes: 1, diskMib: 380, markMib: 160, isFilledUp: true, remedy: 'delete' }],
   ['a cluster', { nodes: 3, repository: 'elsewhere', diskMib: 240, markMib: 160, remedy: 'delete' }],
-  // A new segment of the WAL must leave 128 MiB free, so this one is full long before the mark.
+  [
+    'two small disks',
+    { nodes: 3, repository: 'elsewhere', diskMib: 240, firstDiskMib: 900, markMib: 160, remedy: 'delete' },
+  ],
+  // A new segment of the WAL must leave 128 MiB free, so these are full long before the mark.
   ['no room for the WAL', { nodes: 1, keepsLog: true, diskMib: 180, markMib: 16, remedy: 'shorten' }],
+  ['no room for any WAL', { nodes: 3, keepsLog: true, diskMib: 180, markMib: 16, remedy: 'delete' }],
 ])('%s', { timeout: 4 * patienceMs }, async ([, given], context) => {
   const cluster = await start(context, given);
   const [client, impatient] = [cluster.client(), cluster.client({ codec: 'none', retry: { attemptsMax: 1 } })];

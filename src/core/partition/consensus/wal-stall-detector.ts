@@ -5,7 +5,7 @@ import type { StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 
 export interface WalStallDetectorParts {
-  readonly wal: Pick<WriteAheadLog, 'space' | 'writeAgeMs'>;
+  readonly wal: Pick<WriteAheadLog, 'isExhausted' | 'writeAgeMs'>;
   /** A WAL write that takes longer counts as a hang. The limit grows if the disk proves to be only slow. */
   readonly hangMs: number;
   /** The node's own reason for rejecting appends, in addition to the WAL's state. */
@@ -60,7 +60,8 @@ export class WalStallDetector {
       this.#timeoutFactor = Math.max(1, this.#timeoutFactor / 2);
   }
 
+  /** A WAL that only lacks its next segment still stores entries, because a deletion must be able to reach it. */
   get #isFull(): boolean {
-    return this.#parts.wal.space === 'low' || this.#parts.refusal()?.reason === 'DISK_FULL';
+    return this.#parts.wal.isExhausted || this.#parts.refusal()?.reason === 'DISK_FULL';
   }
 }

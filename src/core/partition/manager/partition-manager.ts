@@ -308,7 +308,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       nodesKnown,
       appendsRefused: () => walHealth.appendsRefused(),
       storageFault: () => walHealth.fault,
-      isShortOfSpace: () => walHealth.isShortOfSpace,
+      isShortOfSpace: () => walHealth.isOutOfSpace,
       isSound: () => walHealth.isSound,
       nodeHeartbeats: this.#scheduler.heartbeatsFor(id),
       onQuiet: (partitionId, isQuiet) => this.#scheduler.onQuiet(partitionId, isQuiet),

@@ -6,13 +6,16 @@ import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
 export class WalHealth {
-  /** Set by the node while it rejects appends for lack of space. Its leaders then transfer their leadership. */
+  /** Set by the node while its disk is below the low-water mark. */
   isShortOfSpace = false;
   /** Set by the node: the free bytes of the disk, and the amount below which it rejects appends. */
   disk: { readonly freeBytes: number; readonly lowWaterMarkBytes: number } | undefined;
+  /** Set by the node. It is called at the tick after `isOutOfSpace` has changed. */
+  onSpaceChanged: (() => void) | undefined;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #refusal: LogboomError | undefined;
+  #wasOutOfSpace = false;
 
   /** @param hangMs a write that takes longer counts as hanging */
   constructor(wal: WriteAheadLog, hangMs: number, logger: Logger) {
@@ -27,10 +30,10 @@ export class WalHealth {
 
   /** Whether nothing is wrong with the disk. */
   get isSound(): boolean {
-    return this.fault === undefined && !this.isShortOfSpace;
+    return this.fault === undefined && !this.isOutOfSpace;
   }
 
-  /** Whether appends are rejected for lack of space. */
+  /** Whether appends are rejected for lack of space. The node's leaders then transfer their leadership. */
   get isOutOfSpace(): boolean {
     return this.isShortOfSpace || this.#wal.space === 'low';
   }
@@ -48,6 +51,9 @@ export class WalHealth {
 
   tick(): void {
     this.#stalls.tick();
+    if (this.isOutOfSpace === this.#wasOutOfSpace) return;
+    this.#wasOutOfSpace = this.isOutOfSpace;
+    this.onSpaceChanged?.();
   }
 
   /**

@@ -30,7 +30,7 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const { wal, walHealth, targetBytes, replicas, flushScheduler, scheduler } = parts;
   const { bytes, oldestSegmentHeldBy } = wal.stats;
   const isLong = bytes > targetBytes;
-  flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isShortOfSpace && wal.space !== 'low';
+  flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isOutOfSpace;
   // Something else has taken the reserve, and the state stores need a little space to carry out a deletion.
   if (walHealth.disk && walHealth.disk.freeBytes < walHealth.disk.lowWaterMarkBytes / 4) wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;

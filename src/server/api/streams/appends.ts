@@ -42,6 +42,7 @@ import type {
   UpdateProducerCommand,
   VerifiedBatch,
 } from '../../../core/streams/index.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
@@ -56,6 +57,7 @@ export interface AppenderParts {
   readonly admission: AppendAdmission;
   readonly sealing?: Pick<Sealing, 'admitAppend'>;
   readonly rateLimits?: RateLimits;
+  readonly requireSpace?: (partitionId: PartitionId) => void;
   readonly limits: StreamsLimits;
   /** The records in a batch of a Kafka client. Without it, such a batch has the limit of all others. */
   readonly kafkaBatchRecordsMax?: number;
@@ -83,6 +85,7 @@ export class Appender {
   readonly #admission: AppendAdmission;
   readonly #sealing: AppenderParts['sealing'];
   readonly #rateLimits: RateLimits | undefined;
+  readonly #requireSpace: AppenderParts['requireSpace'];
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -99,6 +102,7 @@ export class Appender {
     this.#admission = parts.admission;
     this.#sealing = parts.sealing;
     this.#rateLimits = parts.rateLimits;
+    this.#requireSpace = parts.requireSpace;
     this.#limits = parts.limits;
     this.#kafkaLimits = {
       ...parts.limits,
@@ -255,7 +259,10 @@ export class Appender {
     // Verified side by side, proposed one after another: the order of a session is the order of its messages.
     if (turn) await turn.previous;
     if (signal.aborted) throw signal.reason;
-    if (!isSystemStream(name)) this.#sealing?.admitAppend(replica.partitionId);
+    if (!isSystemStream(name)) {
+      this.#requireSpace?.(replica.partitionId);
+      this.#sealing?.admitAppend(replica.partitionId);
+    }
     const make = (): ProducerCommand => commandOf(requireStream(replica.machine, name));
     const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
     let command = made instanceof Promise ? await made : made;

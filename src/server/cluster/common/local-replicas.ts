@@ -34,7 +34,7 @@ export class LocalReplicas {
   }
 
   get isShortOfSpace(): boolean {
-    return this.#manager?.walHealth.isShortOfSpace === true;
+    return this.#manager?.walHealth.isOutOfSpace === true;
   }
 }
 

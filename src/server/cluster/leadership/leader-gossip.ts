@@ -1,7 +1,7 @@
 /**
- * Each node tells every other node which partitions it leads, and whether it may lead more. A node without a replica of
- * a partition has no other way to learn of its elections. This is only a hint: a node that does not lead rejects the
- * requests sent to it.
+ * Each node tells every other node which partitions it leads, whether it may lead more, and whether it is short of disk
+ * space. A node without a replica of a partition has no other way to learn of its elections. This is only a hint: a node
+ * that does not lead rejects the requests sent to it.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
@@ -18,6 +18,8 @@ const repeatMs = 10_000;
 const requestBytesMax = 256 * 1024;
 /** Sentinel partition id: the node must get no more leaderships. Older builds treat it as an unused partition. */
 const leadsNoMore = asPartitionId(-1);
+/** Another sentinel: the node rejects appends for lack of disk space. */
+const shortOfSpace = asPartitionId(-2);
 
 export interface Led {
   readonly partitionId: PartitionId;
@@ -33,6 +35,7 @@ export interface LeaderGossipParts {
   readonly led: () => readonly Led[];
   /** Whether it may be given leaderships. */
   readonly mayLead: () => boolean;
+  readonly isShortOfSpace: () => boolean;
   /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
@@ -42,6 +45,7 @@ export interface LeaderGossipParts {
 interface Heard {
   readonly text: string;
   readonly mayLead: boolean;
+  readonly isShortOfSpace: boolean;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
 
@@ -76,7 +80,7 @@ export class LeaderGossip {
     await this.#loop;
   }
 
-  /** Call it when this node's leaderships have changed. */
+  /** Call it when this node's leaderships or its lack of space have changed. */
   changed(): void {
     this.#isDue = true;
     this.#wake?.();
@@ -98,6 +102,11 @@ export class LeaderGossip {
   /** True for a node that has announced nothing yet. */
   mayLead(nodeId: NodeId): boolean {
     return this.#heard.get(nodeId)?.mayLead ?? true;
+  }
+
+  /** False for a node that has announced nothing yet. */
+  isShortOfSpace(nodeId: NodeId): boolean {
+    return this.#heard.get(nodeId)?.isShortOfSpace ?? false;
   }
 
   #newest(partitionId: PartitionId): (Led & { readonly nodeId: NodeId }) | undefined {
@@ -145,9 +154,11 @@ export class LeaderGossip {
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #tell(): void {
-    const { environment, led, mayLead, peers, call } = this.#parts;
+    const { environment, led, mayLead, isShortOfSpace, peers, call } = this.#parts;
     const leads = led().map(({ partitionId, term, waitsFor }) => [partitionId, term, waitsFor]);
-    const text = JSON.stringify(mayLead() ? leads : [...leads, [leadsNoMore, 0, '']]);
+    if (!mayLead()) leads.push([leadsNoMore, 0, '']);
+    if (isShortOfSpace()) leads.push([shortOfSpace, 0, '']);
+    const text = JSON.stringify(leads);
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
@@ -176,5 +187,5 @@ export class LeaderGossip {
 function decode(text: string): Omit<Heard, 'text'> {
   const list = JSON.parse(text) as [PartitionId, number, string][];
   const led = new Map(list.map(([partitionId, term, waitsFor]) => [partitionId, { partitionId, term, waitsFor }]));
-  return { mayLead: !led.delete(leadsNoMore), led };
+  return { mayLead: !led.delete(leadsNoMore), isShortOfSpace: led.delete(shortOfSpace), led };
 }

@@ -43,6 +43,7 @@ export class NodeLeadership {
       environment,
       led: () => this.led.all.map((led) => ({ ...led, waitsFor: waitReason(led.partitionId) })),
       mayLead: () => this.mayLead(nodeId),
+      isShortOfSpace: () => replicas.isShortOfSpace,
       peers: () => links.hellos,
       call: (to, request) => links.call(to, leadersMethod, request),
     });

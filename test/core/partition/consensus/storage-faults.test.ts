@@ -220,7 +220,7 @@ describe('a leader whose disk is full', () => {
       await fill(group, leader);
       const others = othersOf(group, leader);
       const successor = await served(group, others, 500);
-      expect(leader.complaints.filter((line) => line.includes("because the node's disk is full"))).toHaveLength(1);
+      expect(leader.complaints.filter((line) => line.includes('short of disk space'))).toHaveLength(1);
       await group.until(() => leader.replica.leader === successor.id);
       // Not DISK_FULL: another one takes it.
       await expect(group.propose(leader, 'x')).rejects.toMatchObject({
@@ -238,6 +238,19 @@ describe('a leader whose disk is full', () => {
       successor.replica.transferLeader(leader.replica.status.replicaId);
       await group.until(() => leader.replica.isLeader, 2000);
       await group.propose(leader, 'leads again');
+    }),
+  );
+
+  it.each([1, 2, 3, 4])('commits a command that frees space, when no node has room for a segment (seed %i)', (seed) =>
+    withGroup(seed, 3, async (group, first) => {
+      for (const { disk } of group.nodes) disk.capacityBytes = disk.usedBytes;
+      await fill(group, first);
+      await group.world.sleep(20 * electionMs);
+      for (const { running } of group.nodes) expect(running.walHealth.isOutOfSpace).toBe(true);
+      const leader = await group.leader();
+      await expect(group.propose(leader, 'x')).rejects.toMatchObject({ reason: 'DISK_FULL' });
+      const { lsn } = await leader.replica.propose(Buffer.from('delete'), { freesSpace: true });
+      await group.until(() => group.nodes.every(({ replica }) => replica.status.appliedLsn >= lsn), 1000);
     }),
   );
 

@@ -32,6 +32,7 @@ beforeEach(async () => {
     environment: { clock, logger: noLogger },
     led: () => leads,
     mayLead: () => mayLead,
+    isShortOfSpace: () => !mayLead,
     peers: () => peers,
     call: async (nodeId, request) => {
       calls.push(nodeId);
@@ -83,6 +84,7 @@ test('what another node says of itself is known, and who watches hears of news o
     environment: { clock, logger: noLogger },
     led: () => [],
     mayLead: () => true,
+    isShortOfSpace: () => false,
     peers: () => new Map(),
     call: async () => {},
   });
@@ -99,5 +101,6 @@ test('what another node says of itself is known, and who watches hears of news o
     undefined,
   ]);
   expect([other.mayLead(n2), other.mayLead(n3)]).toEqual([false, true]);
+  expect([other.isShortOfSpace(n2), other.isShortOfSpace(n3)]).toEqual([true, false]);
   expect(changes).toBe(1);
 });
