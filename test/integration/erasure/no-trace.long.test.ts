@@ -136,19 +136,31 @@ async function leakEverywhere(leak: Leak): Promise<void> {
   });
 }
 
-async function restoreAll(leak: Leak): Promise<void> {
+/** Answers the id of the new cluster. */
+async function restoreAll(leak: Leak, from?: string): Promise<string> {
   const { cluster, client } = leak;
-  for (const id of [0, 1, 2]) await client.cluster.createSnapshot(id);
+  for (const id of [0, 1, 2]) await eventually(() => client.cluster.createSnapshot(id));
   await Promise.all([1, 2, 3].map((node) => leak.kill(node)));
+  const source = from === undefined ? [] : ['--cluster', from];
   let join: string[] = [];
   for (const [at, host] of cluster.hosts.entries()) {
     cluster.wipe(at + 1);
     const config = path.join(host.directory, `server-${host.port}.json`);
-    const restored = await runProcess(['snapshot', 'restore', '--config', config, '--output', 'json', ...join]);
+    const restored = await runProcess([
+      'snapshot',
+      'restore',
+      '--config',
+      config,
+      '--output',
+      'json',
+      ...source,
+      ...join,
+    ]);
     expect(restored.code, restored.errors).toBe(0);
     join = ['--join', (JSON.parse(restored.text.split('\n')[0]!) as { cluster_id: string }).cluster_id];
   }
   await cluster.start();
+  return join[1]!;
 }
 
 function report(what: string, sinceMs: number): void {
@@ -203,7 +215,7 @@ test(
     });
     await leak.expectNoTrace();
 
-    await restoreAll(leak);
+    const secondCluster = await restoreAll(leak);
     await leak.expectNoTrace();
 
     for (const topic of topics) await leak.append(topic, 2, 10);
@@ -212,5 +224,15 @@ test(
     await leak.until(again.id, { state: 'done' });
     report('done after the request, without failures', againMs);
     await leak.expectNoTrace();
+
+    // The absent node keeps this erasure open until the cluster is lost. The restored cluster must finish it.
+    for (const topic of topics) await leak.append(topic, 2, 10);
+    await leak.kill(away);
+    const open = await eventually(() => client.erasures.erase(query));
+    await restoreAll(leak, secondCluster);
+    await leak.until(open.id, { state: 'done' });
+    await eventually(() => leak.expectOthersUnchanged());
+    // No cluster changes the objects of another.
+    expect((await leak.placesOf(secret)).filter((place) => !place.includes(secondCluster))).toEqual([]);
   },
 );
