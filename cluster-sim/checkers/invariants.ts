@@ -1,4 +1,4 @@
-/** The invariants that the simulator checks, by name. docs/internals/simulator.md has the same list. */
+/** The invariants that the simulator checks, by name. docs/internals/simulator.md lists the names by subject. */
 export const invariants = {
   'alerts-outlast-failovers':
     'The alert of a series neither resolves nor begins its `for` again while the series lasts. Every receiver hears that it fired, and then that it resolved.',
@@ -103,9 +103,9 @@ export const invariants = {
   'segments-go-through-the-log':
     "A replica deletes a segment's file only after it has persisted the entry that aborted or retired the segment (rule 14).",
   'needed-segments-stay':
-    "A segment's object is deleted only when no kept snapshot names it and the grace period is over (rule 14).",
+    "A segment's object is deleted only when no kept snapshot names it and, unless it is purged, the grace period is over (rule 14).",
   'replicas-read-their-own-disks':
-    'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived (rule 15).',
+    'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived, or an erasure has rewritten it (rule 15).',
   'files-go-only-when-asked':
     "A replica gives up the file of a live segment only if it is beyond the stream's local limits (rule 15).",
   'files-go-only-when-archived':
