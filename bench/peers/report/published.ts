@@ -13,7 +13,7 @@ const peers = systems.filter(({ isPeer }) => isPeer);
 const syncing = peers.filter(({ syncs }) => syncs);
 const compared = ['logboom', ...peers.map(({ name }) => name)] as const;
 
-const headlines = ['append-4k-text', 'append-100b-one', 'read-text', 'failover'];
+const headlines = ['append-4k-text', 'failover', 'restart'];
 
 const costs = [
   ['append-1k-text', 'serverCpuMsPerMb', 'CPU of the servers, ms per MB'],
