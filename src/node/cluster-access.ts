@@ -29,11 +29,12 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   security.onGrpcRenewal(() => all.forEach((each) => each.renew()));
   const { leaders, membership } = member;
   const remote = new RemoteCalls({ nodeId, channels, streamChannels, leaders, clock });
+  const isLinked = (id: NodeId): boolean => !member.view.silentNodes.includes(id);
   const nodes = new ClusterNodes({
     nodeId,
     remote,
     state: () => member.view.state,
-    isLinked: (id) => !member.view.silentNodes.includes(id),
+    isLinked,
     termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });
   const featureLevel = (): number => member.view.featureLevel;
@@ -41,7 +42,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const isShortOfSpace = (id: NodeId): boolean => member.leadership.gossip.isShortOfSpace(id);
   const requireSpace = (partitionId: PartitionId): void => {
     const partition = member.view.partition(partitionId);
-    if (partition !== undefined) requireQuorumWithSpace(partition, isShortOfSpace);
+    if (partition !== undefined) requireQuorumWithSpace(partition, { isShortOfSpace, isLinked });
   };
   return {
     access: { leaders, remote, nodes, membership, peers: member.peerCalls, featureLevel, levelOfNode, requireSpace },

@@ -96,8 +96,9 @@ export interface WriteAheadLog {
    * itself when space is freed or a segment is dropped.
    */
   readonly space: 'ok' | 'low';
-  /** Whether `space` is low and the last segment is nearly used up. Its rest is for votes, so replicas should take no more entries. */
-  readonly isExhausted: boolean;
+  /** The bytes that can still be written: what is left of the last segment while `space` is low, and otherwise Infinity. */
+  readonly roomBytes: number;
+  readonly segmentBytes: number;
   /** Deletes the segment files that are kept for reuse, in the background. */
   deleteSpares(): void;
   /** False while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */

@@ -206,9 +206,13 @@ export class Wal implements WriteAheadLog {
     return this.supply.space;
   }
 
-  get isExhausted(): boolean {
+  get roomBytes(): number {
     const { roomBytes, pendingBytes } = this.groupCommit;
-    return this.space === 'low' && roomBytes - pendingBytes < this.options.segmentBytes / 4;
+    return this.space === 'low' ? roomBytes - pendingBytes : Number.POSITIVE_INFINITY;
+  }
+
+  get segmentBytes(): number {
+    return this.options.segmentBytes;
   }
 
   deleteSpares(): void {

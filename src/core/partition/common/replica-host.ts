@@ -1,6 +1,6 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { WireMessage, StorageFault } from '../../raft/types.js';
+import type { Entry, WireMessage, StorageFault } from '../../raft/types.js';
 import type { ReplicaTransport } from './types.js';
 
 /** The services that a node provides to its replicas. */
@@ -17,6 +17,8 @@ export interface ReplicaHost {
   appendsRefused(): LogboomError | undefined;
   /** The current fault of the WAL's disk, if any. */
   storageFault(): StorageFault | undefined;
+  /** False if the WAL has no room for these entries from a leader. */
+  takeRoomFor(entries: readonly Entry[]): boolean;
   /** Whether the node rejects appends to keep its remaining disk space for operations that free space. */
   isShortOfSpace(): boolean;
   /** True if there is no storage fault and the node is not short of space. */

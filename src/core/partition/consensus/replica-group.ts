@@ -187,6 +187,8 @@ export class ReplicaGroup {
   }
 
   deliver(message: Message): void {
+    // The leader sends the entries again, as it does after any lost message.
+    if (message.type === 'append' && !this.#parts.surroundings.host.takeRoomFor(message.entries)) return;
     this.#driver.report(() => this.#core.step(message));
   }
 

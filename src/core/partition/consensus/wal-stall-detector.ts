@@ -1,15 +1,13 @@
 /** Checks once per tick whether the WAL's disk hangs or is full. */
-import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 
 export interface WalStallDetectorParts {
-  readonly wal: Pick<WriteAheadLog, 'isExhausted' | 'writeAgeMs'>;
+  readonly wal: Pick<WriteAheadLog, 'writeAgeMs'>;
   /** A WAL write that takes longer counts as a hang. The limit grows if the disk proves to be only slow. */
   readonly hangMs: number;
-  /** The node's own reason for rejecting appends, in addition to the WAL's state. */
-  readonly refusal: () => LogboomError | undefined;
+  readonly isFull: () => boolean;
   readonly logger: Logger;
 }
 
@@ -47,7 +45,7 @@ export class WalStallDetector {
     this.#lateTicks = writeAgeMs > hangMs ? this.#lateTicks + 1 : 0;
     const before = this.#fault;
     // A hang takes precedence: a full disk can still store votes for a long time, but a hung disk stores nothing.
-    this.#fault = this.#lateTicks >= 2 ? 'hang' : this.#isFull ? 'full' : undefined;
+    this.#fault = this.#lateTicks >= 2 ? 'hang' : this.#parts.isFull() ? 'full' : undefined;
     if (this.#fault === 'hang' && before !== 'hang') {
       logger.error('the disk hangs: a WAL write has not completed', { writeAgeMs, hangMs });
     }
@@ -58,10 +56,5 @@ export class WalStallDetector {
     this.#calmTicks = writeAgeMs > this.#parts.hangMs ? 0 : this.#calmTicks + 1;
     if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)
       this.#timeoutFactor = Math.max(1, this.#timeoutFactor / 2);
-  }
-
-  /** A WAL that only lacks its next segment still stores entries, because a deletion must be able to reach it. */
-  get #isFull(): boolean {
-    return this.#parts.wal.isExhausted || this.#parts.refusal()?.reason === 'DISK_FULL';
   }
 }

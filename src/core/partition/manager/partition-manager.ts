@@ -308,6 +308,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       nodesKnown,
       appendsRefused: () => walHealth.appendsRefused(),
       storageFault: () => walHealth.fault,
+      takeRoomFor: (entries) => walHealth.takeRoomFor(entries),
       isShortOfSpace: () => walHealth.isOutOfSpace,
       isSound: () => walHealth.isSound,
       nodeHeartbeats: this.#scheduler.heartbeatsFor(id),

@@ -1,9 +1,12 @@
 /** Whether the node's WAL can accept appends: its disk may be full or hung, or its write queue may be full. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import type { StorageFault } from '../../raft/types.js';
+import type { Entry, StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
+
+/** At least what the WAL adds to an entry. */
+const entryOverheadBytes = 64;
 
 export class WalHealth {
   /** Set by the node while its disk is below the low-water mark. */
@@ -16,11 +19,15 @@ export class WalHealth {
   readonly #stalls: WalStallDetector;
   #refusal: LogboomError | undefined;
   #wasOutOfSpace = false;
+  /** Of the entries taken since the last tick. The WAL may not have been given them yet. */
+  #takenBytes = 0;
+  /** A leader has sent entries that are too large for the last segment. */
+  #isOutgrown = false;
 
   /** @param hangMs a write that takes longer counts as hanging */
   constructor(wal: WriteAheadLog, hangMs: number, logger: Logger) {
     this.#wal = wal;
-    this.#stalls = new WalStallDetector({ wal, hangMs, refusal: () => this.#refusal, logger });
+    this.#stalls = new WalStallDetector({ wal, hangMs, isFull: () => this.#isFull, logger });
   }
 
   /** As of the last tick. */
@@ -49,7 +56,29 @@ export class WalHealth {
     return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
   }
 
+  /**
+   * Whether a follower may store these entries. The end of the WAL's last segment is kept for votes, trim points and the
+   * empty entries of new leaders: behind an entry that does not fit, they would wait until there is space.
+   */
+  takeRoomFor(entries: readonly Entry[]): boolean {
+    if (this.#wal.space === 'ok' || entries.every(({ data }) => data.length === 0)) return true;
+    const bytes = entries.reduce((sum, { data }) => sum + data.length + entryOverheadBytes, 0);
+    const roomBytes = this.#wal.roomBytes - this.#wal.segmentBytes / 8;
+    this.#isOutgrown ||= bytes > roomBytes;
+    if (this.#takenBytes + bytes > roomBytes) return false;
+    this.#takenBytes += bytes;
+    return true;
+  }
+
+  /** A WAL that only lacks its next segment is not full yet, because a deletion must be able to reach it. */
+  get #isFull(): boolean {
+    const { roomBytes, segmentBytes } = this.#wal;
+    return this.#isOutgrown || roomBytes < segmentBytes / 4 || this.#refusal?.reason === 'DISK_FULL';
+  }
+
   tick(): void {
+    if (this.#wal.space === 'ok') this.#isOutgrown = false;
+    this.#takenBytes = 0;
     this.#stalls.tick();
     if (this.isOutOfSpace === this.#wasOutOfSpace) return;
     this.#wasOutOfSpace = this.isOutOfSpace;

@@ -7,19 +7,26 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { PartitionView } from '../../../core/metadata/index.js';
 
+export interface NodeStates {
+  isShortOfSpace(nodeId: NodeId): boolean;
+  isLinked(nodeId: NodeId): boolean;
+}
+
 /** @throws LogboomError DISK_FULL */
 export function requireQuorumWithSpace(
   { id, replicas }: Pick<PartitionView, 'id' | 'replicas'>,
-  isShortOfSpace: (nodeId: NodeId) => boolean,
+  nodes: NodeStates,
 ): void {
-  if (!replicas.some(({ nodeId }) => isShortOfSpace(nodeId))) return;
-  // Joining replicas count, because the replicas of a full node are moved to others.
-  const voters = replicas.filter(({ role, state }) => role === 'voter' && state !== 'lost');
-  const short = voters.map(({ nodeId }) => nodeId).filter(isShortOfSpace);
-  if (short.length === 0 || 2 * short.length < voters.length) return;
+  if (!replicas.some(({ nodeId }) => nodes.isShortOfSpace(nodeId))) return;
+  const voters = replicas
+    .filter(({ role, state }) => role === 'voter' && (state === 'settled' || state === 'leaving'))
+    .map(({ nodeId }) => nodeId);
+  const short = voters.filter((nodeId) => nodes.isShortOfSpace(nodeId));
+  const able = voters.filter((nodeId) => !short.includes(nodeId) && nodes.isLinked(nodeId));
+  if (short.length === 0 || 2 * able.length > voters.length) return;
   throw new LogboomError(
     'DISK_FULL',
-    `partition ${id} has no majority with free disk space, which ${short.length === 1 ? 'node' : 'nodes'} ${short.join(', ')} ran out of: ` +
+    `partition ${id} has no majority without ${short.length === 1 ? 'node' : 'nodes'} ${short.join(', ')}, where the disk is full: ` +
       'appends are refused; reads still work. Delete a topic or shorten its retention to go on',
     { facts: { partition: id }, retryAfterMs: 5000 },
   );

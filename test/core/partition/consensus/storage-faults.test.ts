@@ -254,6 +254,18 @@ describe('a leader whose disk is full', () => {
     }),
   );
 
+  it('as a follower, keeps room for its vote when more entries arrive at once than its last segment holds', () =>
+    withGroup(8, 3, async (group, leader) => {
+      const [full, other] = othersOf(group, leader) as [TestNode, TestNode];
+      full.disk.capacityBytes = full.disk.usedBytes;
+      while (!full.running.walHealth.isOutOfSpace) await group.propose(leader, 'x'.repeat(2000));
+      for (let at = 0; at < 4; at += 1) await group.propose(leader, 'x'.repeat(20_000));
+      await group.world.sleep(electionMs);
+      expect(full.replica.status.durableLsn).toBe(full.replica.raftStatus.lastLsn);
+      leader.crash('process');
+      await group.until(() => other.replica.isLeader, 20 * electionMs);
+    }));
+
   it('hands over also when it is the node that refuses appends, at its low-water mark', () =>
     withGroup(5, 3, async (group, leader) => {
       leader.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
