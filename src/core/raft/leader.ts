@@ -240,14 +240,11 @@ export class Leader {
     this.#fallQuiet();
   }
 
-  /**
-   * A follower's snapshot install ended. Appends stay paused: after success until the follower's append response, after
-   * failure until its next heartbeat response.
-   */
-  onSnapshotReport(replica: ReplicaId, succeeded: boolean): void {
+  /** A follower's snapshot install failed. Appends stay paused until its next heartbeat response. */
+  onSnapshotFailed(replica: ReplicaId): void {
     const progress = this.#state.tracker.get(replica);
     if (progress?.state !== 'snapshot') return;
-    if (!succeeded) progress.pendingSnapshot = asLsn(0);
+    progress.pendingSnapshot = asLsn(0);
     progress.becomeProbe();
     progress.paused = true;
   }

@@ -270,7 +270,7 @@ export class Protocol {
     if (message.type === 'append-response') this.leader.onAppendResponse(message);
     else if (message.type === 'heartbeat-response') this.leader.onHeartbeatResponse(message);
     else if (message.type === 'quiet-response') this.leader.onQuietResponse(message);
-    else if (message.type === 'snapshot-failed') this.leader.onSnapshotReport(message.from, false);
+    else if (message.type === 'snapshot-failed') this.leader.onSnapshotFailed(message.from);
   }
 
   #onVoteResponse(message: VoteResponse): void {

@@ -378,12 +378,6 @@ export class RaftCore {
     this.#protocol.installFailed();
   }
 
-  /** Leader: a follower's snapshot install ended, as far as this host can tell. */
-  reportSnapshot(replica: ReplicaId, succeeded: boolean): void {
-    this.wake();
-    if (this.#state.role === 'leader') this.#protocol.leader.onSnapshotReport(replica, succeeded);
-  }
-
   /** Messages to `replica` are being lost. */
   onUnreachable(replica: ReplicaId): void {
     this.onSilence((other) => other === replica, 0);
