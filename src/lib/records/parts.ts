@@ -31,7 +31,7 @@ export interface FramedLabelSet {
 
 export class RecordSetSplitter {
   /** It stands at the record that `next` has found. */
-  readonly reader: RecordReader;
+  readonly reader = new RecordReader();
   readonly shape = new ByteBuffer(256);
   #bytes: Uint8Array = new Uint8Array(0);
   #isExact = true;
@@ -41,10 +41,6 @@ export class RecordSetSplitter {
   /** Of each hole: its kind, its start and its end. */
   readonly #holes = new Int32Array(3 * holesMax);
   #holeCount = 0;
-
-  constructor(errorOf?: ErrorOf) {
-    this.reader = new RecordReader(errorOf);
-  }
 
   open(bytes: Uint8Array, hasLabelSets: boolean, recordCount: number): void {
     this.reader.open(bytes, hasLabelSets, recordCount);
