@@ -21,7 +21,7 @@ const floor = 0.33;
 const newNodeId = 2;
 const sampleEveryMs = 100;
 const waitMsMax = 30 * 60_000;
-/** The indexer leaves up to a quarter of a block, which is fewer of the fleet's lines than this. */
+/** The indexer leaves up to an eighth of a block, which is fewer of the fleet's lines than this. */
 const unindexedMax = 5000;
 
 export async function measureReplicas(nodes: readonly Node[], sent: Sent): Promise<void> {

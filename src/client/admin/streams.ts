@@ -16,7 +16,7 @@ export interface StreamInfo {
   /** 0 keeps records for ever. */
   readonly retentionAgeMs: number;
   readonly retentionBytes: number;
-  /** Search keeps no block index of it; `client.topics.update` changes that. */
+  /** Search builds no index of it; `client.topics.update` changes that. */
   readonly indexDisabled: boolean;
   /** How event times are found in lines that come without one: `auto`, `dmy`, `mdy` or `ymd`. */
   readonly time?: string;

@@ -22,7 +22,7 @@ export interface TopicInfo {
   readonly retentionAgeMs: number;
   /** The limit for each shard; 0 is no limit. */
   readonly retentionBytes: number;
-  /** Search keeps no block index of it, and reads all its records. */
+  /** Search builds no index of it, and reads all its records. */
   readonly indexDisabled: boolean;
   /** How event times are found in lines that come without one: `auto`, `dmy`, `mdy` or `ymd`. */
   readonly time?: string;
@@ -47,7 +47,7 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   /** The limit for each shard. */
   readonly retentionBytes?: number | undefined;
-  /** Switches the block index of search off, which needs feature level 2, or on again. */
+  /** Switches the search index off, which needs feature level 2, or on again. */
   readonly indexDisabled?: boolean | undefined;
   /** As in TopicInfo. Both need feature level 3, and an empty text removes either. */
   readonly time?: string | undefined;

@@ -12,7 +12,7 @@ export interface StreamConfig {
   readonly retentionAgeMs: number;
   /** The oldest batches are deleted while the stream holds more stored bytes; 0 keeps them. */
   readonly retentionBytes: number;
-  /** Search keeps no block index of the stream. */
+  /** Search builds no index of the stream. */
   readonly indexDisabled?: boolean;
   /** These two tell senders how to find event times. The log only stores them. */
   readonly time?: string | undefined;

@@ -54,7 +54,7 @@ export class IndexMetrics {
       blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index and in searchable sealed segments.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
-        'Unindexed records, which searches must scan. Up to a quarter of query.blockBytes per stream is normal.',
+        'Unindexed records, which searches must scan. Up to a block per stream is normal, and a segment under heavy ingest.',
       ),
       waitingStreams: metrics.gauge(
         'logboom_index_waiting_streams',

@@ -139,7 +139,7 @@ export interface StreamConfig {
   readonly retentionAgeMs: number;
   /** The oldest records are deleted while the stream holds more encoded bytes than this; 0 keeps them. */
   readonly retentionBytes: number;
-  /** Search keeps no block index of the stream, and reads all its records. Needs feature level 2. */
+  /** Search builds no index of the stream, and reads all records that were not sealed with one. Needs feature level 2. */
   readonly indexDisabled: boolean;
   /**
    * "auto" finds the event time in lines that come without one; "dmy", "mdy" and "ymd" also give the order of their dates.
