@@ -71,7 +71,8 @@ test.for<[string, Case]>([
   ['a node', { nodes: 1, diskMib: 240, markMib: 160, remedy: 'delete' }],
   ['a node with a repository', { nodes: 1, repository: 'elsewhere', diskMib: 240, markMib: 160, remedy: 'shorten' }],
   ['a shared disk', { nodes: 1, repository: 'beside the data', diskMib: 280, markMib: 160, remedy: 'delete' }],
-  ['not a byte left', { nodes: 1, diskMib: 380, markMib: 160, isFilledUp: true, remedy: 'delete' }],
+  // The node refuses until 200 MiB are free, so the other program may take that much. The deletion must give back as much.
+  ['not a byte left', { nodes: 1, diskMib: 430, markMib: 160, isFilledUp: true, remedy: 'delete' }],
   ['a cluster', { nodes: 3, repository: 'elsewhere', diskMib: 240, markMib: 160, remedy: 'delete' }],
   [
     'two small disks',
