@@ -7,7 +7,8 @@ import type * as actions from './actions.js';
 const overview = `
 Shows how many records the log query finds, with samples, and asks. It then
 hides them from every reader at once, and removes their bytes from all nodes
-and snapshots in the background. This cannot be undone.
+and snapshots in the background. This cannot be undone. It also deletes the
+older snapshots of every partition, so no earlier state can be restored.
 
 It covers all history unless you give --since or --until, but no record that
 is appended after it has counted. It needs the right "erase" on the topics.
