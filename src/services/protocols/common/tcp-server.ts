@@ -12,7 +12,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { ReceiverParts, ReceiverSink } from './receiver.js';
 
 /** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
-const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
 /** How long the last bytes of a closing connection get to leave. */
 const lingerMs = 1000;
 /** How long draining waits for connections that are not served yet: in the kernel's queue, or in a TLS handshake. */
@@ -143,6 +143,8 @@ export class TcpServer {
     this.#name = name;
     const { connections, receiveTimeoutMs, tls } = parts;
     const accept = (socket: Socket): void => {
+      // A sender that has ended still gets its answers. Not so during a handshake, which would then last until its timeout.
+      socket.allowHalfOpen = true;
       const connection = new Connection(socket, parts.clock, receiveTimeoutMs);
       const served = serve(connection)
         .catch((error: unknown) => this.#refuse(connection.peer, error))

@@ -33,7 +33,12 @@ export class TlsUpgrade {
     const key = keyOf(socket);
     return new Promise<TLSSocket | undefined>((resolve) => {
       if (socket.destroyed || socket.readableEnded) return resolve(undefined);
-      this.#waiting.set(key, resolve);
+      // A handshake that the client has left would otherwise last until its timeout.
+      socket.allowHalfOpen = false;
+      this.#waiting.set(key, (secured) => {
+        secured.allowHalfOpen = true;
+        resolve(secured);
+      });
       socket.once('close', () => resolve(undefined));
       this.#server.emit('connection', socket);
     }).finally(() => this.#waiting.delete(key));
