@@ -26,7 +26,11 @@ export interface Load<Target = System> {
 /** Agents that store nothing for so long have lost lines. */
 const stallMs = 120_000;
 
-async function* paced({ fleet, progress: { sent }, linesPerSecond }: Load<unknown>): AsyncGenerator<Burst> {
+export async function* paced({
+  fleet,
+  progress: { sent },
+  linesPerSecond,
+}: Omit<Load, 'system'>): AsyncGenerator<Burst> {
   const startedMs = performance.now();
   for (const burst of fleet.bursts()) {
     const earlyMs = startedMs + (1000 * (sent.get('lines') ?? 0)) / linesPerSecond - performance.now();

@@ -1,5 +1,5 @@
 /** The two servers, each on a directory that may have data already. */
-import { Agent, request } from 'node:http';
+import { Agent, request, type RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { apiPortOf, runVictoriaLogs } from '../ingest/servers.js';
@@ -30,10 +30,10 @@ interface Series {
 const connections = new Agent({ keepAlive: true, timeout: 2000 });
 
 /** `fetch` takes several times the CPU of this, on the cores that the servers need. */
-export function call(url: string, body?: string): Promise<string> {
+export function call(url: string, body?: string, options: RequestOptions = {}): Promise<string> {
   const post = body !== undefined && { method: 'POST', headers: { 'content-type': 'application/json' } };
   return new Promise((resolve, reject) => {
-    const sent = request(url, { agent: connections, ...post }, (response) => {
+    const sent = request(url, { agent: connections, ...post, ...options }, (response) => {
       const { statusCode = 0 } = response;
       text(response).then(
         (answer) => (statusCode < 300 ? resolve(answer) : reject(new Error(`${statusCode}: ${answer.slice(0, 300)}`))),
@@ -48,6 +48,23 @@ function summed(numbers: readonly (readonly [key: string | undefined, value: unk
   const sums = new Map<string, number>();
   for (const [key = '', value] of numbers) sums.set(key, (sums.get(key) ?? 0) + Number(value));
   return sums;
+}
+
+/** @param get answers a route below `/loki/api/v1/` */
+export async function askLoki(
+  get: (route: string) => Promise<string>,
+  { logql, kind, by = '' }: Question,
+  times: Readonly<Record<'startMs' | 'endMs' | 'stepMs', number>>,
+): Promise<Answer> {
+  const [start, end, step] = [times.startMs / 1000, times.endMs / 1000, times.stepMs / 1000];
+  const range = `query_range?start=${start}&end=${end}&step=${step}&limit=${linesMax}`;
+  const answer = await get(`${kind === 'instant' ? `query?time=${end}` : range}&query=${encodeURIComponent(logql)}`);
+  const { result } = (JSON.parse(answer) as { data: { result: Series[] } }).data;
+  return summed(
+    result.flatMap(({ metric, value, values = value ? [value] : [] }) =>
+      values.map(([, number]) => [metric?.[by], kind === 'lines' ? 1 : number] as const),
+    ),
+  );
 }
 
 /** Sealed batches leave the state store after a flush and a round of retention, which come every ten seconds each. */
@@ -87,17 +104,7 @@ export function logboomOf(node: NodeProcess): System {
     pushUrl: `${loki}/push`,
     findsAtOnce: true,
     flush: () => sealedAndReleased(node),
-    async ask({ logql, kind, by = '' }, { startMs, endMs }) {
-      const range = `query_range?start=${startMs / 1000}&end=${endMs / 1000}&step=${stepMs / 1000}&limit=${linesMax}`;
-      const route = kind === 'instant' ? `query?time=${endMs / 1000}` : range;
-      const answer = await call(`${loki}/${route}&query=${encodeURIComponent(logql)}`);
-      const { result } = (JSON.parse(answer) as { data: { result: Series[] } }).data;
-      return summed(
-        result.flatMap(({ metric, value, values = value ? [value] : [] }) =>
-          values.map(([, number]) => [metric?.[by], kind === 'lines' ? 1 : number] as const),
-        ),
-      );
-    },
+    ask: (question, scope) => askLoki((route) => call(`${loki}/${route}`), question, { ...scope, stepMs }),
     stop: () => node.kill('SIGTERM'),
   };
 }

@@ -34,6 +34,12 @@ export class AgentProcess {
     });
   }
 
+  /** Undefined unless it runs. */
+  get pid(): number | undefined {
+    const child = this.#run?.child;
+    return (child?.exitCode ?? child?.signalCode) === null ? child?.pid : undefined;
+  }
+
   /** A running agent notices the change by itself. */
   configure(settings: object): void {
     const own = { address: this.#address, stateDir: this.stateDirectory, name: 'web-1' };

@@ -14,15 +14,15 @@ import { Links } from '../../../src/core/transport/index.js';
 import type { LinkIdentity, LinkTls } from '../../../src/core/transport/index.js';
 import { TestAuthority } from '../../support/certificates.js';
 import type { IssuedCertificate } from '../../support/certificates.js';
-import { authorizationOf, RawClient, reasonOfError, tokensFileOf } from '../../support/secured-node.js';
+import { authorizationOf, RawClient, reasonOfError } from '../../support/secured-node.js';
 import type { TestTokens } from '../../support/secured-node.js';
 import { isSoak } from '../../support/rounds.js';
 import { batchOf } from '../../support/test-node.js';
 import { heartbeat } from '../../core/transport/support/nodes.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
 import { tlsCredentials } from '../../../src/client/common/tls-credentials.js';
+import { secureLinks, securityOf } from './secured-cluster.js';
 
 const authority = new TestAuthority('cluster');
 const nodeName = 'nodes.logboom.test';
@@ -43,34 +43,18 @@ interface Setup {
 
 /** @param sharedName of the certificates of all nodes, by which they know each other; otherwise by their hosts */
 async function start(sharedName = nodeName): Promise<Setup> {
-  const directory = temporaryDirectory();
-  const write = (name: string, content: string): string => {
-    const file = path.join(directory, name);
-    writeFileSync(file, content);
-    return file;
-  };
-  const issued = authority.issue('node', { hosts: ['127.0.0.1', 'localhost', nodeName] });
-  const [certificateFile, keyFile] = [write('node.pem', issued.certificate), write('node.key', issued.key)];
-  const caFile = write('ca.pem', authority.certificate);
+  const { write, caFile, ...security } = securityOf(authority, tokens, [nodeName]);
+  // Clients, and so nodes that forward, show certificates too.
+  const settings = { ...security.settings, tls: { ...security.settings.tls, clientCaFile: caFile } };
+  const links = { ...security.links, linkServerName: sharedName };
   const cluster = await ClusterHosts.make({
     partitions: 4,
     wal: { segmentBytes: '1MiB', spareSegments: 0 },
     limits: { batchBytes: '384KiB', recordBytes: '256KiB' },
     disk: { lowWaterMarkBytes: 0 },
-    // Clients, and so nodes that forward, show certificates too.
-    tls: { certificateFile, keyFile, clientCaFile: caFile, nodeCaFile: caFile },
-    security: { tokensFile: write('tokens.json', tokensFileOf(tokens)) },
+    ...settings,
   });
-  const links: Settings = {
-    linkCertificateFile: certificateFile,
-    linkKeyFile: keyFile,
-    linkCaFile: caFile,
-    linkServerName: sharedName,
-  };
-  for (const host of cluster.hosts) {
-    const own = host.settings['cluster'] as object;
-    host.settings = { ...host.settings, cluster: { ...own, ...links } };
-  }
+  secureLinks(cluster, links);
   await cluster.start();
   const shown = authority.issue('client');
   const tls = { caFile, certFile: write('client.pem', shown.certificate), keyFile: write('client.key', shown.key) };

@@ -1,10 +1,8 @@
 /** After an erasure is done, no file of three real nodes or of their repository has its records, however it is compressed. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
-import { unpacked } from '../../../cluster-sim/erasure/unpacked.js';
 import type { Erasure, LogboomClient, RecordFields } from '../../../src/client/index.js';
 import { runProcess } from '../../cli/command-runner.js';
 import { eventually, patienceMs } from '../../support/patience.js';
@@ -13,6 +11,7 @@ import { ClusterHosts } from '../support/cluster-hosts.js';
 import { settled } from '../support/placement.js';
 import type { ServerProcess } from '../support/server-process.js';
 import { patient, replicaOn, settingsWith, until } from '../support/written-cluster.js';
+import { filesWith } from './traces.js';
 
 const secret = 'hunter2';
 /** Each topic has the secret in another kind of file. `cold` is given up to the repository, and `plain` has no index. */
@@ -64,18 +63,10 @@ class Leak {
     }
   }
 
-  /** The files and logs that have the text. A file that vanishes meanwhile may have been renamed, so the search begins again. */
+  /** The files and logs that have the text. */
   async placesOf(text: string): Promise<string[]> {
     const { hosts } = this.cluster;
-    const directories = [this.#repository, ...hosts.map(({ dataDirectory }) => dataDirectory)].filter(existsSync);
-    const has = (bytes: Buffer): boolean => [...unpacked(bytes)].some((content) => content.includes(text));
-    const files = await eventually(async () =>
-      directories
-        .flatMap((directory) => readdirSync(directory, { recursive: true, withFileTypes: true }))
-        .filter((entry) => entry.isFile())
-        .map(({ parentPath, name }) => path.join(parentPath, name))
-        .filter((file) => has(readFileSync(file))),
-    );
+    const files = await filesWith(text, [this.#repository, ...hosts.map(({ dataDirectory }) => dataDirectory)]);
     const logs = [...this.#processes, ...hosts.map((host) => host.process)].map(({ log }) => log);
     return [...files, ...logs.flatMap((log) => log.split('\n')).filter((line) => line.includes(text))];
   }

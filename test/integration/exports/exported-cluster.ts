@@ -1,8 +1,6 @@
 /** Three nodes that export a topic while records are appended to it, and what must be true of the files. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import { parquetReadObjects } from 'hyparquet';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 import type { CreateExportOptions, LogboomClient, ReadOptions } from '../../../src/client/index.js';
 import { eventually } from '../../support/patience.js';
@@ -10,6 +8,7 @@ import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { S3Server } from '../support/s3-server.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { patient } from '../support/written-cluster.js';
+import { exportedNames, exportedRows, type Row } from './exported-files.js';
 
 export const topic = 'web';
 export const exportName = 'lake';
@@ -33,22 +32,7 @@ export async function s3Place(): Promise<Place & { readonly server: S3Server }> 
   return { url: server.repositoryUrl('lake'), directory: server.pathOf('lake'), format, server };
 }
 
-interface Row {
-  readonly shard: number;
-  readonly seq: number | bigint;
-  readonly line: string;
-}
-
 const textOf = ({ shard, seq, line }: Row): string => `${shard} ${seq} ${line}`;
-
-/** Without Logboom's readers. */
-async function rowsIn(file: string): Promise<Row[]> {
-  const bytes = readFileSync(file);
-  if (file.endsWith('.parquet'))
-    return (await parquetReadObjects({ file: new Uint8Array(bytes).buffer })) as unknown as Row[];
-  const lines = gunzipSync(bytes).toString().trimEnd().split('\n');
-  return lines.map((line) => JSON.parse(line) as Row);
-}
 
 export class ExportedCluster {
   readonly cluster: ClusterHosts;
@@ -132,10 +116,7 @@ export class ExportedCluster {
    */
   async checkFiles(): Promise<string[]> {
     const { directory } = this.#place;
-    const names = readdirSync(directory, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => path.relative(directory, path.join(entry.parentPath, entry.name)))
-      .filter((name) => !/(^|\/)[._]/.test(name));
+    const names = exportedNames(directory);
     expect(names).toEqual(expect.arrayContaining([...this.#seen.keys()]));
     const rows: Row[] = [];
     for (const name of names) {
@@ -143,18 +124,7 @@ export class ExportedCluster {
       const bytes = readFileSync(file);
       expect(bytes.equals(this.#seen.get(name) ?? bytes), `${name} is as it was`).toBe(true);
       this.#seen.set(name, bytes);
-      const [, shard, first, last] =
-        /^date=[\d-]+\/hour=\d\d\/(\d+)-\w+-(\d+)-(\d+)\./.exec(name) ?? expect.unreachable(name);
-      const own = await rowsIn(file);
-      const named = Array.from(
-        { length: Number(last) - Number(first) + 1 },
-        (_, at) => `${Number(shard)} ${Number(first) + at}`,
-      );
-      expect(
-        own.map((row) => `${row.shard} ${row.seq}`),
-        name,
-      ).toEqual(named);
-      rows.push(...own);
+      rows.push(...(await exportedRows(directory, name)));
     }
     expect(new Set(rows.map(({ shard, seq }) => `${shard} ${seq}`)).size).toBe(rows.length);
     return rows.map(textOf);
