@@ -165,6 +165,14 @@ export const parts = {
     lane: 'rest',
     commands: ['bash scripts/test-install.sh'],
   },
+  everything: {
+    about:
+      'three secured nodes under all workloads at once for half an hour, with kills; nothing is lost, nothing leaks',
+    // Its levels compare one time with another, which the load of other parts would upset.
+    lane: 'alone',
+    services: ['s3', 'confluent'],
+    commands: [`${fullRounds} --project everything`],
+  },
   bench: {
     about: 'benchmarks, as ratios to what the machine can do; reported only',
     lane: 'alone',
