@@ -44,8 +44,7 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const life = this.#life;
-    return this.#world.after(this.#worldMs(delayMs), () => this.#run(life, callback));
+    return this.#setTimer(this.#life, delayMs, callback);
   }
 
   /**
@@ -57,7 +56,7 @@ export class NodeClock implements Clock {
     return {
       wallMs: () => this.wallMs(),
       monotonicMs: () => this.monotonicMs(),
-      setTimer: (delayMs, callback) => this.#world.after(this.#worldMs(delayMs), () => this.#run(life, callback)),
+      setTimer: (delayMs, callback) => this.#setTimer(life, delayMs, callback),
     };
   }
 
@@ -99,6 +98,21 @@ export class NodeClock implements Clock {
     this.#life += 1;
     this.#paused = false;
     this.#deferred = [];
+  }
+
+  /** A timer that fell due during a pause can still be cancelled by what runs before it. */
+  #setTimer(life: number, delayMs: number, callback: () => void): Timer {
+    let isCancelled = false;
+    const fire = (): void => {
+      if (!isCancelled) callback();
+    };
+    const timer = this.#world.after(this.#worldMs(delayMs), () => this.#run(life, fire));
+    return {
+      cancel: () => {
+        isCancelled = true;
+        timer.cancel();
+      },
+    };
   }
 
   #worldMs(delayMs: number): number {
