@@ -5,14 +5,22 @@ import { decompressZstd } from '../../src/lib/zstd/sync.js';
 const magic = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 const contentBytesMax = 1 << 26;
 
-/** The bytes themselves, the content of every zstd frame in them, and that of the frames in those. */
+/**
+ * The content of every zstd frame in the bytes, that of the frames in those, and what lies between frames. A frame's own bytes are
+ * left out, because its literals may happen to spell a text that it does not hold.
+ */
 export function* unpacked(bytes: Uint8Array): Generator<Buffer> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  yield buffer;
-  for (let at = buffer.indexOf(magic); at >= 0; at = buffer.indexOf(magic, at + 1)) {
-    const content = contentOf(buffer.subarray(at, endOfFrame(buffer, at)));
-    if (content !== undefined) yield* unpacked(content);
+  let searched = 0;
+  for (let at = buffer.indexOf(magic); at >= 0; at = buffer.indexOf(magic, Math.max(at + 1, searched))) {
+    const end = endOfFrame(buffer, at);
+    const content = contentOf(buffer.subarray(at, end));
+    if (content === undefined) continue;
+    yield buffer.subarray(searched, at);
+    yield* unpacked(content);
+    searched = end;
   }
+  yield buffer.subarray(searched);
 }
 
 /** RFC 8878, section 3.1.1. */
