@@ -8,6 +8,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
 } from '../src/core/object-store/types.js';
 
 export interface StoredObject {
@@ -37,11 +38,11 @@ export class MemoryObjectStore implements ObjectStore {
   putIfAbsent(
     name: string,
     parts: readonly Uint8Array[],
-    { signal }: ObjectOptions = {},
+    { signal, isRepair }: PutOptions = {},
   ): Promise<'created' | 'exists'> {
     return abortable(signal, async () => {
       checkObjectName(name);
-      if (this.objects.has(name)) return 'exists';
+      if (this.objects.has(name) && !isRepair) return 'exists';
       this.#checkFolders(name);
       this.put(name, parts);
       return 'created';

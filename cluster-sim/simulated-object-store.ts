@@ -110,13 +110,13 @@ export class SimulatedObjectStore {
     const { contents } = this;
     return {
       description: contents.description,
-      putIfAbsent: (name, parts, { signal } = {}) => {
+      putIfAbsent: (name, parts, { signal, isRepair = false } = {}) => {
         const copies = parts.map((part) => new Uint8Array(part));
         const bytes = copies.reduce((sum, { length }) => sum + length, 0);
         let isAnswered = false;
         const put = this.#operation({ life, signal, kind: 'put', name, bytes }, () => {
           if (isAnswered || life.over) this.onAbandonedPut(name);
-          return this.#put(name, copies);
+          return this.#put(name, copies, isRepair);
         });
         put.catch(() => (isAnswered = true));
         return put;
@@ -157,8 +157,9 @@ export class SimulatedObjectStore {
     return object;
   }
 
-  async #put(name: string, parts: readonly Uint8Array[]): Promise<'created' | 'exists'> {
-    if (this.conditional || !this.contents.objects.has(name)) return this.contents.putIfAbsent(name, parts);
+  async #put(name: string, parts: readonly Uint8Array[], isRepair: boolean): Promise<'created' | 'exists'> {
+    if (this.conditional || !this.contents.objects.has(name))
+      return this.contents.putIfAbsent(name, parts, { isRepair });
     this.contents.put(name, parts);
     return 'created';
   }

@@ -189,8 +189,7 @@ export class SegmentObjects {
     if (!objects.damaged.has(name))
       for (const each of gone?.segments.values() ?? []) this.#neededAtMs.set(each, world.nowMs);
     const id = placeOf(name)?.id;
-    // What is damaged is deleted to be stored again.
-    if (id === undefined || this.#excusedLsn.has(name)) return;
+    if (id === undefined) return;
     this.#cluster.count('objects of segments collected');
     const kept = archived.find(({ manifest, segments }) => segments.get(id) === name && !objects.damaged.has(manifest));
     verdict.require(

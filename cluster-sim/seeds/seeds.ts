@@ -245,4 +245,12 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'a read of the store failed just after an archive entry was applied, and stopped the replica (committed-archive.ts)',
   },
+  {
+    seed: 1075772769,
+    profile: 'erasure',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'a repair deleted a damaged object, and that request arrived again when the mended object was the only copy (segment-objects.ts)',
+  },
 ];

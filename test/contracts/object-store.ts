@@ -75,6 +75,15 @@ export function objectStoreContract(name: string, { run }: ObjectStoreHarness): 
       expect(await names(store)).toEqual(['a/name']);
     });
 
+    testStore('a repair replaces an object, or makes one that is not there', async (store) => {
+      await store.putIfAbsent('a/name', [bytes('damaged, and longer')]);
+      for (const name of ['a/name', 'b/missing']) {
+        expect(await store.putIfAbsent(name, [bytes('so'), bytes('und')], { isRepair: true })).toBe('created');
+        expect(text(await store.get(name, { bytesMax }))).toBe('sound');
+      }
+      expect(await names(store)).toEqual(['a/name', 'b/missing']);
+    });
+
     testStore('of 16 that race for one name one creates it, and its content is the object', async (store) => {
       for (let round = 0; round < 4; round++) {
         const contents = Array.from({ length: 16 }, (_, index) => `round ${round}, writer ${index}`);

@@ -4,6 +4,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
   ObjectStoreError,
 } from '../../src/core/object-store/types.js';
 
@@ -26,9 +27,9 @@ export class MemoryObjectStore implements ObjectStore {
   putBytes = 0;
   #modifiedUnixMs = 0;
 
-  putIfAbsent(name: string, parts: readonly Uint8Array[], options?: ObjectOptions): Promise<'created' | 'exists'> {
+  putIfAbsent(name: string, parts: readonly Uint8Array[], options?: PutOptions): Promise<'created' | 'exists'> {
     return this.#operate('put', name, options, () => {
-      if (this.objects.has(name)) return 'exists';
+      if (this.objects.has(name) && !options?.isRepair) return 'exists';
       const bytes = new Uint8Array(Buffer.concat(parts));
       this.putBytes += bytes.length;
       this.objects.set(name, { bytes, modifiedUnixMs: ++this.#modifiedUnixMs });

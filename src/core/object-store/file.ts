@@ -22,6 +22,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
   type UnfinishedUpload,
 } from './types.js';
 
@@ -86,10 +87,10 @@ export class FileObjectStore implements ObjectStore {
     return store;
   }
 
-  putIfAbsent(name: string, parts: readonly Uint8Array[], options: ObjectOptions = {}): Promise<'created' | 'exists'> {
+  putIfAbsent(name: string, parts: readonly Uint8Array[], options: PutOptions = {}): Promise<'created' | 'exists'> {
     return this.#run(options, () => {
       checkObjectName(name);
-      return this.#put(name, parts, options.signal);
+      return options.isRepair ? this.#replace(name, parts, options.signal) : this.#put(name, parts, options.signal);
     });
   }
 
@@ -169,6 +170,21 @@ export class FileObjectStore implements ObjectStore {
     } finally {
       await this.#discard(staging);
     }
+  }
+
+  async #replace(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<'created'> {
+    const path = this.#pathOf(name);
+    const staging = await this.#stage(name, parts, signal);
+    try {
+      await this.#makeParents(path, name);
+      signal?.throwIfAborted();
+      await this.#disk.rename(staging, path);
+    } catch (error) {
+      await this.#discard(staging);
+      throw error;
+    }
+    await this.#makeDurable(path);
+    return 'created';
   }
 
   /** Answers the path of a synced file that has no other name yet. */

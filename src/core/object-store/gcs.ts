@@ -23,6 +23,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
 } from './types.js';
 
 const namesAPage = 1000;
@@ -67,7 +68,7 @@ export class GcsObjectStore implements ObjectStore {
   async putIfAbsent(
     name: string,
     parts: readonly Uint8Array[],
-    { signal }: ObjectOptions = {},
+    { signal, isRepair = false }: PutOptions = {},
   ): Promise<'created' | 'exists'> {
     const attempts = this.#begin(signal);
     checkObjectName(name);
@@ -76,10 +77,10 @@ export class GcsObjectStore implements ObjectStore {
       async (abortSignal, transfers) => {
         transfers(totalBytes(parts));
         try {
-          await this.#send(this.#upload(resource, parts), abortSignal);
+          await this.#send(this.#upload(resource, parts, isRepair), abortSignal);
           return 'created';
         } catch (error) {
-          if (!(error instanceof GcsRefusal) || error.status !== 412) throw error;
+          if (!(error instanceof GcsRefusal) || error.status !== 412 || isRepair) throw error;
           // A policy of the organization refuses with the same status, and nothing is stored then.
           if (await this.#ask('GET', name, abortSignal)) return 'exists';
           throw new ObjectStoreError('UNAVAILABLE', `it was refused, though there is no such object: ${error.message}`);
@@ -170,7 +171,7 @@ export class GcsObjectStore implements ObjectStore {
     return `${this.#objectsUrl}/${encodeURIComponent(this.#above + name)}`;
   }
 
-  #upload(resource: string, parts: readonly Uint8Array[]): HttpRequest {
+  #upload(resource: string, parts: readonly Uint8Array[], isRepair: boolean): HttpRequest {
     const { random } = this.#options;
     // Content that had it by chance would be cut short, fail its checksum, and go up again with another.
     const boundary = `logboom-${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
@@ -178,7 +179,7 @@ export class GcsObjectStore implements ObjectStore {
     const before = `${head('application/json; charset=UTF-8')}${resource}\r\n${head('application/octet-stream')}`;
     return {
       method: 'POST',
-      url: `${this.#uploadUrl}?uploadType=multipart&ifGenerationMatch=0`,
+      url: `${this.#uploadUrl}?uploadType=multipart${isRepair ? '' : '&ifGenerationMatch=0'}`,
       headers: { 'content-type': `multipart/related; boundary=${boundary}` },
       body: [Buffer.from(before), ...parts, Buffer.from(`\r\n--${boundary}--\r\n`)],
     };

@@ -44,6 +44,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
   type UnfinishedUpload,
 } from './types.js';
 
@@ -115,13 +116,15 @@ export class S3ObjectStore implements ObjectStore {
   async putIfAbsent(
     name: string,
     parts: readonly Uint8Array[],
-    { signal }: ObjectOptions = {},
+    { signal, isRepair = false }: PutOptions = {},
   ): Promise<'created' | 'exists'> {
     const attempts = this.#begin(signal);
     checkObjectName(name);
     const metadata = { [checksumKey]: this.#checksum(parts) };
-    if (totalBytes(parts) > this.#multipartAboveBytes) return this.#putInParts(attempts, name, parts, metadata);
-    return this.#putWhole(attempts, name, joined(parts), metadata);
+    // An upload in parts learns from the object's existence whether it has completed, and a repair cannot.
+    if (!isRepair && totalBytes(parts) > this.#multipartAboveBytes)
+      return this.#putInParts(attempts, name, parts, metadata);
+    return this.#putWhole(attempts, name, joined(parts), { metadata, isRepair });
   }
 
   async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
@@ -243,7 +246,7 @@ export class S3ObjectStore implements ObjectStore {
     attempts: Attempts,
     name: string,
     bytes: Uint8Array,
-    metadata: Record<string, string>,
+    { metadata, isRepair }: { readonly metadata: Record<string, string>; readonly isRepair: boolean },
   ): Promise<'created' | 'exists'> {
     return attempts.run(
       async (abortSignal, transfers) => {
@@ -253,12 +256,12 @@ export class S3ObjectStore implements ObjectStore {
           Body: bytes,
           ContentLength: bytes.length,
           ContentType: contentType,
-          IfNoneMatch: '*',
+          ...(isRepair ? {} : { IfNoneMatch: '*' }),
           Metadata: metadata,
         });
         return unlessExists(this.#client.send(command, { abortSignal }));
       },
-      (error) => this.#judge(`put ${name}`, error, { condition: true, checksum: true }),
+      (error) => this.#judge(`put ${name}`, error, { condition: !isRepair, checksum: true }),
     );
   }
 

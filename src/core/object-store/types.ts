@@ -6,7 +6,7 @@
  * is empty, begins with a dot or has more than 200 characters. No name may be a folder of another (`a` and `a/b`): a file
  * system cannot hold both, and a store that cannot rejects the second, with INVALID where it can tell.
  *
- * Objects are immutable in use: nothing here replaces one. An operation that rejects may still have happened (the answer
+ * Objects are immutable in use: only a repair replaces one. An operation that rejects may still have happened (the answer
  * was lost), and may even happen later; callers are idempotent.
  *
  * All operations reject with {@link ObjectStoreError}, or with the reason of `signal` once that aborts.
@@ -21,7 +21,7 @@ export interface ObjectStore {
    * begins afterwards, when it resolves. `exists`: there is an object of this name, whatever its content, which is as durable, and nothing was
    * changed. Of several that race for one name exactly one is told `created`, unless an answer was lost.
    */
-  putIfAbsent(name: string, parts: readonly Uint8Array[], options?: ObjectOptions): Promise<'created' | 'exists'>;
+  putIfAbsent(name: string, parts: readonly Uint8Array[], options?: PutOptions): Promise<'created' | 'exists'>;
   /**
    * The whole object, or a part of it; memory of the caller's own.
    *
@@ -56,6 +56,14 @@ export interface UnfinishedUpload {
 
 export interface ObjectOptions {
   readonly signal?: AbortSignal;
+}
+
+export interface PutOptions extends ObjectOptions {
+  /**
+   * An object of this name is damaged, and counts as absent: it is replaced in one step. Only for a name that determines its content,
+   * because the request may arrive late.
+   */
+  readonly isRepair?: boolean;
 }
 
 export interface GetOptions extends ObjectOptions {

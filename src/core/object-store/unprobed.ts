@@ -5,6 +5,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type PutOptions,
   type UnfinishedUpload,
 } from './types.js';
 
@@ -30,7 +31,7 @@ export class UnprobedObjectStore implements ObjectStore {
   async putIfAbsent(
     name: string,
     parts: readonly Uint8Array[],
-    options: ObjectOptions = {},
+    options: PutOptions = {},
   ): Promise<'created' | 'exists'> {
     try {
       await abortable(options.signal, () => this.#passProbe());

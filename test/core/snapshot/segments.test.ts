@@ -66,7 +66,7 @@ describe('a snapshot of sealed history', () => {
     expect(await requestsAfter(60)).toBe(await requestsAfter(2));
   });
 
-  test('has no manifest while the repository gives a segment back damaged, and leaves no such object', async () => {
+  test('has no manifest while the repository gives a segment back damaged, and the next one does not trust that object', async () => {
     const history = await History.of(1);
     const { store } = history;
     store.intercept = ({ kind, name }) => {
@@ -74,7 +74,11 @@ describe('a snapshot of sealed history', () => {
       return undefined;
     };
     expect(await reasonOf(history.write(await history.repository.archive()))).toBe('SNAPSHOT_CORRUPT');
-    expect([...store.names('/manifests/'), ...history.objects]).toEqual([]);
+    expect(store.names('/manifests/')).toEqual([]);
+    store.intercept = undefined;
+    const archive = await history.repository.archive();
+    const { segments } = await archive.readBack((await history.write(archive)).name);
+    expect(await archive.isSound(segments[0]!, new AbortController().signal)).toBe(true);
   });
 
   test('takes up what an interrupted attempt has left, however long ago, and replaces what is damaged of it', async () => {

@@ -18,8 +18,6 @@ export interface ArchivedSegmentsParts extends ArchivingContext {
 
 /** A pass begins this soon after a start, so that a node which is often restarted checks something too. */
 const firstLookMs = 3_600_000;
-/** How long after it has failed a request may still be carried out by the store. */
-const lateRequestMs = 600_000;
 
 export class ArchivedSegments {
   readonly names: ArchivedNames;
@@ -27,8 +25,6 @@ export class ArchivedSegments {
   readonly #lost = new Map<number, string>();
   /** The ids of the segments that could not be read. */
   readonly #suspects = new Set<number>();
-  /** By id: until when a repair may still delete the object. */
-  readonly #unsettledUntilMs = new Map<number, number>();
   /** What is left of this pass. */
   #left: ManifestSegment[] = [];
   #pauseMs = 0;
@@ -52,14 +48,6 @@ export class ArchivedSegments {
   /** The object is checked soon, and repaired if any replica has the file. */
   suspect(id: number): void {
     this.#suspects.add(id);
-  }
-
-  /** A repair deletes the damaged object. That request may hit a sound one which was stored meanwhile, so the file is still needed. */
-  isUnsettled(id: number): boolean {
-    const untilMs = this.#unsettledUntilMs.get(id) ?? -Infinity;
-    if (this.#parts.environment.clock.monotonicMs() < untilMs) return true;
-    this.#unsettledUntilMs.delete(id);
-    return false;
   }
 
   /** It counts as lost until a check of the suspects finds it sound. */
@@ -183,20 +171,11 @@ export class ArchivedSegments {
   }
 
   async #repair(segment: ManifestSegment): Promise<void> {
-    const { environment, options, segments, committed, signal } = this.#parts;
+    const { environment, segments, committed, signal } = this.#parts;
     if (await this.archive.isSound(segment, signal)) return;
     if (await this.isRetired(segment.id, committed.state.archivedLsn, signal)) return;
     const bytes = await segments.load(segment, signal);
-    let untilMs = this.#unsettledUntilMs.get(segment.id) ?? 0;
-    this.#unsettledUntilMs.set(segment.id, Infinity);
-    try {
-      await this.archive.repairSegment(segment, bytes, signal);
-    } catch (error) {
-      untilMs = environment.clock.monotonicMs() + Math.min(lateRequestMs, options.graceMs);
-      throw error;
-    } finally {
-      this.#unsettledUntilMs.set(segment.id, untilMs);
-    }
+    await this.archive.repairSegment(segment, bytes, signal);
     environment.logger.warn('a damaged or missing segment in the snapshot repository was repaired', {
       object: segment.name,
     });

@@ -46,7 +46,7 @@ export class RemoteReads implements RemoteSegments {
     if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
     const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
     if (object === undefined) return false;
-    if (await archived.archive.isSound(object, signal)) return !archived.isUnsettled(segment.id);
+    if (await archived.archive.isSound(object, signal)) return true;
     archived.suspect(segment.id);
     return false;
   }

@@ -155,7 +155,8 @@ function notMoved({ tools, prefixes }: ArchivedObjects, { id }: SegmentRef, caus
 }
 
 /**
- * Stores a segment's file and reads it back. A damaged object of that name is replaced.
+ * Stores a segment's file and reads it back. A damaged object of that name is replaced, and never deleted: that request could arrive
+ * after the repair, when the object is the only copy.
  *
  * @param bytes checked against the segment's hash
  * @throws LogboomError SNAPSHOT_CORRUPT if the repository does not give them back
@@ -168,11 +169,9 @@ export async function storeSegment(
 ): Promise<void> {
   const { store } = archive.tools;
   const object = `${archive.prefixes.segments}${segment.name}`;
-  for (let tries = 0; tries < 2; tries += 1) {
-    await onObject(store, object, () => store.putIfAbsent(object, [bytes], { signal }));
+  for (const isRepair of [false, true]) {
+    await onObject(store, object, () => store.putIfAbsent(object, [bytes], { signal, isRepair }));
     if (await archive.isSound(segment, signal)) return;
-    // Later snapshots look only at the size of an object that an earlier one names, so a damaged one must not stay.
-    await onObject(store, object, () => store.delete([object], { signal }));
   }
   throw corrupt(object, `was stored, but is not given back as it was (${store.description})`);
 }

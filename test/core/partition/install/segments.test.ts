@@ -129,7 +129,7 @@ describe('a group with sealed segments', () => {
     );
   });
 
-  test('keeps a file for as long as the failed deletion of its damaged object may still arrive', () => {
+  test('keeps a file until its damaged object is repaired, which takes no deletion that could arrive late', () => {
     const objects = sharedObjects();
     return three(
       4,
@@ -140,13 +140,11 @@ describe('a group with sealed segments', () => {
         const [name] = namesOf(objects) as [string];
         const isKept = (): Promise<boolean> => replica.segments.remote.isKept(segment, signal);
         damage(objects, name);
-        vi.spyOn(objects, 'delete').mockRejectedValueOnce(new ObjectStoreError('UNAVAILABLE', 'there was no answer'));
+        const deletions = vi.spyOn(objects, 'delete');
         expect(await isKept()).toBe(false);
         await group.until(() => isSound(objects, name));
-        await group.world.sleep(5000);
-        expect(await isKept()).toBe(false);
-        await group.world.sleep(600_000);
         expect(await isKept()).toBe(true);
+        expect(deletions.mock.calls.flatMap(([names]) => names)).not.toContain(name);
       },
       3_600_000,
     );
