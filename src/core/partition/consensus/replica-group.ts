@@ -188,8 +188,15 @@ export class ReplicaGroup {
 
   deliver(message: Message): void {
     // The leader sends the entries again, as it does after any lost message.
-    if (message.type === 'append' && !this.#parts.surroundings.host.takeRoomFor(message.entries)) return;
+    if (message.type === 'append' && !this.#hasRoomFor(message.entries)) return;
     this.#driver.report(() => this.#core.step(message));
+  }
+
+  /** Entries that are sent a second time need no room. */
+  #hasRoomFor(entries: readonly Entry[]): boolean {
+    const { host, log } = this.#parts.surroundings;
+    if (!host.isShortOfSpace()) return true;
+    return host.takeRoomFor(entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term));
   }
 
   peerUnreachable(replicaId: ReplicaId): void {
