@@ -9,6 +9,7 @@ import { needsSweep, sweep, takeInventory } from '../../snapshot/index.js';
 import { leadershipLost } from '../common/errors.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { ReplicaStatus } from '../common/types.js';
+import type { ArchivedSegments } from './archived-segments.js';
 import { noRepository, type Archiver } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 import { PurgeRounds } from './purge-rounds.js';
@@ -18,6 +19,7 @@ import type { TrimProposer } from './trim-proposer.js';
 
 export interface ArchivePurgeParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'ended' | 'snapshotOfLive' | 'lastFailure'>;
+  readonly repairs: Pick<ArchivedSegments, 'ended'>;
   readonly trimProposer: Pick<TrimProposer, 'holds'>;
   readonly pressure: Pick<SpacePressure, 'onAsked' | 'askToPurge'>;
   /** Resolves when this replica has applied all that the group had committed before the call. */
@@ -103,7 +105,9 @@ export class ArchivePurge {
   }
 
   async #sweepAgain(lsn: Lsn, say: (waitsFor: string) => void): Promise<Lsn> {
-    const { partitionId, replica, committed, archiver, pressure, signal } = this.#parts;
+    const { partitionId, replica, committed, archiver, repairs, pressure, signal } = this.#parts;
+    // A repair that began before the segment was retired may store its old bytes again.
+    await repairs.ended();
     await archiver.ended().catch(() => {});
     const archive = this.#repository.archive(partitionId);
     const inventory = await takeInventory(archive, { signal });

@@ -146,6 +146,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.purge = new ArchivePurge({
       ...context,
       archiver: this.#archiver,
+      repairs: this.#archivedSegments,
       trimProposer: this.#trimProposer,
       pressure: this.#pressure,
       awaitLinearizable: (waiting) => replica.awaitLinearizable(waiting),

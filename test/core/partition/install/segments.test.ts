@@ -150,6 +150,26 @@ describe('a group with sealed segments', () => {
     );
   });
 
+  test('purges the object of a retired segment that a slow repair has stored again', () => {
+    const objects = sharedObjects();
+    return three(4, archived(objects), async (group, { replica, running: manager }) => {
+      const segment = { ...(await seal(group, 1))[0]!, sealLsn: 0, fromSeq: 0, toSeq: 1 };
+      await replica.snapshot();
+      damage(objects, namesOf(objects)[0]!);
+      let arrivesAtMs = 0;
+      before(objects, 'putIfAbsent', () =>
+        group.world.sleep((arrivesAtMs ||= group.world.nowMs + 20_000) - group.world.nowMs),
+      );
+      await replica.segments.remote.isKept(segment, signal);
+      await group.until(() => arrivesAtMs > 0);
+      const { lsn } = await replica.propose(Buffer.from(`retire ${segment.id}`));
+      await group.until(() => replica.purgeArchive(lsn).isDone, 15_000);
+      await group.until(() => manager.purgeLog(new Map([[partitionId, lsn]])).isDone, 60_000);
+      await group.world.sleep(20_000);
+      expect(namesOf(objects)).toEqual([]);
+    });
+  });
+
   test('archives them by itself, with the same objects, when its leader dies before the manifest and nothing more is written', () => {
     const objects = sharedObjects();
     return three(2, archived(objects, { automatic: true, ageMs: 10_000 }), async (group, leader) => {
