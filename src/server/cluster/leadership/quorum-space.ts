@@ -26,7 +26,7 @@ export function requireQuorumWithSpace(
   if (short.length === 0 || 2 * able.length > voters.length) return;
   throw new LogboomError(
     'DISK_FULL',
-    `partition ${id} has no majority without ${short.length === 1 ? 'node' : 'nodes'} ${short.join(', ')}, where the disk is full: ` +
+    `the disk is full on ${short.length === 1 ? 'node' : 'nodes'} ${short.join(', ')}, so partition ${id} has no majority with free space: ` +
       'appends are refused; reads still work. Delete a topic or shorten its retention to go on',
     { facts: { partition: id }, retryAfterMs: 5000 },
   );
