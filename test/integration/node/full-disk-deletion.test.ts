@@ -88,6 +88,11 @@ test.for<[string, Case]>([
   await client.topics.create('calm', { ifNotExists: true });
   await client.append('calm', ['before']);
   expect((await fill(impatient)).message).toMatch(/Delete a topic or shorten its retention/);
+  if (given.firstDiskMib !== undefined) {
+    // The small nodes refuse for their own disks, so only the large one shows that a leader spares its followers.
+    const atLarge = cluster.node(1).client({ retry: { attemptsMax: 1 } });
+    await eventually(() => expect(atLarge.append('wild', ['x'])).rejects.toThrow(/no majority with free space/));
+  }
   if (given.isFilledUp) fillUp(path.join(cluster.node(1).dataDirectory, '..', 'filler'));
 
   // Leaders move on full disks, and an interrupted change is finished by asking again.
