@@ -181,3 +181,17 @@ test('what a process sets a timer for in the turn in which it dies does not happ
     world.run(10);
     expect(seen).toEqual(['of the living']);
   }));
+
+test('a timer that fell due during a pause can be cancelled by one before it', () =>
+  inMacrotask(() => {
+    const world = new World();
+    const clock = new NodeClock(world, 0, 0);
+    const seen: string[] = [];
+    clock.setTimer(1, () => cancelled.cancel());
+    const cancelled = clock.setTimer(2, () => seen.push('cancelled'));
+    clock.setTimer(3, () => seen.push('kept'));
+    clock.pause();
+    world.at(5, () => clock.resume());
+    world.run(10);
+    expect(seen).toEqual(['kept']);
+  }));

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { defaultReplicaOptions } from '../../../../src/core/partition/index.js';
+import type { Message } from '../../../../src/core/raft/types.js';
 import { defaultStateStoreSizes } from '../../../../src/core/state-store/index.js';
 import { partitionId, singleNode, TestGroup, type NodeOptions, type TestNode } from '../support/nodes.js';
 
@@ -264,6 +265,23 @@ describe('a leader whose disk is full', () => {
       expect(full.replica.status.durableLsn).toBe(full.replica.raftStatus.lastLsn);
       leader.crash('process');
       await group.until(() => other.replica.isLeader, 20 * electionMs);
+    }));
+
+  it('as a follower, needs no room for entries that arrive a second time', () =>
+    withGroup(8, 3, async (group, leader) => {
+      const [full] = othersOf(group, leader) as [TestNode];
+      full.disk.capacityBytes = full.disk.usedBytes;
+      while (!full.running.walHealth.isOutOfSpace) await group.propose(leader, 'x'.repeat(2000));
+      const sent: Message[] = [];
+      group.travel = (message, _from, to) => {
+        if (to === full.id && message.type === 'append' && message.entries.length > 0) sent.push(message);
+        return 1;
+      };
+      await group.propose(leader, 'x'.repeat(30_000));
+      await group.world.sleep(electionMs);
+      full.replica.deliver(sent.at(-1)!);
+      await group.world.sleep(electionMs);
+      expect(full.replica.status).toMatchObject({ appliedLsn: leader.replica.status.appliedLsn, fault: undefined });
     }));
 
   it('hands over also when it is the node that refuses appends, at its low-water mark', () =>
