@@ -3,9 +3,8 @@ import { escapeFinder, type Decoded } from '../../../lib/parsers/common/escapes.
 import type { Labels } from '../common/records.js';
 import { someDecoded, textOfField, type Text } from '../common/searched-text.js';
 import { buildFilter, noFilter, type Filter } from './bloom.js';
-import { KeySet, viewOf } from './keys.js';
+import { KeySet, windowReachBytes } from './keys.js';
 import { looksRandom } from './looks-random.js';
-import { addNewGrams, beginBlock, windowReachBytes } from './repeats.js';
 
 const foldingLetters = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 const lastValuesMax = 256;
@@ -17,28 +16,23 @@ export class BlockKeys {
   readonly isRandom: boolean;
   readonly #keys: KeySet;
   readonly #text: Buffer;
-  readonly #textView: DataView;
   readonly #mayHaveEscapes: (start: number, end: number) => boolean;
   /** The value that each field had last, whose keys are there already. */
   readonly #lastValues = new Map<string, string>();
-  #viewed: Buffer = Buffer.alloc(0);
-  #view = viewOf(this.#viewed);
 
   /** @param text the values of the block. A thread gathers the keys of one block at a time. */
   constructor(text: Buffer) {
-    this.#keys = new KeySet(text.length < 2 ** 16 ? 2 ** 10 : 2 ** 16);
     this.#text = text;
-    this.#textView = viewOf(text);
     this.isRandom = looksRandom(text);
+    this.#keys = new KeySet(this.isRandom ? undefined : text);
     this.#mayHaveEscapes = escapeFinder(text);
     this.hasFoldingLetters = foldingLetters.some((letter) => text.includes(letter));
-    beginBlock(text.length);
   }
 
   /** The values come in their order in the text. */
   addValue(start: number, end: number): void {
     if (this.isRandom) return;
-    addNewGrams(this.#keys, this.#textView, start, end);
+    this.#keys.addGrams(this.#text, start, end);
     if (this.#mayHaveEscapes(start, end)) someDecoded({ bytes: this.#text, start, end }, this.#addDecoded);
   }
 
@@ -49,7 +43,7 @@ export class BlockKeys {
       this.#lastValues.set(name, value);
       this.#keys.addField(name, value);
       const text = textOfField(value, name);
-      this.#addGrams(text);
+      this.#keys.addGrams(text.bytes, text.start, text.end);
       if (text.end > name.length + 1 + value.length) this.#noteFoldingLetters(text);
       if (value.includes('\\')) someDecoded(text, this.#addDecoded);
     }
@@ -65,9 +59,8 @@ export class BlockKeys {
   readonly #addDecoded = (form: Decoded): boolean => {
     const start = Math.max(form.start, form.changedStart - windowReachBytes);
     const end = Math.min(form.end, form.changedEnd + windowReachBytes);
-    const changed = { bytes: form.bytes, start, end };
-    this.#addGrams(changed);
-    this.#noteFoldingLetters(changed);
+    this.#keys.addGrams(form.bytes, start, end);
+    this.#noteFoldingLetters({ bytes: form.bytes, start, end });
     return false;
   };
 
@@ -77,11 +70,5 @@ export class BlockKeys {
       if ((bytes[at] === 0xaa && bytes[at - 1] === 0x84) || (bytes[at] === 0xbf && bytes[at - 1] === 0xc5))
         this.hasFoldingLetters = true;
     }
-  }
-
-  #addGrams({ bytes, start, end }: Text): void {
-    if (bytes !== this.#viewed) this.#view = viewOf(bytes);
-    this.#viewed = bytes;
-    this.#keys.addGrams(this.#view, start, end);
   }
 }

@@ -3,89 +3,82 @@
  * file format (docs/formats/segments.md).
  *
  * A gram is sampled when its hash is low, or the lowest of the nine grams of some 16 bytes. Both depend on those bytes alone, so
- * the keys of a part of a value are among the keys of the value.
+ * the keys of a part of a value are among the keys of the value. Needles of 8 to 15 bytes have only low ones.
  */
+import { assert } from '../../../lib/base/assert.js';
+import { keysWasm } from './compiled.js';
+import { WasmInstance } from './wasm.js';
+
+/** keys.wat describes them. */
+interface Functions {
+  readonly sample: (at: number, end: number, out: number) => number;
+  readonly insert: (at: number, end: number, table: number, mask: number, out: number) => number;
+}
 
 const gramBytes = 8;
-/** One gram in 8 is below it. Needles of 8 to 15 bytes have only these. */
-const lowHash = 1 << 28;
-/** Makes ASCII letters lower case, four at a time. That other bytes fall together as well only costs a little precision. */
-const caseBits = 0x20202020;
+/** A window that has a given byte reaches so far to each side of it. */
+export const windowReachBytes = 15;
 /** Grams that are sampled in one go. */
-const chunkGrams = 4096;
-const sampled = new Int32Array(2 * chunkGrams + 1);
+const chunkGrams = 1024;
+const keyBytes = 4;
+const keysMax = 2 ** 21;
+/** `sample` reads and writes a little beyond what counts. */
+const slackBytes = 32;
 
-/** Without a branch, which hashes would mispredict half of the time. Both have 31 bits. */
-function least(a: number, b: number): number {
-  const difference = (a - b) | 0;
-  return (b + (difference & (difference >> 31))) | 0;
+// The memory holds the swizzles, the keys that wait for the table, a chunk of other bytes, the text, the distinct keys and the table.
+const waitingAt = 256;
+const waitingFullAt = waitingAt + chunkGrams * keyBytes;
+const chunkAt = waitingFullAt + chunkGrams * keyBytes + slackBytes;
+const textAt = chunkAt + chunkGrams + slackBytes;
+
+/** The table is at most half full before the waiting keys come in, and they must not fill it. */
+const tableBytes = { small: 8 * chunkGrams * keyBytes, large: 2 ** 19 };
+
+const wasm = new WasmInstance<Functions>(keysWasm);
+const { sample, insert } = wasm.functions;
+for (let choice = 0; choice < 16; choice += 1) {
+  const lanes = [0, 1, 2, 3].filter((lane) => (choice >> lane) & 1);
+  wasm.heap.set(
+    lanes.flatMap((lane) => [0, 1, 2, 3].map((byte) => 4 * lane + byte)),
+    16 * choice,
+  );
 }
 
-/** Puts the keys of the grams that begin in `[from, to)` into `sampled`, some more than once, and answers their number. */
-function sample(view: DataView, from: number, to: number): number {
-  const out = sampled;
-  const low = lowHash;
-  let count = 0;
-  // `hashN` is the hash N grams ago, `threeN` the least of the three that ended there. Zeros keep incomplete windows out.
-  let hash1 = 0;
-  let hash2 = 0;
-  let three1 = 0;
-  let three2 = 0;
-  let three3 = 0;
-  let three4 = 0;
-  let three5 = 0;
-  let three6 = 0;
-  let nine1 = 0;
-  for (let at = from; at < to; at += 1) {
-    const head = Math.imul(view.getInt32(at, true) | caseBits, 0x9e3779b1 | 0);
-    const hash = Math.imul(head ^ (head >>> 15) ^ (view.getInt32(at + 4, true) | caseBits), 0x85ebca6b | 0) >>> 1;
-    const three = least(hash, least(hash1, hash2));
-    const nine = least(three, least(three3, three6));
-    // A low hash is the key here. Otherwise the window's least is, if it is new and was not taken for being low.
-    const isLow = (hash - low) >> 31;
-    const isNew = (-(nine ^ nine1) & ~(nine - low)) >> 31;
-    out[count] = nine ^ ((nine ^ hash) & isLow);
-    count = (count - (isLow | isNew)) | 0;
-    hash2 = hash1;
-    hash1 = hash;
-    three6 = three5;
-    three5 = three4;
-    three4 = three3;
-    three3 = three2;
-    three2 = three1;
-    three1 = three;
-    nine1 = nine;
-  }
-  return count;
-}
+let setsMade = 0;
 
-const free = -1;
-const slotsMax = 2 ** 23;
-
-/** Distinct keys. */
+/** Distinct keys. The sets of a thread share their memory, so a new one ends the one before. */
 export class KeySet {
-  #slots: Int32Array;
-  #keys: Int32Array;
-  #size = 0;
+  readonly #number = ++setsMade;
+  readonly #text: Uint8Array;
+  readonly #keysAt: number;
+  #keysEnd: number;
+  #waitingEnd = waitingAt;
+  #tableBytes = 0;
   #isOverfull = false;
 
-  /** @param slots a power of two; it grows as needed */
-  constructor(slots: number) {
-    this.#slots = new Int32Array(slots).fill(free);
-    this.#keys = new Int32Array(slots / 2);
+  /** @param text bytes of which `addGrams` will be given many ranges; they are copied once */
+  constructor(text: Uint8Array = new Uint8Array(0)) {
+    this.#text = text;
+    this.#keysAt = this.#keysEnd = textAt + keyBytes * Math.ceil(text.length / keyBytes);
+    this.#makeTable(text.length < 2 ** 17 ? tableBytes.small : tableBytes.large);
+    wasm.heap.set(text, textAt);
   }
 
-  /** In the order in which they came; undefined when there were too many to hold. */
+  /** In the order in which they came; undefined when there were too many to hold. They last as long as the set does. */
   keys(): Int32Array | undefined {
-    return this.#isOverfull ? undefined : this.#keys.subarray(0, this.#size);
+    this.#insertWaiting();
+    const count = (this.#keysEnd - this.#keysAt) / keyBytes;
+    return this.#isOverfull ? undefined : new Int32Array(wasm.heap.buffer, this.#keysAt, count);
   }
 
-  addGrams(view: DataView, start: number, end: number): void {
+  addGrams(bytes: Uint8Array, start: number, end: number): void {
     const gramsEnd = end - gramBytes + 1;
     // Chunks overlap, so that every window lies whole in one of them.
     for (let from = start; from < gramsEnd; from += chunkGrams - gramBytes) {
-      const count = sample(view, from, Math.min(from + chunkGrams, gramsEnd));
-      for (let index = 0; index < count; index += 1) this.#add(sampled[index] as number);
+      const grams = Math.min(chunkGrams, gramsEnd - from);
+      const at = bytes === this.#text ? textAt + from : copyChunk(bytes, from, from + grams + gramBytes - 1);
+      this.#waitingEnd = sample(at, at + grams, this.#waitingEnd);
+      if (this.#waitingEnd >= waitingFullAt) this.#insertWaiting();
     }
   }
 
@@ -100,36 +93,42 @@ export class KeySet {
         second = Math.imul(second ^ (second >>> 13) ^ unit, 0x85ebca6b | 0);
       }
     }
-    this.#add(first >>> 1);
-    this.#add(second >>> 1);
+    const { heap } = wasm;
+    this.#waitingEnd = heap.writeInt32LE(second >>> 1, heap.writeInt32LE(first >>> 1, this.#waitingEnd));
+    if (this.#waitingEnd >= waitingFullAt) this.#insertWaiting();
   }
 
-  #add(key: number): void {
-    const slots = this.#slots;
-    const mask = slots.length - 1;
-    let slot = (key ^ (key >>> 14)) & mask;
-    for (let found = slots[slot]; found !== free; found = slots[slot]) {
-      if (found === key) return;
-      slot = (slot + 1) & mask;
-    }
-    if (this.#size === this.#keys.length) return this.#growFor(key);
-    slots[slot] = key;
-    this.#keys[this.#size++] = key;
-  }
-
-  #growFor(key: number): void {
-    const slots = 4 * this.#slots.length;
-    this.#isOverfull = slots > slotsMax;
+  #insertWaiting(): void {
+    assert(this.#number === setsMade, () => 'a key set is used after a later one was made');
+    const waitingEnd = this.#waitingEnd;
+    this.#waitingEnd = waitingAt;
     if (this.#isOverfull) return;
-    const keys = this.#keys;
-    this.#slots = new Int32Array(slots).fill(free);
-    this.#keys = new Int32Array(slots / 2);
-    this.#size = 0;
-    for (const known of keys) this.#add(known);
-    this.#add(key);
+    this.#insert(waitingAt, waitingEnd);
+    const bytes = this.#keysEnd - this.#keysAt;
+    this.#isOverfull = bytes > keysMax * keyBytes;
+    if (!this.#isOverfull && 2 * bytes > this.#tableBytes) this.#makeTable(2 * this.#tableBytes);
+  }
+
+  /** The table lies behind as much room for the distinct keys as it has itself. */
+  #makeTable(bytes: number): void {
+    const [keysAt, keysEnd] = [this.#keysAt, this.#keysEnd];
+    this.#tableBytes = bytes;
+    wasm.reserve(keysAt + 2 * bytes);
+    wasm.heap.fill(0xff, keysAt + bytes, keysAt + 2 * bytes);
+    this.#keysEnd = keysAt;
+    this.#insert(keysAt, keysEnd);
+  }
+
+  #insert(at: number, end: number): void {
+    const bytes = this.#tableBytes;
+    if (at < end) this.#keysEnd = insert(at, end, this.#keysAt + bytes, bytes - keyBytes, this.#keysEnd);
   }
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+/** Answers where the copy is. For a label or an attribute, a loop costs less than the view that `set` needs. */
+function copyChunk(bytes: Uint8Array, start: number, end: number): number {
+  const { heap } = wasm;
+  if (end - start > 64) heap.set(bytes.subarray(start, end), chunkAt);
+  else for (let at = start; at < end; at += 1) heap[chunkAt + at - start] = bytes[at] as number;
+  return chunkAt;
 }

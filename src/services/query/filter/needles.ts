@@ -1,6 +1,6 @@
 /** What filters are asked, for the requirements of a query. */
 import { topicLabel, type Literal, type Requirements } from '../common/records.js';
-import { KeySet, viewOf } from './keys.js';
+import { KeySet } from './keys.js';
 
 /** Of each group, a filter must hold all keys of one member. */
 export type Needles = readonly (readonly Int32Array[])[];
@@ -27,9 +27,9 @@ function makeNeedles({ literals, fields }: Requirements, hasFoldingLetters: bool
 }
 
 function keysOf(add: (keys: KeySet) => void): Int32Array {
-  const keys = new KeySet(16);
+  const keys = new KeySet();
   add(keys);
-  return keys.keys() ?? new Int32Array(0);
+  return keys.keys()?.slice() ?? new Int32Array(0);
 }
 
 const letterK = 0x6b;
@@ -37,14 +37,13 @@ const letterS = 0x73;
 
 /** Where a `k` or an `s` may be another letter in the block, only the pieces between them are certain to be there. */
 function addLiteral(keys: KeySet, { bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): void {
-  const view = viewOf(bytes);
   let start = 0;
   if (ignoresCase && hasFoldingLetters) {
     for (const [at, byte] of bytes.entries()) {
       if (byte !== letterK && byte !== letterS) continue;
-      keys.addGrams(view, start, at);
+      keys.addGrams(bytes, start, at);
       start = at + 1;
     }
   }
-  keys.addGrams(view, start, bytes.length);
+  keys.addGrams(bytes, start, bytes.length);
 }
