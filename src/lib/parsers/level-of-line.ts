@@ -1,12 +1,12 @@
 /** Finds the level in a line of JSON, logfmt or text. Nothing is validated, because a line that was cut has a level too. */
 import { decodeEscapes, endOfControlSequence } from './common/escapes.js';
 import { hasAt } from './common/fields.js';
+import { endOfDullWords, mayBeLevelWord } from './dull-words.js';
 import * as levels from './level.js';
 import type { Level } from './level.js';
 
 // V8 folds a module's own constants into hot loops, but not imported ones.
 const { endsLevelKey, folded, keyAt, keys, levelOfName, levelOfSyslog, levelWords, numberAt, StatedLevel } = levels;
-const { beginnings } = levelWords;
 
 /** These bound the cost of a long line. In text a level comes early, but in JSON it may follow a stack trace. */
 const textBytesMax = 4096;
@@ -155,8 +155,7 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       const stated = levelOfName(bytes, from, from + 1);
       if (stated !== undefined) return stated;
     }
-    const mayBeLevel = at - from > 2 && beginnings[((first & 31) << 5) | ((bytes[from + 1] as number) & 31)] === 1;
-    const word = mayBeLevel ? levelWords.get(bytes, from, at) : undefined;
+    const word = at - from > 2 && mayBeLevelWord(bytes, from) ? levelWords.get(bytes, from, at) : undefined;
     if (word !== undefined && standsAlone(bytes, from, at, start, lineEnd)) {
       const { level, usage } = word;
       const isInCapitals = (bytes[at - 1] as number) < 0x61;
@@ -177,6 +176,8 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       if (counts) firstWord ??= level;
     }
     if (isHeader && at - from > 3) words += 1;
+    // From here on nothing depends on the exact number of words.
+    if (!isHeader || words > 1) at = endOfDullWords(bytes, at, end);
   }
   return ofText.level() ?? hint ?? firstWord;
 }

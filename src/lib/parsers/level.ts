@@ -118,15 +118,12 @@ export const folded = Uint8Array.from({ length: 256 }, (_, byte) =>
 class Trie<Value> {
   /** State 0 is the dead end, and 1 the start. */
   readonly #next: Uint16Array;
-  /** By the low five bits of the first two bytes of a word, whether it may be known. */
-  readonly beginnings = new Uint8Array(1024);
   readonly values: (Value | undefined)[] = [undefined, undefined];
 
   constructor(entries: readonly (readonly [words: string, value: Value])[]) {
     this.#next = new Uint16Array(128 * entries.reduce((states, [words]) => states + words.length, 2));
     for (const [words, value] of entries) {
       for (const word of words.replaceAll('.', '').split(' ')) {
-        this.beginnings[((word.charCodeAt(0) & 31) << 5) | (word.charCodeAt(1) & 31)] = 1;
         let state = 1;
         for (const byte of Buffer.from(word))
           state = this.#next[128 * state + byte] ||= this.values.push(undefined) - 1;
@@ -154,6 +151,11 @@ export const levelWords = new Trie(
   Object.entries(spellings).flatMap(([level, usages]) =>
     Object.entries(usages).map(([usage, words]) => [words, { level: level as Level, usage: usage as Usage }] as const),
   ),
+);
+
+/** Each has three letters at least. */
+export const levelSpellings: readonly string[] = Object.values(spellings).flatMap((usages) =>
+  Object.values(usages).flatMap((words) => words.split(' ')),
 );
 
 /** The key in `bytes[start, end)`. @param state where `keys` stands behind it */

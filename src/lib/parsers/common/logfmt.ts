@@ -25,7 +25,7 @@ export class LogfmtPairs {
     this.#mode = mode;
   }
 
-  /** Answers what is wrong with the first malformed pair. */
+  /** Answers what is wrong with the first malformed pair; `skipping` may overlook one. */
   read(bytes: Buffer, start: number, end: number): string | undefined {
     this.bytes = bytes;
     this.count = 0;
@@ -47,6 +47,8 @@ export class LogfmtPairs {
       }
       if (isQuoted || at === end || (bytes[at] as number) <= space) {
         if (at - keyEnd > (isQuoted ? 3 : 1)) this.#add(keyStart, keyEnd, at);
+        // A word without a value is a sign of prose, in which one search for `=` costs less than reading each word.
+        else if (at === keyEnd && this.#mode === 'skipping') at = startOfNextPair(bytes, at, end);
         continue;
       }
       problem ??= bytes[at] === quote ? 'unexpected quote' : "unexpected '='";
@@ -110,6 +112,14 @@ function endOfWord(bytes: Buffer, start: number, end: number): number {
     if (byte <= space || byte === equals || byte === quote) return at;
   }
   return end;
+}
+
+/** Where the next word with `=` in it begins, or `end`. */
+function startOfNextPair(bytes: Buffer, start: number, end: number): number {
+  let at = indexOfByte(bytes, equals, start, end);
+  if (at < 0) return end;
+  while (at > start && (bytes[at - 1] as number) > space) at -= 1;
+  return at;
 }
 
 /** Behind the closing quote; -1 when there is none. */
