@@ -1,4 +1,5 @@
 /** Builds a sealed file in a worker thread. */
+import { ByteBuffer, fieldHeadBytesMax } from '../../../lib/base/byte-buffer.js';
 import type { BuiltSegment, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
 import { freeBytes, hasOwnMemory, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
@@ -17,20 +18,19 @@ export const buildSealedTask: Task<BuildOrder, BuiltSegment> = {
   name: 'build-sealed',
   run({ id, layout, loads }) {
     const stored = loads.flatMap(unpackStored);
-    const room = Buffer.allocUnsafeSlow(
-      returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
+    const room = new ByteBuffer(
+      returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, fieldHeadBytesMax)),
     );
-    let used = 0;
-    const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
+    const roomFor = (bytes: number): Buffer => room.bytes.subarray(room.length, (room.length += bytes));
     try {
       const batches = stored.map(({ facts, payload }) => ({
         facts,
         payload,
         content: recordSetOf(facts, payload, roomFor, (problem) => damagedBatch(facts, problem)),
       }));
-      return buildSealed(batches, layout, id, () => freeBytes(room));
+      return buildSealed(batches, layout, id, room);
     } finally {
-      for (const bytes of [room, ...loads]) freeBytes(bytes);
+      for (const bytes of [room.bytes, ...loads]) freeBytes(bytes);
     }
   },
   moved: ({ bytes }) => (hasOwnMemory(bytes) ? [bytes.buffer as ArrayBuffer] : []),

@@ -1,5 +1,6 @@
 /** Builds a sealed file, and checks that it gives every batch back. */
 import { crc32 } from '@node-rs/crc32';
+import type { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import {
   headerAt,
@@ -9,7 +10,6 @@ import {
   type SegmentLayout,
 } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
-import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
 import { derivedVersion } from '../segment/directory.js';
 import { encodeSegment, looksMostlyRandom } from '../segment/encode.js';
@@ -28,20 +28,20 @@ export const damagedBatch = ({ firstSeq }: BatchHeader, problem: string): Logboo
 
 /**
  * @param batches consecutive, one at least
- * @param onEncoded their contents are not needed any more, and the check takes as much memory again
+ * @param room may hold their contents. The check overwrites it, because new memory costs more than the decoding does.
  * @throws LogboomError DATA_CORRUPT
  */
 export function buildSealed(
   batches: readonly SealedBatch[],
   layout: SegmentLayout,
   id: number,
-  onEncoded = (): void => {},
+  room?: ByteBuffer,
 ): BuiltSegment {
   for (const { facts, content } of batches)
     if (content.length !== facts.uncompressedBytes || crc32(content) !== facts.contentCrc)
       throw damagedBatch(facts, 'it fails its checksum');
   const name = nameOfSealed(id);
-  const built = withColumns(batches, layout, name, onEncoded);
+  const built = withColumns(batches, layout, name, room);
   if (built !== undefined) return built;
   const bytes = encodePlain(batches, name);
   try {
@@ -58,14 +58,15 @@ function withColumns(
   batches: readonly SealedBatch[],
   { topic, blockBytes }: SegmentLayout,
   name: string,
-  onEncoded: () => void,
+  room: ByteBuffer | undefined,
 ): BuiltSegment | undefined {
   if (blockBytes === undefined || looksMostlyRandom(batches)) return undefined;
   try {
     const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
-    onEncoded();
-    requireBatches(bytes, batches, name);
+    // The check must not find the contents where the decoder has written nothing.
+    room?.written.fill(0);
+    requireBatches(bytes, batches, name, room);
     const { blockCount, weight, minNanos, maxNanos } = facts;
     return { bytes, search: { version: derivedVersion, blockBytes, blockCount, weight, minNanos, maxNanos } };
   } catch (error) {
@@ -76,14 +77,14 @@ function withColumns(
 }
 
 /** Reads the file as any reader will. @throws SegmentUnreadable */
-function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string): void {
+function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string, out?: ByteBuffer): void {
   const file = new PartFile(bytesInMemory(bytes));
   const { table, decoder } = openSealed(file, name);
   if (table.lsns.length !== batches.length || !batches.every(({ facts }, at) => isSame(headerAt(table, at), facts)))
     throw unreadable('it has other headers');
   const indexes = batches.map((_, index) => index);
   // This decoder checks each batch against the checksum in its header.
-  if (!(decoder instanceof PlainDecoder)) freeBytes(decoder.decode(file, indexes));
+  if (!(decoder instanceof PlainDecoder)) decoder.decode(file, indexes, { out });
   else if (!decoder.hasPayloadsOf(file, batches)) throw unreadable('it has other payloads');
 }
 

@@ -35,7 +35,7 @@ const rowMask = 2 ** rowBits - 1;
 export interface DecodeOptions {
   readonly textOf?: TextSource;
   /** It is overwritten. New memory costs about as much as copying the values does. */
-  readonly out?: ByteBuffer;
+  readonly out?: ByteBuffer | undefined;
 }
 
 /** It keeps the columns that it has read, and no text. The file need only be open during a call. */
