@@ -12,6 +12,8 @@ export interface CacheBounds {
   readonly textBytes: number;
   /** The blocks of a file that was not read for so long give way to others. */
   readonly idleMs: number;
+  /** A file that was not read for so long is forgotten, since nothing tells this thread that one is deleted. */
+  readonly forgetMs: number;
 }
 
 /** Gives the blocks for a read of these seqs. */
@@ -37,6 +39,7 @@ export class FileCache {
   readonly #bounds: CacheBounds;
   /** By path, which has the file's hash in it. The one that was used last comes last. */
   readonly #entries = new Map<string, Entry>();
+  #sweep: NodeJS.Timeout | undefined;
 
   constructor(bounds: CacheBounds) {
     this.#bounds = bounds;
@@ -57,6 +60,7 @@ export class FileCache {
       this.columnBytes -= entry.columnBytes;
       this.columnBytes += entry.columnBytes = tableBytes.file + ofTable + decoder.bytes;
       this.#evictBeside(entry);
+      this.#sweepLater();
     }
   }
 
@@ -85,10 +89,25 @@ export class FileCache {
   #evictBeside(own: Entry): void {
     for (const [path, entry] of this.#entries) {
       if (this.columnBytes <= this.#bounds.columnBytes || entry === own) return;
-      this.#dropTexts(entry);
-      this.columnBytes -= entry.columnBytes;
-      this.#entries.delete(path);
+      this.#forget(path, entry);
     }
+  }
+
+  #sweepLater(): void {
+    const { forgetMs } = this.#bounds;
+    this.#sweep ??= setTimeout(() => {
+      this.#sweep = undefined;
+      for (const [path, entry] of this.#entries) {
+        if (performance.now() - entry.usedMs < forgetMs) return this.#sweepLater();
+        this.#forget(path, entry);
+      }
+    }, forgetMs / 4).unref();
+  }
+
+  #forget(path: string, entry: Entry): void {
+    this.#dropTexts(entry);
+    this.columnBytes -= entry.columnBytes;
+    this.#entries.delete(path);
   }
 
   #dropTexts({ texts }: Entry): void {

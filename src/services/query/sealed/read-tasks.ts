@@ -17,7 +17,7 @@ import { spansOf, tableOf } from './sealed-file.js';
 
 const mib = 2 ** 20;
 /** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
-const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000 });
+const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000, forgetMs: 60_000 });
 
 /** An error would lose its class on the way to the main thread. */
 export type Read<Value> = { readonly value: Value } | { readonly damage: string } | { readonly needed: ByteRange };

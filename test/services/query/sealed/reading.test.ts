@@ -92,7 +92,7 @@ describe("the node's codec", () => {
 /** The fleet's file under any path, through both caches. */
 function cached(bounds: Partial<AheadBounds & ConstructorParameters<typeof FileCache>[0]> = {}) {
   const sizes = { columnBytes: 2 ** 30, textBytes: 2 ** 30, bytes: 2 ** 30, nextFileBytes: 50_000 };
-  const all = { ...sizes, readers: 99, idleMs: 60_000, ...bounds };
+  const all = { ...sizes, readers: 99, idleMs: 60_000, forgetMs: 60_000, ...bounds };
   const counts = { loads: 0, batches: 0, blocks: 0 };
   const file = new PartFile({
     size: fleetFile.length,
@@ -175,6 +175,13 @@ describe('reading', () => {
     const { ahead, read } = cached({ idleMs: 200 });
     for (const index of range(0, 9)) await read([index]);
     await expect.poll(() => ahead.bytes, { timeout: 10_000 }).toBe(0);
+  });
+
+  it('forgets a file that nobody reads any more', async () => {
+    const { cache, read } = cached({ forgetMs: 20 });
+    await read([200]);
+    expect(Math.min(cache.columnBytes, cache.textBytes)).toBeGreaterThan(0);
+    await expect.poll(() => [cache.columnBytes, cache.textBytes]).toEqual([0, 0]);
   });
 
   it('gives concurrent readers their own batches, wherever they go', async () => {
