@@ -6,6 +6,16 @@ const waitedIntervalsMax = 3;
 /** The rate varies, and a segment just short of final is built again. */
 const margin = 1.2;
 
+/** Less than this share of a block costs a search little, and would make many tiny files. */
+export const endShareMin = 1 / 8;
+const fewStreams = 32;
+
+/**
+ * How many times `endShareMin` the ends wait for on a node with so many streams: up to a whole block. A small file costs twice as
+ * much for each byte, on every replica, and is built again when it is merged. For many streams that would cost more than their appends.
+ */
+export const endPatience = (streams: number): number => Math.min(1 / endShareMin, Math.max(1, streams / fewStreams));
+
 export class EndPace {
   readonly #finalWeight: number;
   readonly #intervalMs: number;

@@ -18,7 +18,7 @@ import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
 import { combined } from './combined-segments.js';
-import { EndPace } from './end-pace.js';
+import { EndPace, endPatience, endShareMin } from './end-pace.js';
 import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
 import { Purges, type PurgeOrder } from './purges.js';
 import { SealForecast, type ForecastParts } from './seal-forecast.js';
@@ -100,6 +100,7 @@ export class Indexer implements SegmentIndex {
   /** One for each file that is being written. */
   readonly #builds: Semaphore;
   #surveys = 0;
+  #endPatience = 1;
   /** In the last survey. Such a round does not count as a pass, after which all is indexed. */
   #hasLeftEnds = false;
   #surveyAtMs = 0;
@@ -119,6 +120,7 @@ export class Indexer implements SegmentIndex {
       environment,
       workers,
       blockBytes,
+      endWeightMin: () => this.#endPatience * endShareMin * blockBytes,
       graceMs: intervals.grace * indexIntervalMs,
       trimmedMs: intervals.trimmed * indexIntervalMs,
       putOffMs: intervals.retryMax * indexIntervalMs,
@@ -242,6 +244,7 @@ export class Indexer implements SegmentIndex {
       if (!present.has(own)) this.#unfollowReplica(own);
       else await this.#walk(own, nowMs).catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
+    this.#endPatience = endPatience([...present].reduce((sum, { streams }) => sum + streams.size, 0));
     if (this.#sweepAtMs <= nowMs) {
       this.#sweepAtMs = nowMs + intervals.sweep * this.#intervalMs;
       await this.#sweep().catch((error: unknown) => this.#warnUnlessUnavailable(error));
@@ -414,7 +417,8 @@ export class Indexer implements SegmentIndex {
       if (index.hasTrimmedFile(stream)) followed.retryAtMs = 0;
       if (followed.retryAtMs > nowMs) return false;
       if (stream.firstSeq !== settled?.firstSeq) return true;
-      return stream.storedBytes - settled.storedBytes >= this.#growthBytes || index.needsCare(stream, nowMs);
+      const grownBytes = stream.storedBytes - settled.storedBytes;
+      return grownBytes >= this.#endPatience * this.#growthBytes || index.needsCare(stream, nowMs);
     });
     if (isDue !== true) return;
     this.#queue.add(followed);

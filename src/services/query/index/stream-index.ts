@@ -25,6 +25,8 @@ export interface StreamIndexParts {
   readonly environment: Pick<Environment, 'disk' | 'clock'>;
   readonly workers: Workers;
   readonly blockBytes: number;
+  /** The end of the stream gets no file while it weighs less. */
+  readonly endWeightMin: () => number;
   /** A file that was merged into another, or whose records were sealed, stays for so long, for the searches that were told of it. */
   readonly graceMs: number;
   /** A file of which retention has deleted some records is built anew without them after so long. */
@@ -66,8 +68,6 @@ interface PutOff extends SeqRange {
   readonly untilMs: number;
 }
 
-/** The end of a stream waits until it has this share of a block. Less costs a search little, and would make many tiny files. */
-const endShareMin = 1 / 8;
 /** Each takes a read of the store and a call to the disk, and appends wait for the same threads. */
 const verifiedAtOnce = 16;
 
@@ -191,7 +191,7 @@ export class StreamIndex {
       if (piece === undefined || 'damage' in piece) {
         this.#noteDamage(checked, stream, piece ? [piece] : []);
         gaps = gapsNow();
-      } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= endShareMin * blockBytes)
+      } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= this.#parts.endWeightMin())
         return this.#prepare(checked, stream, piece, {
           endWeight: isOfEnd ? piece.weight : undefined,
           loads: piece.loads,

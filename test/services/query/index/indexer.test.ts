@@ -355,6 +355,22 @@ describe('the indexer', () => {
     expect(await bench.indexed('web')).toBe(3);
   });
 
+  it('lets the ends of many streams wait for a whole block', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.blockBytes = 4096;
+    bench.restart();
+    await bench.append('web', 1);
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(2);
+    for (let stream = 0; stream < 256; stream += 1) await bench.append(`other-${stream}`, 1);
+    await bench.append('web', 3);
+    await bench.settle();
+    expect(bench.tasks).toEqual(['web']);
+    await bench.append('web', 2);
+    await bench.settle();
+    expect([bench.tasks, await bench.indexed('web')]).toEqual([['web', 'web'], 12]);
+  });
+
   it('lets streams take turns', async () => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('large', 110);
