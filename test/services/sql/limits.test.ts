@@ -69,6 +69,7 @@ async function outrunByRetention(isIndexed: boolean) {
   if (isIndexed) await expect.poll(() => metricOf(node, 'logboom_index_bytes')).toBeGreaterThan(0);
   const events = node.node.sql.execute({ text: 'SELECT line FROM web', ...json }, {});
   await events.next();
+  expect((await events.next()).value).toMatchObject({ type: 'rows' });
   await client.append('web', ['late']);
   await client.topics.update('web', { retentionBytes: 2 ** 21 });
   const firstSeq = async (): Promise<number> => (await client.streams.get('web')).firstSeq;
@@ -90,6 +91,42 @@ test('a statement sees the records of its start, and reports those that retentio
 test('with segments, each record of its start is a row or in a gap', async () => {
   const { gaps, rows } = await outrunByRetention(true);
   expect(gaps.reduce((sum, { fromSeq, toSeq }) => sum + toSeq - fromSeq, rows)).toBe(batches * batchRecords);
+});
+
+/** Retention takes the beginning of `web` while the statement waits for its caller, between `before` and a scan of all of `web`. */
+async function scanAfterRetention(before: string, { allowPartial = false, takesAll = false } = {}) {
+  const node = await startTestNode({ flags: ['--sql-threads=1'] });
+  const client = clientOf(node);
+  await client.topics.create('web');
+  for (let batch = 0; batch < 10; batch++) await client.append('web', ['x'.repeat(1000)], { codec: 'none' });
+  const waits = "SELECT repeat('x', 1000) FROM range(20000)";
+  const text = `${before} UNION ALL ${waits} UNION ALL SELECT 'scanned ' || seq FROM web`;
+  const events = node.node.sql.execute({ text, ...json, allowPartial }, {});
+  await events.next();
+  expect((await events.next()).value).toMatchObject({ type: 'rows' });
+  await client.topics.update('web', takesAll ? { retentionAgeMs: 1 } : { retentionBytes: 5000 });
+  const firstSeq = async (): Promise<number> => (await client.streams.get('web')).firstSeq;
+  await expect.poll(firstSeq).toBeGreaterThan(takesAll ? 9 : 0);
+  let count = 0;
+  for await (const event of events) {
+    if (event.type === 'done') return { count, gaps: event.gaps, firstSeq: await firstSeq() };
+    if (event.type === 'rows') count += event.bytes.toString().split('scanned').length - 1;
+  }
+  throw new Error('the answer has no end');
+}
+
+test('records that expire before the statement has read as far back are no gap', async () => {
+  const { count, gaps, firstSeq } = await scanAfterRetention("SELECT ''");
+  expect({ count, gaps }).toEqual({ count: 10 - firstSeq, gaps: [] });
+});
+
+test.each([
+  ['another scan has read one of them', 'SELECT line FROM web WHERE seq = 0', {}],
+  ['nothing of the shard is left', "SELECT ''", { takesAll: true }],
+  ['the caller has asked for gaps', "SELECT ''", { allowPartial: true }],
+])('they are one if %s', async (_, before, options) => {
+  const { gaps, firstSeq } = await scanAfterRetention(before, options);
+  expect(gaps).toMatchObject([{ topic: 'web', reason: 'RECORD_TRIMMED', fromSeq: 0, toSeq: firstSeq }]);
 });
 
 test('the scans that a statement leaves unfinished may keep only so many bytes in the node', async () => {

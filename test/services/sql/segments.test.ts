@@ -261,13 +261,15 @@ test('a segment without text gives its columns, and retention leaves one gap', {
   const statement = { text: 'SELECT seq, line FROM web', parameters: [], encoding: { kind: 'json' } } as const;
   const events = node.node.sql.execute(statement, {});
   await events.next();
-  await client.topics.update('web', { retentionBytes: 2 ** 21 });
   const firstSeq = async (): Promise<number> => (await client.streams.get('web')).firstSeq;
-  await expect.poll(firstSeq).toBeGreaterThan(20_000);
   const seqs: number[] = [];
   let gaps: readonly { fromSeq: number; toSeq: number }[] = [];
   for await (const event of events) {
     if (event.type === 'done') ({ gaps } = event);
+    if (event.type === 'rows' && seqs.length === 0) {
+      await client.topics.update('web', { retentionBytes: 2 ** 21 });
+      await expect.poll(firstSeq).toBeGreaterThan(20_000);
+    }
     if (event.type === 'rows')
       for (const [, seq] of event.bytes.toString().matchAll(/"seq":(\d+)/g)) seqs.push(Number(seq));
   }

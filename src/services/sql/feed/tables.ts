@@ -39,6 +39,10 @@ export class Tables {
   readonly #numbers = new Map<string, number>();
   /** By their content: a table may be scanned several times. */
   readonly #gaps = new Map<string, Gap>();
+  /** The gaps that retention has left in topics, with their shards. */
+  readonly #trimmed = new WeakMap<Gap, PinnedShard>();
+  /** By stream, the lowest seq that any scan has been given. */
+  readonly #lowestFed = new Map<string, number>();
 
   constructor(parts: TableParts, local: LocalShards, context: CallContext, allowsPartial: boolean) {
     this.#parts = parts;
@@ -48,8 +52,9 @@ export class Tables {
     this.#context = context;
   }
 
+  /** A caller that accepts gaps learns of all, because none fails its statement. */
   get gaps(): Gap[] {
-    return [...this.#gaps.values()];
+    return [...this.#gaps.values()].filter((gap) => this.#allowsPartial || !this.#isOnlyBeginning(gap));
   }
 
   /**
@@ -116,7 +121,7 @@ export class Tables {
       const range = this.#narrow(shard.shard, shard, filter);
       if (recordsIn(range) === 0) continue;
       const name = shardOf(shardName(archive.topic, shard.shard));
-      const onGap = (gap: SeqRange, cause: LogboomError): void => this.#lose(name, gap, cause);
+      const onGap = (gap: SeqRange, cause: LogboomError): void => void this.#lose(name, gap, cause);
       for await (const batches of shard.batches(filter.time, { seqs: range, onGap })) {
         const [first, last] = [batches[0], batches.at(-1)];
         if (first === undefined || last === undefined) continue;
@@ -137,6 +142,8 @@ export class Tables {
         try {
           for await (const page of this.#rangePages(shard, range, request)) {
             fromSeq = page.toSeq;
+            if (recordsIn(page) > 0 && page.fromSeq < this.#lowestFedOf(shard))
+              this.#lowestFed.set(shard.stream, page.fromSeq);
             yield page;
           }
         } catch (error) {
@@ -233,7 +240,20 @@ export class Tables {
     const reason = 'RECORD_TRIMMED';
     const { fromSeq, toSeq } = this.#joined(shard, range, reason);
     const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the statement began.`;
-    this.#lose(shard, { fromSeq, toSeq }, { reason, message });
+    this.#trimmed.set(this.#lose(shard, { fromSeq, toSeq }, { reason, message }), shard);
+  }
+
+  /**
+   * If no scan has had a record from below the gap's end, the statement has seen a shard that begins there, as it would have a moment
+   * later. That is not so if nothing is left, since the shard may have had newer records all along.
+   */
+  #isOnlyBeginning(gap: Gap): boolean {
+    const shard = this.#trimmed.get(gap);
+    return shard !== undefined && gap.toSeq <= this.#lowestFedOf(shard) && gap.toSeq < shard.nextSeq;
+  }
+
+  #lowestFedOf({ stream }: PinnedShard): number {
+    return this.#lowestFed.get(stream) ?? Infinity;
   }
 
   /** Records that follow each other are one gap, whatever segments they were in. It takes the place of those before the range. */
@@ -248,9 +268,10 @@ export class Tables {
     return { fromSeq, toSeq: range.toSeq };
   }
 
-  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): void {
+  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): Gap {
     const gap = { ...gapOf(shard, cause), fromSeq, toSeq };
     this.#gaps.set(JSON.stringify(gap), gap);
+    return gap;
   }
 }
 
