@@ -10,7 +10,7 @@ export interface TrimmedReplica {
   readonly status: { readonly trimHolds: readonly TrimHold[] };
 }
 
-/** A hold must appear in two consecutive checks. Shorter ones are transient, as after a join or an election. */
+/** A hold must last from one check to the next. Shorter ones are transient, as after a join or an election. */
 const checkEveryMs = 60_000;
 const repeatMs = 60 * 60_000;
 
@@ -19,7 +19,7 @@ export class TrimWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #nextCheckMs = Number.NEGATIVE_INFINITY;
-  #before: ReadonlyMap<TrimHoldCode, readonly PartitionId[]> = new Map();
+  #before = new Map<TrimHoldCode, Set<PartitionId>>();
   readonly #warnedMs = new Map<TrimHoldCode, number>();
 
   constructor(clock: Clock, logger: Logger) {
@@ -30,19 +30,19 @@ export class TrimWarnings {
   /** Call about once a second. Only partitions that this node leads are reported. */
   check(replicas: Iterable<TrimmedReplica>): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs < this.#nextCheckMs) return;
+    if (nowMs < this.#nextCheckMs) return this.#forgetProved(replicas);
     this.#nextCheckMs = nowMs + checkEveryMs;
-    const found = new Map<TrimHoldCode, PartitionId[]>();
+    const found = new Map<TrimHoldCode, Set<PartitionId>>();
     const reasons = new Map<PartitionId, string>();
     for (const { partitionId, isLeader, status } of replicas) {
       const hold = isLeader ? holdNeedingOperator(status.trimHolds) : undefined;
       if (hold === undefined) continue;
-      found.set(hold, [...(found.get(hold) ?? []), partitionId]);
+      found.set(hold, (found.get(hold) ?? new Set<PartitionId>()).add(partitionId));
       reasons.set(partitionId, holdsText(status.trimHolds));
     }
     for (const hold of this.#warnedMs.keys()) if (!found.has(hold)) this.#warnedMs.delete(hold);
     for (const [hold, partitions] of found) {
-      const lasting = partitions.filter((partition) => this.#before.get(hold)?.includes(partition));
+      const lasting = [...partitions].filter((partition) => this.#before.get(hold)?.has(partition));
       const [first] = lasting;
       const sinceMs = nowMs - (this.#warnedMs.get(hold) ?? Number.NEGATIVE_INFINITY);
       if (first === undefined || sinceMs < repeatMs) continue;
@@ -53,5 +53,15 @@ export class TrimWarnings {
       });
     }
     this.#before = found;
+  }
+
+  /** A proof is missing for a moment after each snapshot and while a node is replaced, so two checks may meet two such moments. */
+  #forgetProved(replicas: Iterable<TrimmedReplica>): void {
+    const unproved = this.#before.get('REPOSITORY_NOT_PROVED');
+    if (unproved === undefined) return;
+    for (const replica of replicas) {
+      if (unproved.has(replica.partitionId) && holdNeedingOperator(replica.status.trimHolds) === undefined)
+        unproved.delete(replica.partitionId);
+    }
   }
 }

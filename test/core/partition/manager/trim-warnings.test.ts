@@ -1,6 +1,6 @@
 /** What keeps the log of a cluster from being trimmed, and only a person can change, is said in the log of the leader's node. */
 import { describe, expect, it } from 'vitest';
-import { asLsn, asPartitionId } from '../../../../src/lib/base/ids.js';
+import { asLsn, asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
 import type { Clock } from '../../../../src/lib/base/ports/clock.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { trimHolds } from '../../../../src/core/partition/common/trim-holds.js';
@@ -78,4 +78,20 @@ it('is said hourly for all partitions together, and anew when it comes back', ()
   hold = trimHolds.noRepository;
   until(140 * minuteMs);
   expect(lines.map(({ atMs }) => atMs / minuteMs).slice(3)).toEqual([136]);
+});
+
+it('is not said of a proof that is missing for moments, as after each snapshot and while a node is replaced', () => {
+  let nowMs = 0;
+  let lines = 0;
+  const warnings = new TrimWarnings({ monotonicMs: () => nowMs } as Clock, { ...noLogger, warn: () => void lines++ });
+  const checkFor = (seconds: number, isHeld: (second: number) => boolean): void => {
+    for (let second = 0; second < seconds; second++, nowMs += 1000) {
+      const holds = isHeld(second) ? [trimHolds.repositoryNotProved([asReplicaId(2)])] : [];
+      warnings.check([{ partitionId: asPartitionId(1), isLeader: true, status: { trimHolds: holds } }]);
+    }
+  };
+  checkFor(600, (second) => second % 60 < 10);
+  expect(lines).toBe(0);
+  checkFor(61, () => true);
+  expect(lines).toBe(1);
 });
