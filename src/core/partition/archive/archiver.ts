@@ -11,6 +11,7 @@
  * Only then may the trim point advance (trim-proposer.ts). A failure at any step leaves a manifest that no trim relies
  * on.
  */
+import { linkAbort } from '../../../lib/async/abort.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
@@ -129,8 +130,11 @@ export class Archiver {
 
   #begin(isOnlyLive = false): Promise<ArchiveState> {
     const abort = new AbortController();
-    const signal = AbortSignal.any([abort.signal, this.#parts.signal]);
-    const done = this.#run(signal, isOnlyLive).finally(() => {
+    const either = new AbortController();
+    linkAbort(either, abort.signal);
+    const unlink = linkAbort(either, this.#parts.signal);
+    const done = this.#run(either.signal, isOnlyLive).finally(() => {
+      unlink();
       this.#job = undefined;
       this.#underWay = undefined;
     });
