@@ -23,6 +23,12 @@ export function faults(run: Run, { cluster, owner }: Site): Workload {
     });
   };
   nodeIds.forEach(watch);
+  // A process keeps only the end of its log, so the survivor's is read in each round.
+  const errors = new Map<string, string>();
+  const noteErrors = (process: ServerProcess): void => {
+    for (const line of process.logLines)
+      if (line['level'] === 'error' || line['level'] === 'fatal') errors.set(JSON.stringify(line), String(line['msg']));
+  };
   onTestFailed(() => {
     rmSync(logDirectory, { recursive: true, force: true });
     mkdirSync(logDirectory, { recursive: true });
@@ -57,6 +63,7 @@ export function faults(run: Run, { cluster, owner }: Site): Workload {
       const { killEveryMs, replaceAtMs } = run.plan;
       for (let round = 0, nextMs = killEveryMs; await run.pause(nextMs - run.elapsedMs); round++) {
         nextMs = run.elapsedMs + killEveryMs;
+        noteErrors(cluster.node(survivor).process);
         const node = random.pick(nodeIds.filter((id) => id !== survivor));
         // Otherwise the survivor might keep the coordinator of the groups, or the rules, for the whole run.
         await owner.cluster.transferLeadership(round % (partitions + 1), { node }).then(
@@ -69,14 +76,13 @@ export function faults(run: Run, { cluster, owner }: Site): Workload {
       }
     },
     async check() {
-      for (const name of ['kills', 'replacements']) if (!run.done.has(name)) run.found('not exercised', name);
-      const errors = lives
-        .flatMap(({ process }) => process.logLines)
-        .filter(({ level }) => level === 'error' || level === 'fatal');
+      run.requireLately('kills');
+      if (!run.done.has('replacements')) run.found('not exercised', 'replacements');
+      for (const { process } of lives) noteErrors(process);
       // A write that takes half a second is the machine's fault.
-      const others = errors.filter(({ msg }) => !String(msg).startsWith('the disk hangs'));
-      for (const line of others) run.found('a node has logged an error', JSON.stringify(line));
-      return `${run.done.get('kills') ?? 0} kills, ${run.done.get('replacements') ?? 0} replaced, ${errors.length - others.length} slow writes`;
+      const others = [...errors].filter(([, message]) => !message.startsWith('the disk hangs'));
+      for (const [line] of others) run.found('a node has logged an error', line);
+      return `${run.done.get('kills') ?? 0} kills, ${run.done.get('replacements') ?? 0} replaced, ${errors.size - others.length} slow writes`;
     },
   };
 }

@@ -40,6 +40,8 @@ export class Gauges implements Workload {
     this.#site = site;
     const { pid } = site.cluster.node(survivor).process;
     this.watchProcess(`node ${survivor}`, pid);
+    this.#watch(`heap of node ${survivor}`, bounds.memory, () => site.heaps.mainBytes / mebibyte);
+    this.#watch(`heaps of node ${survivor}'s threads`, bounds.childMemory, () => site.heaps.workerBytes / mebibyte);
     this.#watch(
       `memory of node ${survivor}'s children`,
       bounds.childMemory,
@@ -73,7 +75,7 @@ export class Gauges implements Workload {
   }
 
   get table(): string[] {
-    return [...this.#levels].map(([name, { series, verdict }]) => `${name.padEnd(28)}${series}   ${verdict.text}`);
+    return [...this.#levels].map(([name, { series, verdict }]) => `${name.padEnd(29)}${series}   ${verdict.text}`);
   }
 
   async work(): Promise<void> {
@@ -87,7 +89,7 @@ export class Gauges implements Workload {
   async check(): Promise<string> {
     const run = this.#run;
     for (const name of ['snapshots', 'segments sealed', 'files left to the repository', 'reads of the repository'])
-      if (!run.done.get(name)) run.found('not exercised', name);
+      run.requireLately(name);
     if (!run.plan.judgesLevels) return 'not judged, because the run is too short';
     const rising = [...this.#levels].filter(([, { verdict }]) => !verdict.isLevel);
     for (const [name, { verdict }] of rising) run.found(`${name} does not level off`, verdict.text);

@@ -66,11 +66,14 @@ export class Level {
 /** In half an hour the thirds are ten minutes apart, so a node of 200 MiB fails if it leaks 3 MiB a minute. */
 export const bounds = {
   memory: { unit: 'MiB', share: 0.1, amount: 8 },
-  /** Workers for queries and statements start on demand, so their sum moves in steps. */
+  /** Workers start on demand, so their sum moves in steps. */
   childMemory: { unit: 'MiB', share: 0.25, amount: 48 },
   files: { unit: 'open', share: 0.1, amount: 8 },
   disk: { unit: 'MiB', share: 0.2, amount: 2 },
-  /** It grows by whole files of 4 MiB. */
+  /**
+   * It has whole files of 4 MiB: the next, a spare, and those with entries that a store has not flushed. After two minutes a quiet
+   * store is flushed only every 72 s, so it rises until about the fourth minute, and then moves by a file or two.
+   */
   wal: { unit: 'MiB', share: 0, amount: 8 },
   snapshotTime: { unit: 'ms', share: 0.4, amount: 50 },
   repository: { unit: 'MiB', share: 0.25, amount: 4 },

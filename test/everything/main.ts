@@ -3,10 +3,10 @@ import { parseArgs } from 'node:util';
 import { startVitest } from 'vitest/node';
 import { optionVariables, planOf } from './plan.js';
 
-const usage = `npm run everything -- [--minutes 30] [--rate 500] [--seed 1]
+const usage = `npm run everything -- [--minutes 30] [--rate 200] [--seed 1]
 
 --rate is the fleet's lines a second; the agents add a fifth. The seed says what is sent, and who is killed when.
-A run of under ten minutes prints its levels, and does not judge them.`;
+A run of under twenty minutes prints its levels, and does not judge them.`;
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { minutes: text, rate: text, seed: text, help: { type: 'boolean' } } });

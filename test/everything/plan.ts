@@ -16,7 +16,7 @@ export interface Plan {
   readonly killEveryMs: number;
   readonly eraseAtMs: number;
   readonly replaceAtMs: number;
-  /** Whether the cluster is full, and has warmed up, within the first third. */
+  /** Whether the cluster is full, and has warmed up, by about the end of the first third. */
   readonly judgesLevels: boolean;
 }
 
@@ -34,13 +34,14 @@ export function planOf(environment: NodeJS.ProcessEnv): Plan {
   return {
     seed: option('seed', 1, 0),
     lengthMs,
-    rate: option('rate', 500, 50),
+    rate: option('rate', 200, 50),
     retentionMs,
     localAgeMs: retentionMs / 4,
     killEveryMs: Math.min(minuteMs, lengthMs / 5),
-    // An erasure compacts every store, so a later one would hide a disk that fills.
-    eraseAtMs: 0.3 * lengthMs,
+    // An erasure compacts every store and sweeps the repository. They must have filled again when the middle third is measured.
+    eraseAtMs: 0.18 * lengthMs,
     replaceAtMs: 0.4 * lengthMs,
-    judgesLevels: lengthMs >= 10 * minuteMs,
+    // The repository is full some minutes after retention has begun, and that delay does not shrink with the run.
+    judgesLevels: lengthMs >= 20 * minuteMs,
   };
 }

@@ -23,7 +23,10 @@ function isPassing(error: unknown): boolean {
   if (isLogboomError(error)) return error.retryable || error.reason === 'DEADLINE_EXCEEDED';
   if (isClientError(error)) return ['UNREACHABLE', 'CONNECTION_LOST', 'OUTCOME_UNKNOWN'].includes(error.code);
   const { code = '', message } = error as NodeJS.ErrnoException;
-  return ['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'ABORT_ERR'].includes(code) || /^(429|503|504): /.test(message);
+  return (
+    ['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE', 'ABORT_ERR'].includes(code) ||
+    /^(429|503|504): /.test(message)
+  );
 }
 
 export class Run {
@@ -33,6 +36,8 @@ export class Run {
   /** How often each was tried again, and the last cause. */
   readonly retried = new Map<string, { count: number; cause: string }>();
   readonly #findings = new Map<string, { count: number; readonly examples: string[] }>();
+  /** When each was last done. */
+  readonly #doneAtMs = new Map<string, number>();
   readonly #ending = new AbortController();
   #startMs = Date.now();
   #randoms = 0;
@@ -104,19 +109,22 @@ export class Run {
     }
   }
 
-  /** Takes the step until the run ends. It answers whether it had something to do; one that never has is a finding. */
+  /** Takes the step until the run ends. It answers whether it had something to do; one that ceases to is a finding. */
   async repeat(name: string, pauseMs: number, step: () => Promise<boolean>): Promise<void> {
-    let isExercised = false;
-    while (await this.pause(pauseMs)) {
-      if (!(await this.persist(name, step))) continue;
-      this.count(name);
-      isExercised = true;
-    }
-    if (!isExercised) this.found('not exercised', name);
+    while (await this.pause(pauseMs)) if (await this.persist(name, step)) this.count(name);
+    this.requireLately(name);
   }
 
   count(name: string, by = 1): void {
     this.done.set(name, (this.done.get(name) ?? 0) + by);
+    if (by > 0) this.#doneAtMs.set(name, this.elapsedMs);
+  }
+
+  /** Levels prove nothing about work that has ceased. */
+  requireLately(name: string): void {
+    const atMs = this.#doneAtMs.get(name) ?? -Infinity;
+    if (atMs < (2 / 3) * Math.min(this.elapsedMs, this.plan.lengthMs))
+      this.found('not exercised in the last third', name);
   }
 
   get #clock(): string {

@@ -1,6 +1,6 @@
 /** Three secured nodes with an S3 repository and a webhook, set so that minutes do to them what weeks would. */
 import { Agent } from 'node:https';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 import { call } from '../../bench/fleet/systems.js';
 import type { ClientOptions, LogboomClient } from '../../src/client/index.js';
 import { secureLinks, securityOf } from '../integration/cluster/secured-cluster.js';
@@ -12,6 +12,7 @@ import { withKafka } from '../integration/third-party/kafka/programs.js';
 import { startWebhook, type Webhook } from '../services/alerts/delivery/webhook.js';
 import { TestAuthority } from '../support/certificates.js';
 import type { TestTokens } from '../support/secured-node.js';
+import { Heaps } from './heaps.js';
 import type { Plan } from './plan.js';
 
 export const partitions = 4;
@@ -40,6 +41,8 @@ export interface Site {
   readonly repositoryDirectory: string;
   readonly lake: Place;
   readonly webhook: Webhook;
+  /** Those of the survivor. */
+  readonly heaps: Heaps;
   /** For the client of a host or of the cluster. */
   as(role: Role): Omit<ClientOptions, 'address' | 'addresses'>;
   tokenFileOf(role: Role): string;
@@ -63,7 +66,16 @@ function scaledSettings({ rate, retentionMs }: Plan, repository: string): Settin
     trim: { delayMs: '5s' },
     retention: { checkIntervalMs: '2s' },
     coldReads: { cacheBytes: '2MiB' },
+    // A second thread would come and go with the bursts after kills, and memory with it.
+    workers: { threads: 1 },
   };
+}
+
+function spawnSurvivor(cluster: ClusterHosts, heaps: Heaps): void {
+  const before = { ...process.env };
+  for (const [name, value] of Object.entries(heaps.environment)) vi.stubEnv(name, value);
+  cluster.node(survivor).spawn();
+  for (const name of Object.keys(heaps.environment)) vi.stubEnv(name, before[name]);
 }
 
 export async function startSite(plan: Plan): Promise<Site> {
@@ -71,6 +83,8 @@ export async function startSite(plan: Plan): Promise<Site> {
   const { caFile, settings, links, write } = securityOf(authority, tokens);
   const lake = await s3Place();
   const webhook = await startWebhook(authority.issue('webhook', { hosts: ['127.0.0.1'] }));
+  // Hooks run last to first, so its directory outlives the nodes.
+  const heaps = new Heaps();
   const cluster = await ClusterHosts.make({
     ...scaledSettings(plan, lake.server.repositoryUrl('repository')),
     ...settings,
@@ -83,6 +97,7 @@ export async function startSite(plan: Plan): Promise<Site> {
   const apiPort = await freePorts(nodeIds.length);
   for (const [index, host] of cluster.hosts.entries())
     host.settings = { ...host.settings, api: { enabled: true, port: apiPort + index } };
+  spawnSurvivor(cluster, heaps);
   await cluster.start();
 
   const agent = new Agent({ keepAlive: true, ca: authority.certificate });
@@ -97,6 +112,7 @@ export async function startSite(plan: Plan): Promise<Site> {
     repositoryDirectory: lake.server.pathOf('repository'),
     lake,
     webhook,
+    heaps,
     as,
     tokenFileOf: (role) => write(`${role}.token`, tokens[role].token),
     loki: (role, route, body) =>

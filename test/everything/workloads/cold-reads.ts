@@ -24,5 +24,5 @@ export function coldReads(run: Run, site: Site, topics: readonly AuditedTopic[])
       throw error;
     }
   };
-  return { name: 'cold reads', work: () => run.repeat('cold reads', 1000, step) };
+  return { name: 'cold reads', work: () => run.repeat('cold reads', 2000, step) };
 }

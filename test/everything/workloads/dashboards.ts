@@ -21,6 +21,6 @@ export function dashboards(run: Run, site: Site, fleet: FleetSenders): Workload 
   };
   return {
     name: 'dashboards',
-    work: () => run.repeat('dashboard answers', 1000, () => fleet.verify(random, choose, ask)),
+    work: () => run.repeat('dashboard answers', 3000, () => fleet.verify(random, choose, ask)),
   };
 }
