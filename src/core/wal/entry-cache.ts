@@ -143,6 +143,13 @@ export class EntryCache {
     }
   }
 
+  /** Otherwise what was loaded for each follower's catch-up would stay until later ones have filled the cache. */
+  dropLoadedThrough(log: CachedLog, through: Lsn): void {
+    for (const range of this.loaded) {
+      if (range.log === log && range.first + range.entries.length - 1 <= through) this.forget(range);
+    }
+  }
+
   /** Evicts recent entries above the limit, but only durable ones. */
   evict(): void {
     while (this.recentBytes > this.recentBytesMax && this.piecesHead < this.pieces.length) {

@@ -214,7 +214,9 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
    */
   private dropFromIndex(): void {
     const held = this.index.oldestSegment;
-    this.index.dropThrough(asLsn(Math.min(this.durableTrimPoint, this.persistedLsn)));
+    const through = asLsn(Math.min(this.durableTrimPoint, this.persistedLsn));
+    this.index.dropThrough(through);
+    this.host.cache.dropLoadedThrough(this, through);
     if (this.index.oldestSegment !== held) this.host.onDroppable();
   }
 

@@ -82,6 +82,21 @@ describe('reading', () => {
       expect((await readAll(log)).slice(-3)).toEqual([...entries(31, 32, 1, 400), ...entries(33, 33, 2, 400)]);
     }));
 
+  test('loaded entries leave memory once they are trimmed and need no replay', () =>
+    run(async (_sim, _wal, log) => {
+      for (let at = 1; at <= 100; at++) await appended(log, entries(at, at, 1, 400));
+      const firsts = [10, 19];
+      for (const from of firsts) await log.load(lsn(from), lsn(from + 3), big);
+      const inMemory = (): number[] => firsts.filter((from) => log.entriesInMemory(lsn(from), lsn(from + 1), big));
+      log.setTrimPoint(lsn(30), confState(1));
+      await appended(log, entries(101, 101, 1, 400));
+      expect(inMemory()).toEqual([10, 19]);
+      log.setPersistedLsn(lsn(20));
+      expect(inMemory()).toEqual([19]);
+      log.setPersistedLsn(lsn(21));
+      expect(inMemory()).toEqual([]);
+    }));
+
   test('a read under way when its entries are replaced answers the new ones', () =>
     run(async (sim, _wal, log) => {
       for (let at = 1; at <= 80; at++) await appended(log, entries(at, at, 1, 400));
