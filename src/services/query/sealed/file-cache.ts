@@ -39,7 +39,7 @@ export class FileCache {
   readonly #bounds: CacheBounds;
   /** By path, which has the file's hash in it. The one that was used last comes last. */
   readonly #entries = new Map<string, Entry>();
-  #sweep: NodeJS.Timeout | undefined;
+  #willSweep = false;
 
   constructor(bounds: CacheBounds) {
     this.#bounds = bounds;
@@ -95,8 +95,10 @@ export class FileCache {
 
   #sweepLater(): void {
     const { forgetMs } = this.#bounds;
-    this.#sweep ??= setTimeout(() => {
-      this.#sweep = undefined;
+    if (this.#willSweep) return;
+    this.#willSweep = true;
+    setTimeout(() => {
+      this.#willSweep = false;
       for (const [path, entry] of this.#entries) {
         if (performance.now() - entry.usedMs < forgetMs) return this.#sweepLater();
         this.#forget(path, entry);
