@@ -10,6 +10,7 @@ import path from 'node:path';
 import { measureMachine } from '../support/machine.js';
 import { makePayloads } from '../support/payloads.js';
 import { ensureInstalled } from './install/install.js';
+import { untilIdle } from './load/servers.js';
 import { measure } from './measure.js';
 import { parseOptions, usage, UsageError } from './options.js';
 import type { Options } from './options.js';
@@ -179,7 +180,7 @@ async function runTurn(
     servers = await Servers.start(system, parent, workload.partitions);
     for (const step of turn) {
       try {
-        if (step !== turn[0]) await servers.untilIdle();
+        if (step !== turn[0]) await untilIdle(servers.pids);
         const take = measure.bind(undefined, servers, { ...step, sizes: sizesOf(step, turn, sizes) });
         const figures = await (profile && system.name.startsWith('logboom')
           ? profiled(servers.directory, take)

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import type { Sizes } from './load/job.js';
 import { shortWarmUpSeconds } from './plan.js';
+import { publishedSystems, publishedWorkloads } from './published-run.js';
 import { systems } from './systems/catalogue.js';
 import type { System } from './systems/system.js';
 import { workloads } from './workloads.js';
@@ -46,6 +47,9 @@ const usual: Sizes = {
   tailRecordsPerSecond: 20_000,
 };
 
+/** A minute holds many flushes, sealed segments and snapshots, of which a burst meets none. */
+const published: Sizes = { ...usual, seconds: 60, readBytes: 512 * mebibyte, fillSecondsMax: 20 };
+
 const smoke: Sizes = {
   seconds: 0.6,
   warmUpSeconds: 0.3,
@@ -87,6 +91,7 @@ export const usage = `npm run bench:peers -- [OPTION...]
                         work shares the machine; below 0 takes root
   --out DIR             where results.json, peers.md and peers.svg go
   --report A,B,...      no measuring: the report of these results files together
+  --published           the run that the docs show: eight workloads of up to a minute, once
   --smoke               checks the set-up in a few minutes; the figures mean nothing
   --install             only install what is missing
   --list                workloads
@@ -96,16 +101,19 @@ export const usage = `npm run bench:peers -- [OPTION...]
 export function parseOptions(args: readonly string[]): Options {
   const { values } = parse(args);
   const isSmoke = values.smoke;
-  const base = isSmoke ? smoke : usual;
+  const isPublished = values.published;
+  const isShort = isSmoke || isPublished;
+  const base = isSmoke ? smoke : isPublished ? published : usual;
   const number = (name: string, text: string | undefined, usually: number): number => {
     if (text === undefined) return usually;
     const value = Number(text);
     if (!Number.isFinite(value) || value <= 0) throw new UsageError(`--${name} is a number above 0, not "${text}"`);
     return value;
   };
-  const systemNames = list(values.systems) ?? systems.map(({ name }) => name);
-  const workloadNames = list(values.workloads) ?? (isSmoke ? smokeWorkloads : undefined);
-  const rounds = number('rounds', values.rounds, isSmoke ? 1 : 3);
+  const systemNames = list(values.systems) ?? (isPublished ? publishedSystems : systems.map(({ name }) => name));
+  const workloadNames =
+    list(values.workloads) ?? (isPublished ? publishedWorkloads : isSmoke ? smokeWorkloads : undefined);
+  const rounds = number('rounds', values.rounds, isShort ? 1 : 3);
   if (!Number.isInteger(rounds)) throw new UsageError(`--rounds is a whole number, not "${values.rounds}"`);
   return {
     systems: systemNames.map((name) => {
@@ -126,8 +134,8 @@ export function parseOptions(args: readonly string[]): Options {
       fillSecondsMax: number('fill-seconds', values['fill-seconds'], base.fillSecondsMax),
       tailRecordsPerSecond: number('tail-rate', values['tail-rate'], base.tailRecordsPerSecond),
     },
-    together: values.together || isSmoke,
-    everyCodec: !values['best-codec'] && !isSmoke,
+    together: values.together || isShort,
+    everyCodec: !values['best-codec'] && !isShort,
     profile: values.profile,
     directory: values.directory,
     niceness: values.nice === undefined ? undefined : nicenessOf(values.nice),
@@ -161,6 +169,7 @@ function parse(args: readonly string[]) {
         nice: { type: 'string' },
         out: { type: 'string' },
         report: { type: 'string' },
+        published: { type: 'boolean', default: false },
         smoke: { type: 'boolean', default: false },
         install: { type: 'boolean', default: false },
         list: { type: 'boolean', default: false },

@@ -6,13 +6,11 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { freePorts } from '../../test/integration/support/free-ports.js';
-import { cpuSecondsOf } from '../support/proc.js';
 import { nowMs } from './load/job.js';
 import { nodeCount, portsPerNode } from './systems/system.js';
 import type { ClusterLayout, NodeLayout, System } from './systems/system.js';
 
 const readyMs = 60_000;
-const idle = { sampleMs: 250, coresMax: 0.3, timeoutMs: 20_000 };
 const logCharacters = 1500;
 
 /** All processes that were started and have not ended, for the way out that waits for nobody. */
@@ -91,16 +89,6 @@ export class Servers {
   /** Waits for all of them. @throws Error with the end of their logs */
   async untilReady(): Promise<void> {
     await Promise.all(this.#layout.nodes.map((node, index) => this.#untilReady(index, node)));
-  }
-
-  /** Waits for the indexing, snapshots and compactions of one workload, so that the next one does not pay for them. */
-  async untilIdle(): Promise<void> {
-    const cpuMs = (): number => 1000 * this.pids.reduce((total, pid) => total + cpuSecondsOf(pid), 0);
-    for (let waitedMs = 0; waitedMs < idle.timeoutMs; waitedMs += idle.sampleMs) {
-      const beforeMs = cpuMs();
-      await delay(idle.sampleMs);
-      if (cpuMs() - beforeMs <= idle.coresMax * idle.sampleMs) return;
-    }
   }
 
   /** SIGKILL to one of them, or to all. @returns when the signal was sent */

@@ -3,60 +3,69 @@ import type { Figures } from '../../support/workload.js';
 import type { PeerStream } from '../systems/system.js';
 import type { LoadContext } from './context.js';
 import { DiskWrites } from './disk.js';
-import { Consumption } from './servers.js';
+import { Consumption, untilIdle } from './servers.js';
 
-/** Keeps so many appends in flight, over all streams in turn; each is counted when it is acknowledged. */
+/**
+ * Warms the servers up, lets them come to rest, and measures from there until they are at rest again. So work that a system puts
+ * off until after the load counts against its rate.
+ */
 export async function runAppend(context: LoadContext): Promise<Figures> {
-  const { client, job, payloads } = context;
-  const { workload, sizes } = job;
+  const { client, job } = context;
+  const { workload, sizes, pids } = job;
   const streams = await client.openStreams(workload);
-  const consumption = new Consumption(job.pids);
+  const warmUp = await keepInFlight(context, streams, sizes.warmUpSeconds);
+  await untilIdle(pids);
   const disk = new DiskWrites(job.dataDirectory);
-  const latenciesMs: number[] = [];
-  let acknowledged = 0;
-  let records = 0;
-  let turn = 0;
-  const warmUntilMs = performance.now() + sizes.warmUpSeconds * 1000;
-  let untilMs = Number.POSITIVE_INFINITY;
-  let isMeasuring = false;
-  const lane = async (): Promise<void> => {
-    for (let startedMs = performance.now(); startedMs < untilMs;) {
-      const stream = streams[turn] as PeerStream;
-      turn = (turn + 1) % streams.length;
-      await stream.append(payloads.next(workload.payload, workload.recordBytes));
-      acknowledged += 1;
-      const endedMs = performance.now();
-      if (isMeasuring) {
-        records += 1;
-        latenciesMs.push(endedMs - startedMs);
-      }
-      startedMs = endedMs;
-    }
-  };
-  const lanes = Promise.all(Array.from({ length: workload.inFlight }, lane));
-  await Promise.race([sleepUntil(warmUntilMs), lanes]);
+  const consumption = new Consumption(pids);
   consumption.begin();
-  isMeasuring = true;
-  const fromMs = performance.now();
-  // From here, not from when it was due: a client that keeps timers waiting would be measured by one burst of answers.
-  untilMs = fromMs + sizes.seconds * 1000;
-  await Promise.race([sleepUntil(untilMs), lanes]);
-  // One that answers nothing in the time is measured until it does: lanes end with their last answer.
-  if (records === 0) await lanes;
-  isMeasuring = false;
-  const seconds = (performance.now() - fromMs) / 1000;
+  const { latenciesMs, seconds: loadSeconds } = await keepInFlight(context, streams, sizes.seconds);
+  const catchUpSeconds = await untilIdle(pids);
+  const records = latenciesMs.length;
   const bytes = records * workload.recordBytes;
   const taken = consumption.end(bytes);
-  await lanes;
-  await checkStored(context, acknowledged);
-  if (records === 0) throw new Error(`nothing was acknowledged in ${seconds.toFixed(1)} s`);
+  await checkStored(context, warmUp.latenciesMs.length + records);
+  const seconds = loadSeconds + catchUpSeconds;
   return {
     recordsPerSecond: records / seconds,
     mbPerSecond: bytes / 1e6 / seconds,
+    acknowledgedMbPerSecond: bytes / 1e6 / loadSeconds,
+    catchUpSeconds,
     ...latencies(latenciesMs),
     ...taken,
-    ...disk.perByte(acknowledged * workload.recordBytes),
+    ...disk.perByte(bytes),
   };
+}
+
+interface Load {
+  /** One for each record. */
+  readonly latenciesMs: number[];
+  /** Until the last acknowledgement. */
+  readonly seconds: number;
+}
+
+/** Keeps the workload's appends in flight for so long, over all streams in turn. */
+async function keepInFlight(
+  { job: { workload }, payloads }: LoadContext,
+  streams: readonly PeerStream[],
+  seconds: number,
+): Promise<Load> {
+  const latenciesMs: number[] = [];
+  let turn = 0;
+  const fromMs = performance.now();
+  const untilMs = fromMs + seconds * 1000;
+  const lane = async (): Promise<void> => {
+    let startedMs = performance.now();
+    do {
+      const stream = streams[turn] as PeerStream;
+      turn = (turn + 1) % streams.length;
+      await stream.append(payloads.next(workload.payload, workload.recordBytes));
+      const endedMs = performance.now();
+      latenciesMs.push(endedMs - startedMs);
+      startedMs = endedMs;
+    } while (startedMs < untilMs);
+  };
+  await Promise.all(Array.from({ length: workload.inFlight }, lane));
+  return { latenciesMs, seconds: (performance.now() - fromMs) / 1000 };
 }
 
 /** What was acknowledged must be there: a system that acknowledges more than it stores is not measured. */
@@ -64,6 +73,3 @@ export async function checkStored({ client }: LoadContext, acknowledged: number)
   const stored = await client.storedRecords();
   if (stored < acknowledged) throw new Error(`${acknowledged} records were acknowledged, and ${stored} are stored`);
 }
-
-const sleepUntil = (atMs: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, Math.max(0, atMs - performance.now())));

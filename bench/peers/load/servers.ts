@@ -1,7 +1,29 @@
-import { anonymousBytesOf, watchCpu, type CpuTime } from '../../support/proc.js';
+import { setTimeout as delay } from 'node:timers/promises';
+import { anonymousBytesOf, cpuSecondsOf, watchCpu, type CpuTime } from '../../support/proc.js';
 import { nowMs } from './job.js';
 
 const sampleMs = 250;
+/** Background work may begin on a timer of a second, so a shorter lull is not yet its end. */
+const idle = { coresMax: 0.5, forMs: 1500, timeoutMs: 180_000 };
+
+/**
+ * Waits for what the servers have put off: indexing, sealing, snapshots, compactions. Answers for how many seconds they were busy.
+ *
+ * @throws Error if they do not come to rest
+ */
+export async function untilIdle(pids: readonly number[]): Promise<number> {
+  const cpuMs = (): number => 1000 * pids.reduce((total, pid) => total + cpuSecondsOf(pid), 0);
+  const fromMs = performance.now();
+  let busyUntilMs = fromMs;
+  while (performance.now() - busyUntilMs < idle.forMs) {
+    if (busyUntilMs - fromMs > idle.timeoutMs)
+      throw new Error(`the servers are still busy ${idle.timeoutMs / 1000} s after the load`);
+    const beforeMs = cpuMs();
+    await delay(sampleMs);
+    if (cpuMs() - beforeMs > idle.coresMax * sampleMs) busyUntilMs = performance.now();
+  }
+  return (busyUntilMs - fromMs) / 1000;
+}
 
 /** What the three servers and this process take, from `begin` to `end`. */
 export class Consumption {

@@ -49,6 +49,8 @@ function absence({ failures, missing }: Results, system: SystemName, workload: W
 }
 
 const costs = [
+  ['acknowledgedMbPerSecond', 'MB/s during the load'],
+  ['catchUpSeconds', 'busy after it, s'],
   ['p50Ms', 'p50 ms'],
   ['p99Ms', 'p99 ms'],
   ['serverCpuMsPerMb', 'CPU ms/MB, servers'],

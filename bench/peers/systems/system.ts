@@ -8,6 +8,7 @@ export type SystemName =
   | 'jetstream'
   | 'jetstream-sync'
   | 'jetstream-batch'
+  | 'jetstream-batch-sync'
   | 'etcd'
   | 'kafka'
   | 'kafka-sync'

@@ -13,6 +13,7 @@ test('without options everything is measured, against every mode of each peer', 
     'jetstream',
     'jetstream-sync',
     'jetstream-batch',
+    'jetstream-batch-sync',
     'etcd',
     'kafka',
     'kafka-sync',
@@ -20,6 +21,13 @@ test('without options everything is measured, against every mode of each peer', 
   ]);
   expect(options.workloads).toEqual(workloads);
   expect(options).toMatchObject({ rounds: 3, minutes: undefined, together: false, everyCodec: true });
+});
+
+test('the published run has eight workloads of a minute, the last release and the peers that sync', () => {
+  const options = parseOptions(['--published']);
+  expect(names(options.systems)).toEqual(['logboom', 'logboom-release', 'jetstream-batch-sync', 'kafka-sync', 'kafka']);
+  expect(options.workloads).toHaveLength(8);
+  expect(options).toMatchObject({ rounds: 1, together: true, everyCodec: false, sizes: { seconds: 60 } });
 });
 
 test('the smoke form is small, and every option still counts', () => {

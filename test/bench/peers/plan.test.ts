@@ -89,9 +89,9 @@ describe('plan', () => {
     ]);
   });
 
-  test('the release runs only the workloads in which it is compared', () => {
-    const turns = plan({ ...options(['logboom-release'], ['tail', 'streams-1000']), rounds: 1 });
-    expect(turns.flat().map(nameOf)).toEqual(['1 streams-1000 logboom-release zstd']);
+  test('a build without the index runs only the workloads in which it is compared', () => {
+    const turns = plan({ ...options(['logboom-no-index'], ['tail', 'streams-1000']), rounds: 1 });
+    expect(turns.flat().map(nameOf)).toEqual(['1 streams-1000 logboom-no-index zstd']);
   });
 });
 

@@ -6,10 +6,11 @@ import { workloads } from '../../../bench/peers/workloads.js';
 
 const medians: Record<string, number> = {
   logboom: 40,
-  'logboom-no-index': 90,
   'logboom-release': 100,
   kafka: 80,
-  etcd: 20,
+  'kafka-sync': 20,
+  // These are measured, and not published.
+  etcd: 1000,
   bare: 500,
 };
 
@@ -36,23 +37,25 @@ const page = (name: string, results = complete) =>
   withTables(`before\n<!-- peers:${name} -->\nstale\n<!-- /peers -->\nafter`, results);
 
 test('only the marked part of a page is replaced, the same way each time', () => {
-  expect(page('run')).toMatch(/^before\n.*run it.*3 rounds at commit abc, on a machine.*\nafter$/s);
+  expect(page('run')).toMatch(/^before\n.*run it.*Commit abc, on a machine.*\nafter$/s);
   expect(page('run')).not.toContain('stale');
   expect(withTables(page('run'), complete)).toBe(page('run'));
   expect(() => page('nothing')).toThrow('there is no table "nothing"');
 });
 
 test('a ratio is below 1 where Logboom loses, for rates and for times', () => {
-  expect(page('headlines')).toContain('log text | 40 MB/s | **0.50** (Kafka) | **2.0** (etcd) |');
-  expect(page('ratios')).toContain('| 40 ms p50 | **0.25** (JetStream) | **0.25** (JetStream with sync) |');
-  expect(page('builds')).toContain('| `append-1k-text`, MB/s | 100 (99..101) | 90 (89..91) | 0.90 | 0.40 |');
+  expect(page('headlines')).toContain('log text | 40 MB/s | **2.0** (Kafka with sync) | **0.50** |\n');
+  expect(page('ratios')).toContain('log text | 40 MB/s | **2.0** (Kafka with sync) | **0.50** | **0.40** |');
+  expect(page('ratios')).toContain('| 40 ms p50 | **0.25** (JetStream with batches and sync) | **2.0** | **2.5** |');
 });
 
-test('a failed round is shown, and a missing one is refused', () => {
-  const lost = rows.find(({ system, workload, round }) => system === 'kafka' && workload === 'tail' && round === 3)!;
+test('a failed round is shown, and a missing measurement is refused', () => {
+  const own = rows.filter(({ system, workload }) => system === 'kafka' && workload === 'failover');
+  const missing = { ...complete, rows: rows.filter((row) => !own.includes(row)) };
+  expect(() => page('systems', missing)).toThrow('kafka has not run failover');
+  const lost = own[2]!;
   const partial = { ...complete, rows: rows.filter((row) => row !== lost) };
-  expect(() => page('systems', partial)).toThrow('kafka has 2 rounds of tail; publishing needs 3');
   const text = page('systems', { ...partial, failures: [{ ...lost, failed: 'timeout' }] });
   expect(text).toContain('| 79.5 (79..80); 1 failed |');
-  expect(text).toContain('- Kafka failed `tail`: timeout');
+  expect(text).toContain('- Kafka failed `failover`: timeout');
 });

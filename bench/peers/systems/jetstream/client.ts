@@ -116,7 +116,7 @@ interface Message {
 
 /** One for each stream. Its subjects share their batches, because a server allows a stream only 50 batches in flight. */
 function publisherOf(system: SystemName, client: JetStreamClient): Publish {
-  if (system !== 'jetstream-batch') return (subject, value) => client.publish(subject, value);
+  if (!system.startsWith('jetstream-batch')) return (subject, value) => client.publish(subject, value);
   const accumulator = new Accumulator<Message>({
     bytesOf: ({ value }) => value.length,
     inFlightMax: batchesInFlightMax,

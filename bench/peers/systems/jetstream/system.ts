@@ -4,7 +4,7 @@ import { directories } from '../../install/directories.js';
 import { portsPerNode } from '../system.js';
 import type { ClusterLayout, ClusterSettings, System } from '../system.js';
 
-type JetStreamName = 'jetstream' | 'jetstream-sync' | 'jetstream-batch';
+type JetStreamName = 'jetstream' | 'jetstream-sync' | 'jetstream-batch' | 'jetstream-batch-sync';
 
 interface Variant {
   readonly title: string;
@@ -14,6 +14,9 @@ interface Variant {
 
 const beforeSync =
   'written to the file of the leader and replicated to a quorum, in page caches: fsync follows within two minutes (sync_interval)';
+
+const inBatches =
+  'the records that wait for a stream go into one atomic batch of at most 1,000 messages; four batches in flight';
 
 function jetStream(name: JetStreamName, { title, batching, syncAlways }: Variant): System {
   return {
@@ -74,8 +77,12 @@ export const jetStreams: readonly System[] = [
   }),
   jetStream('jetstream-batch', {
     title: 'JetStream with batches',
-    batching:
-      'the records that wait for a stream go into one atomic batch of at most 1,000 messages; four batches in flight',
+    batching: inBatches,
     syncAlways: false,
+  }),
+  jetStream('jetstream-batch-sync', {
+    title: 'JetStream with batches and sync',
+    batching: inBatches,
+    syncAlways: true,
   }),
 ];

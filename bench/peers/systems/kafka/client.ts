@@ -65,7 +65,7 @@ interface KafkaModule {
   readonly Consumer: new (options: Options) => Consumer;
 }
 
-const startMs = 60_000;
+const startMs = 180_000;
 const requestBytesMax = 1 << 20;
 /** As of the Java producer. */
 const requestsInFlightMax = 5;
@@ -92,6 +92,10 @@ export const connectKafka: Connect = async (settings) => {
     const metadata = await admin.metadata({ topics: [topic], forceUpdate: true });
     return metadata.topics.get(topic)?.partitions.map(({ leader }) => leader) ?? [];
   };
+  const ends = async (): Promise<readonly bigint[]> =>
+    (await consumer.listOffsets({ topics: [topic], timestamp: -1n })).get(topic) ?? [];
+  /** The metadata names a leader before that broker has made the partition, which for 1,000 takes many seconds. */
+  const servingLeaders = (): Promise<readonly number[]> => ends().then(leaders);
   const consumeFrom = async (offset: bigint): Promise<MessagesStream> => {
     const offsets = [{ topic, partition: 0, offset }];
     return consumer.consume({
@@ -110,13 +114,10 @@ export const connectKafka: Connect = async (settings) => {
         const configs = settings.system === 'kafka-sync' ? [{ name: 'flush.messages', value: '1' }] : [];
         await admin.createTopics({ topics: [topic], partitions: partitionCount, replicas: 3, configs });
       }
-      const led = await untilLed(leaders, partitionCount);
+      const led = await untilLed(servingLeaders, partitionCount);
       return openPartitions({ producer, topic, codec: settings.codec, streams, leaders: led });
     },
-    storedRecords: async () => {
-      const ends = (await consumer.listOffsets({ topics: [topic], timestamp: -1n })).get(topic) ?? [];
-      return Number(ends.reduce((total, end) => total + end, 0n));
-    },
+    storedRecords: async () => Number((await ends()).reduce((total, end) => total + end, 0n)),
     read: async (onValue) => {
       open = await consumeFrom(0n);
       const stream = open;
@@ -127,7 +128,7 @@ export const connectKafka: Connect = async (settings) => {
       });
     },
     tail: async (onValue) => {
-      const end = (await consumer.listOffsets({ topics: [topic], timestamp: -1n })).get(topic)?.[0] ?? 0n;
+      const end = (await ends())[0] ?? 0n;
       open = await consumeFrom(end);
       open.on('data', ({ value }) => onValue(value));
     },

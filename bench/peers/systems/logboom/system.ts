@@ -19,19 +19,18 @@ export const logboom: System = {
   layOut: async (settings) => layOut(today, settings),
 };
 
-/** Where the index costs most, and where today's build is held against the release. */
-const compared = ['append-100b-one', 'append-100b-text', 'append-1k-text', 'append-4k-text', 'streams-1000'];
+/** The index costs most in these. */
+const indexed = ['append-100b-one', 'append-100b-text', 'append-1k-text', 'append-4k-text', 'streams-1000'];
 
-export const release = (): Promise<Build> => buildOf('718a50a');
+export const release = (): Promise<Build> => buildOf('b7b91147');
 
 export const logbooms: readonly System[] = [
   logboom,
-  { ...logboom, name: 'logboom-no-index', title: 'Logboom, index off', only: compared },
+  { ...logboom, name: 'logboom-no-index', title: 'Logboom, index off', only: indexed },
   {
     ...logboom,
     name: 'logboom-release',
-    title: 'Logboom 0.1.0',
-    only: compared,
+    title: 'Logboom 0.2.0',
     layOut: async (settings) => layOut(await release(), settings),
   },
 ];
