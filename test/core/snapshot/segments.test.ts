@@ -169,6 +169,24 @@ describe('a snapshot of sealed history', () => {
     await history.write(archive);
     expect((await verifyArchive(archive)).snapshots.map(({ problems }) => problems)).toEqual([[], []]);
   });
+
+  test.each([
+    ['a flipped bit', flip],
+    ['a cut', (bytes: Uint8Array) => bytes.slice(0, 10)],
+    ['a cut to nothing', () => new Uint8Array()],
+    ['added bytes', (bytes: Uint8Array) => Buffer.concat([bytes, bytes])],
+  ])('keeps a segment that was repaired after the verification had found %s', async (_, harm) => {
+    const history = await History.of(2);
+    const archive = await history.repository.archive();
+    await history.write(archive);
+    const [repaired, left] = history.objects as [string, string];
+    const sound = history.store.bytesOf(repaired);
+    for (const object of [repaired, left]) history.store.tamper(object, harm);
+    const { damaged } = await verifyArchive(archive);
+    expect(damaged).toHaveLength(2);
+    await history.store.putIfAbsent(repaired, [sound], { isRepair: true });
+    expect([await removeDamaged(archive, damaged), history.objects]).toEqual([[left], [repaired]]);
+  });
 });
 
 describe('a restore of sealed history', () => {

@@ -17,6 +17,7 @@ import { fetchChunk } from './chunk-source.js';
 import { onObject } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { indexChunksOf, snapshotBytes } from '../format/manifest.js';
+import { parseSegmentName } from '../format/names.js';
 import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
@@ -280,16 +281,34 @@ const isMissing = ({ cause }: LogboomError): boolean => isLogboomError(cause, 'S
 /**
  * Deletes objects that were found to be corrupt. The cluster's next check of its snapshots finds them missing, and
  * takes a new snapshot, which does not use those chunks and uploads those segments again. A segment that may be the only
- * copy stays, because its sound blocks can still be read.
+ * copy stays, because its sound blocks can still be read. So does one that a node has repaired since the scan.
  *
  * @returns the objects that were deleted
  */
 export async function removeDamaged(
-  { tools }: ArchivedObjects,
+  archive: ArchivedObjects,
   damaged: readonly DamagedObject[],
   options: ObjectOptions = {},
 ): Promise<string[]> {
-  const objects = damaged.flatMap(({ object, mayBeOnlyCopy }) => (mayBeOnlyCopy ? [] : object));
-  for (const object of objects) await onObject(tools.store, object, () => tools.store.delete([object], options));
-  return objects;
+  const { store } = archive.tools;
+  const removed: string[] = [];
+  for (const { object, mayBeOnlyCopy } of damaged) {
+    if (mayBeOnlyCopy || !(await isStillDamaged(archive, object, options))) continue;
+    await onObject(store, object, () => store.delete([object], options));
+    removed.push(object);
+  }
+  return removed;
+}
+
+/** The scan may have taken hours. Nodes replace only the objects of segments, and may rely on one as soon as it is repaired. */
+async function isStillDamaged(archive: ArchivedObjects, object: string, options: ObjectOptions): Promise<boolean> {
+  const { segments: prefix } = archive.prefixes;
+  const name = object.slice(prefix.length);
+  const segment = object.startsWith(prefix) ? parseSegmentName(name) : undefined;
+  if (segment === undefined) return true;
+  const fileBytes = (await archive.sizesBelow(object, options)).get('');
+  // A node may be about to store a missing one again.
+  if (fileBytes === undefined) return false;
+  const { signal = new AbortController().signal } = options;
+  return !(await archive.isSound({ id: segment.id, sha256: segment.sha256, fileBytes, name }, signal));
 }
