@@ -35,7 +35,6 @@ export const messageNames: Record<Message['type'], string> = {
   'pre-vote': 'MsgPreVote',
   'pre-vote-response': 'MsgPreVoteResp',
   snapshot: 'MsgSnap',
-  'snapshot-failed': 'MsgSnapStatus',
   'timeout-now': 'MsgTimeoutNow',
   'transfer-leader': 'MsgTransferLeader',
   propose: 'MsgProp',

@@ -240,15 +240,6 @@ export class Leader {
     this.#fallQuiet();
   }
 
-  /** A follower's snapshot install failed. Appends stay paused until its next heartbeat response. */
-  onSnapshotFailed(replica: ReplicaId): void {
-    const progress = this.#state.tracker.get(replica);
-    if (progress?.state !== 'snapshot') return;
-    progress.pendingSnapshot = asLsn(0);
-    progress.becomeProbe();
-    progress.paused = true;
-  }
-
   /** Messages are being lost: stop pipelining appends to this follower. */
   onUnreachable(replica: ReplicaId): void {
     const progress = this.#state.tracker.get(replica);

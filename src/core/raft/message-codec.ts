@@ -18,7 +18,7 @@
  * read-index          varint context
  * read-index-response varint lsn, context
  * host                varint length, payload
- * snapshot-failed, timeout-now, transfer-leader: nothing
+ * timeout-now, transfer-leader: nothing
  * ```
  *
  * Entries are contiguous, so their LSNs follow from `previousLsn`. Nothing may follow the body.
@@ -31,8 +31,8 @@ import { ByteReader, ByteWriter, RaftDecodeError, type ByteSink } from './wire.j
 
 const formatVersion = 1;
 
-/** The array index is the type's number on the wire, so only append to this list. */
-const types: readonly WireMessage['type'][] = [
+/** The array index is the type's number on the wire, so only append to this list. No release has sent number 9. */
+const types: readonly (WireMessage['type'] | undefined)[] = [
   'append',
   'append-response',
   'heartbeat',
@@ -42,7 +42,7 @@ const types: readonly WireMessage['type'][] = [
   'pre-vote',
   'pre-vote-response',
   'snapshot',
-  'snapshot-failed',
+  undefined,
   'timeout-now',
   'transfer-leader',
   'propose',
@@ -133,7 +133,6 @@ function bodySize(message: WireMessage): number {
       return varintsSize(message.lsn, message.context);
     case 'host':
       return blobSize(message.payload);
-    case 'snapshot-failed':
     case 'timeout-now':
     case 'transfer-leader':
       return 0;
@@ -192,7 +191,6 @@ function writeBody(sink: ByteSink, message: WireMessage): void {
     case 'host':
       sink.blob(message.payload);
       break;
-    case 'snapshot-failed':
     case 'timeout-now':
     case 'transfer-leader':
       break;
@@ -243,7 +241,6 @@ function readMessage(reader: ByteReader, type: WireMessage['type']): WireMessage
       return { type, from, to, term, lsn: readLsn(reader), context: reader.varint() };
     case 'host':
       return { type, from, to, term, payload: reader.blob() };
-    case 'snapshot-failed':
     case 'timeout-now':
     case 'transfer-leader':
       return { type, from, to, term };

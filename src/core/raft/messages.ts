@@ -14,7 +14,6 @@ export function isResponse(message: Message): boolean {
     case 'vote-response':
     case 'pre-vote-response':
     case 'read-index-response':
-    case 'snapshot-failed':
       return true;
     default:
       return false;
@@ -114,10 +113,6 @@ export class Outbox {
 
   snapshot(to: ReplicaId, term: Term, start: LogStart): void {
     this.#send({ type: 'snapshot', from: this.#from, to, term, start });
-  }
-
-  snapshotFailed(to: ReplicaId, term: Term): void {
-    this.#send({ type: 'snapshot-failed', from: this.#from, to, term });
   }
 
   timeoutNow(to: ReplicaId, term: Term): void {

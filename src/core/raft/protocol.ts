@@ -270,7 +270,6 @@ export class Protocol {
     if (message.type === 'append-response') this.leader.onAppendResponse(message);
     else if (message.type === 'heartbeat-response') this.leader.onHeartbeatResponse(message);
     else if (message.type === 'quiet-response') this.leader.onQuietResponse(message);
-    else if (message.type === 'snapshot-failed') this.leader.onSnapshotFailed(message.from);
   }
 
   #onVoteResponse(message: VoteResponse): void {
@@ -406,14 +405,6 @@ export class Protocol {
     state.log.restart(start);
     state.tracker.restart(start.confState, start.lsn);
     if (state.installFrom !== noReplica) state.outbox.appendAccepted(state.installFrom, state.term, start.lsn);
-  }
-
-  installFailed(): void {
-    const state = this.#state;
-    state.installBegun = undefined;
-    state.installing = undefined;
-    state.snapshotToInstall = undefined;
-    if (state.installFrom !== noReplica) state.outbox.snapshotFailed(state.installFrom, state.term);
   }
 
   #onForwardedProposal(message: ProposeRequest): Refusal | undefined {

@@ -352,8 +352,8 @@ export class RaftCore {
    * Asks whether a verified snapshot at `start` may replace this replica's state and log.
    *
    * - False: the log already contains that entry, or has moved past it. The host discards the snapshot.
-   * - True: the log is frozen until `onSnapshotDone` or `onSnapshotFailed`. The host waits until its pending writes are
-   *   durable, and then replaces the state and the log.
+   * - True: the log is frozen until `onSnapshotDone`. The host waits until its pending writes are durable, and then
+   *   replaces the state and the log. If that fails, it stops the replica.
    */
   beginSnapshot(start: LogStart): boolean {
     this.wake();
@@ -371,11 +371,6 @@ export class RaftCore {
     this.#durability.forget();
     if (start.lsn > this.#handedAppliable) this.#handedAppliable = start.lsn;
     return true;
-  }
-
-  /** The snapshot install failed; the leader will ask again. */
-  onSnapshotFailed(): void {
-    this.#protocol.installFailed();
   }
 
   /** Messages to `replica` are being lost. */

@@ -179,11 +179,6 @@ export interface SnapshotRequest extends MessageBase {
   readonly start: LogStart;
 }
 
-/** The follower could not install a snapshot. The leader may try another way. */
-export interface SnapshotFailedResponse extends MessageBase {
-  readonly type: 'snapshot-failed';
-}
-
 /** The leader tells its successor to campaign at once (dissertation 3.10). */
 export interface TimeoutNowRequest extends MessageBase {
   readonly type: 'timeout-now';
@@ -230,7 +225,6 @@ export type Message =
   | VoteRequest
   | VoteResponse
   | SnapshotRequest
-  | SnapshotFailedResponse
   | TimeoutNowRequest
   | TransferLeaderRequest
   | ProposeRequest
@@ -371,7 +365,7 @@ export interface RaftOutput {
   /**
    * Asks the host to install a snapshot at or above `lsn`, because the leader has trimmed entries that this replica
    * needs. When the host is ready to replace the state and the log, it calls `beginSnapshot`, replaces them, and calls
-   * `onSnapshotDone`; on failure it calls `onSnapshotFailed`. Until then the request is repeated only with a higher
+   * `onSnapshotDone`. The host retries a failed fetch by itself, because the request is repeated only with a higher
    * LSN. `confState` is only the leader's view of the configuration.
    */
   readonly snapshotToInstall: LogStart | undefined;

@@ -62,7 +62,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }),
   fc.record({ type: fc.constant('snapshot' as const), ...base, start: fc.record({ lsn, term, confState }) }),
   fc.record({
-    type: fc.constantFrom('snapshot-failed' as const, 'timeout-now' as const, 'transfer-leader' as const),
+    type: fc.constantFrom('timeout-now' as const, 'transfer-leader' as const),
     ...base,
   }),
   fc.record({ type: fc.constant('propose' as const), ...base, proposals: fc.array(fc.record({ kind, data })) }),

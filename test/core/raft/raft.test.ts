@@ -221,7 +221,7 @@ describe('bootstrap', () => {
     return hosts;
   }
 
-  it('is asked for once, at or above the trim point, and again after a failure', () => {
+  it('is asked for once, at or above the trim point', () => {
     const hosts = lagging();
     hosts[0].core.tick();
     settleAll(hosts);
@@ -232,11 +232,6 @@ describe('bootstrap', () => {
       settleAll(hosts);
     }
     expect(asked()).toEqual([4]);
-    hosts[2].core.onSnapshotFailed();
-    settleAll(hosts);
-    hosts[0].core.tick();
-    settleAll(hosts);
-    expect(asked()).toEqual([4, 4]);
     const start = { lsn: asLsn(5), term: asTerm(1), confState: votersConf(1, 2, 3) };
     expect(hosts[2].core.beginSnapshot(start)).toBe(true);
     hosts[2].log.install(start);

@@ -429,7 +429,7 @@ export class Soup {
     replica.disk.compactTo(asLsn(to));
   }
 
-  /** One step of a bootstrap: begin, or finish what was begun, or give up. */
+  /** One step of a bootstrap: begin, or finish what was begun. A failed fetch is tried again. */
   #install(replica: SoupReplica): void {
     if (replica.begun !== undefined) {
       this.#finishInstall(replica, replica.begun);
@@ -437,10 +437,8 @@ export class Soup {
     }
     const start = this.#archived;
     if (!replica.installing || start === undefined) return;
-    if (this.#chance(4)) {
-      replica.installing = false;
-      replica.core.onSnapshotFailed();
-    } else if (replica.core.beginSnapshot(start)) {
+    if (this.#chance(4)) return;
+    if (replica.core.beginSnapshot(start)) {
       replica.begun = start;
     } else {
       replica.installing = false;
@@ -451,10 +449,6 @@ export class Soup {
     if (replica.pending.length > 0 || replica.reportable > replica.durableToken) return;
     replica.installing = false;
     replica.begun = undefined;
-    if (this.#chance(6)) {
-      replica.core.onSnapshotFailed();
-      return;
-    }
     this.#installs += 1;
     replica.view.install(start);
     replica.disk.install(start);
