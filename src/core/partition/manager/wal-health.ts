@@ -17,7 +17,6 @@ export class WalHealth {
   onSpaceChanged: (() => void) | undefined;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
-  #refusal: LogboomError | undefined;
   #wasOutOfSpace = false;
   /** Of the entries taken since the last tick. The WAL may not have been given them yet. */
   #takenBytes = 0;
@@ -73,7 +72,7 @@ export class WalHealth {
   /** A WAL that only lacks its next segment is not full yet, because a deletion must be able to reach it. */
   get #isFull(): boolean {
     const { roomBytes, segmentBytes } = this.#wal;
-    return this.#isOutgrown || roomBytes < segmentBytes / 4 || this.#refusal?.reason === 'DISK_FULL';
+    return this.#isOutgrown || roomBytes < segmentBytes / 4;
   }
 
   tick(): void {
@@ -85,17 +84,8 @@ export class WalHealth {
     this.onSpaceChanged?.();
   }
 
-  /**
-   * Rejects appends and all other commands with this error, until it is called with undefined. DISK_FULL is treated
-   * like a WAL without space. Reads continue.
-   */
-  refuseAppends(error: LogboomError | undefined): void {
-    this.#refusal = error;
-  }
-
   /** Why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined {
-    if (this.#refusal !== undefined) return this.#refusal;
     if (this.#wal.canAccept) return undefined;
     if (this.#wal.space === 'low') {
       return new LogboomError(

@@ -1,9 +1,9 @@
 /** A replica whose own disk hangs or is full gives up leadership, where others can go on, and comes back when it is well. */
-import { describe, expect, it } from 'vitest';
-import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { describe, expect, it, vi } from 'vitest';
 import { defaultReplicaOptions } from '../../../../src/core/partition/index.js';
 import type { Message } from '../../../../src/core/raft/types.js';
 import { defaultStateStoreSizes } from '../../../../src/core/state-store/index.js';
+import type { WriteAheadLog } from '../../../../src/core/wal/types.js';
 import { partitionId, singleNode, TestGroup, type NodeOptions, type TestNode } from '../support/nodes.js';
 
 /** Ten ticks of 50 ms. */
@@ -27,6 +27,18 @@ async function fill(group: TestGroup, node: TestNode): Promise<void> {
     await group.propose(node, `fill${at}`.padEnd(2000, '.')).catch(() => {});
   }
   expect(node.running.walHealth.appendsRefused()).toMatchObject({ reason: 'DISK_FULL' });
+}
+
+/** Its WAL reports at once that it has no room, while its state store can still write. Answers what ends that. */
+function useUpWal(node: TestNode): () => void {
+  const wal = node.running.walMemory as WriteAheadLog;
+  const spies = [
+    vi.spyOn(wal, 'space', 'get').mockReturnValue('low'),
+    vi.spyOn(wal, 'roomBytes', 'get').mockReturnValue(0),
+  ];
+  return () => {
+    for (const spy of spies) spy.mockRestore();
+  };
 }
 
 const othersOf = (group: TestGroup, node: TestNode): TestNode[] => group.nodes.filter((other) => other !== node);
@@ -284,23 +296,13 @@ describe('a leader whose disk is full', () => {
       expect(full.replica.status).toMatchObject({ appliedLsn: leader.replica.status.appliedLsn, fault: undefined });
     }));
 
-  it('hands over also when it is the node that refuses appends, at its low-water mark', () =>
-    withGroup(5, 3, async (group, leader) => {
-      leader.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
-      const successor = await served(group, othersOf(group, leader), 500);
-      await group.world.sleep(5000);
-      expect(successor.replica.isLeader).toBe(true);
-      leader.running.walHealth.refuseAppends(undefined);
-      await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 1000);
-    }));
-
   it('keeps its leadership when a quorum is full: there is nobody to append, and reads go on', () =>
     withGroup(6, 3, async (group, leader) => {
       const [full, roomy] = othersOf(group, leader);
-      full!.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      const makeRoom = useUpWal(full!);
       await group.world.sleep(200);
       for (let at = 0; at < 10; at += 1) await group.propose(leader, `x${at}`);
-      leader.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      useUpWal(leader);
       const { term } = leader.replica.status;
       for (let at = 0; at < 20; at += 1) {
         await group.world.sleep(electionMs);
@@ -308,14 +310,13 @@ describe('a leader whose disk is full', () => {
       }
       expect(leader.replica.status).toMatchObject({ role: 'leader', term });
       await expect(group.propose(leader, 'x')).rejects.toMatchObject({ reason: 'DISK_FULL' });
-      full!.running.walHealth.refuseAppends(undefined);
+      makeRoom();
       await served(group, [full!, roomy!], 1000);
     }));
 
   it('does not leave the group without leader when all are: reads go on, and appends when there is room', () =>
     withGroup(7, 3, async (group) => {
-      for (const node of group.nodes)
-        node.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      const ends = group.nodes.map(useUpWal);
       await group.world.sleep(200);
       const startedMs = group.world.nowMs;
       const leader = await group.leader();
@@ -323,12 +324,16 @@ describe('a leader whose disk is full', () => {
       await leader.replica.awaitLinearizable();
       expect(group.world.nowMs - startedMs).toBeLessThan(8 * electionMs);
       await expect(group.propose(leader, 'x')).rejects.toMatchObject({ reason: 'DISK_FULL' });
-      const { term } = leader.replica.status;
+      // Each of them passes the leadership on once, in case another has room.
+      await group.world.sleep(4 * electionMs);
+      const settled = await group.leader();
+      const { term } = settled.replica.status;
       await group.world.sleep(40 * electionMs);
-      expect(leader.replica.status).toMatchObject({ role: 'leader', term });
-      for (const node of group.nodes) node.running.walHealth.refuseAppends(undefined);
-      await group.propose(leader, 'there is room');
-      expect(leader.replica.status).toMatchObject({ role: 'leader', term, fault: undefined });
+      expect(settled.replica.status).toMatchObject({ role: 'leader', term });
+      await settled.replica.awaitLinearizable();
+      for (const makeRoom of ends) makeRoom();
+      await group.propose(settled, 'there is room');
+      expect(settled.replica.status).toMatchObject({ role: 'leader', term, fault: undefined });
     }));
 
   it('or of a node that is short of space goes to one that is not, with no fault at any', () =>
