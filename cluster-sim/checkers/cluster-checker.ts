@@ -39,8 +39,8 @@ export interface ClusterEvents {
   onPersisted(record: ReplicaRecord): void;
   /** The group has committed that a newer snapshot is archived. */
   onArchived(record: ReplicaRecord, archive: ArchiveState): void;
-  /** An imported state is about to be put in the place of the replica's own. */
-  onInstalling(record: ReplicaRecord): void;
+  /** An imported state of that LSN is about to be put in the place of the replica's own. */
+  onInstalling(record: ReplicaRecord, lsn: number, isOfPeer: boolean): void;
   /** `isOfPeer`: it is the state of another replica, as far as the process that was asked for it has lived to tell. */
   onInstalled(record: ReplicaRecord, isOfPeer: boolean): void;
   /** The replica stopped; the node decides whether that is a broken invariant. */
@@ -412,7 +412,7 @@ class Observation implements ReplicaObserver {
         `term ${committedTerms[start.lsn]}, archived LSN ${archivedLsn}`,
     );
     record.installing = start;
-    this.#parts.events.onInstalling(record);
+    this.#parts.events.onInstalling(record, start.lsn, this.#installsFromPeer);
   }
 
   onInstalled(start: LogStart, stateHash: ReplicaStart['stateHash']): void {

@@ -105,7 +105,7 @@ export const invariants = {
   'needed-segments-stay':
     "A segment's object is deleted only when no kept snapshot names it and, unless it is purged, the grace period is over (rule 14).",
   'replicas-read-their-own-disks':
-    'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived, or an erasure has rewritten it (rule 15).',
+    'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived or is remote in a confirmed snapshot that the replica has installed, or an erasure has rewritten it (rule 15).',
   'files-go-only-when-asked':
     "A replica gives up the file of a live segment only if it is beyond the stream's local limits (rule 15).",
   'files-go-only-when-archived':

@@ -138,7 +138,10 @@ export class SegmentChecker {
     const history = this.history.of(partitionId);
     for (const segment of history.segmentsAt(reader.appliedLsn)) {
       if (node.disk.durableContents(segmentPath(segment))?.length === segment.fileBytes) continue;
-      if (this.tiers.mayBeRemote(segment)) this.#requireCopy(segment);
+      if (this.tiers.mayBeRemote(segment) || this.tiers.wasLeftOut(node, segment)) {
+        this.#requireCopy(segment);
+        continue;
+      }
       // A replica outside the quorum that got a rewritten file may have released its batches long before.
       if (this.#mayLack(node, segment) || segment.generation > 0) continue;
       const { streamId, fromSeq, toSeq, last } = segment;

@@ -15,6 +15,11 @@ interface Entry {
   readonly place?: string;
 }
 
+interface StoredManifest {
+  readonly lsn: number;
+  readonly segments?: readonly Entry[];
+}
+
 const idOf = ({ name }: Entry): number => Number.parseInt(name, 10);
 
 /** docs/formats/snapshots.md: `<cluster>/<partition>/segments/<id>-...` */
@@ -39,6 +44,8 @@ export class SegmentObjects {
   readonly #named = new Map<KnownSegment, Set<string>>();
   /** Those whose object was harmed although it might be the only copy: up to which LSN a snapshot may find it so. */
   readonly #lostUntilLsn = new Map<KnownSegment, number>();
+  /** By partition and LSN of a confirmed snapshot: the ids of the segments that it calls remote. */
+  readonly #confirmedRemote = new Map<string, number[]>();
   /** The stored objects whose hash is right. */
   readonly #sound = new WeakSet<object>();
 
@@ -97,6 +104,11 @@ export class SegmentObjects {
 
   wasArchived(segment: KnownSegment): boolean {
     return this.#named.has(segment);
+  }
+
+  /** The ids of the segments that a confirmed snapshot of that LSN calls remote, whether or not it is archived. */
+  remoteIn(partitionId: number, lsn: number): readonly number[] {
+    return this.#confirmedRemote.get(`${partitionId} ${lsn}`) ?? [];
   }
 
   /** Why the node must not rely on the repository for the segment. Damage that came after its read is no fault of the node. */
@@ -174,7 +186,14 @@ export class SegmentObjects {
     });
   }
 
+  #confirmed(manifest: string): void {
+    const { lsn, segments = [] } = this.#read(manifest) ?? {};
+    const remote = segments.filter(({ place }) => place === 'remote').map(idOf);
+    if (remote.length > 0) this.#confirmedRemote.set(`${manifest.split('/')[1]} ${lsn}`, remote);
+  }
+
   #stored(name: string): void {
+    if (name.includes('/confirmations/')) return this.#confirmed(name.replace('/confirmations/', '/manifests/'));
     if (placeOf(name) === undefined) return;
     this.#cluster.count('segments uploaded');
     this.#neededAtMs.set(name, this.#cluster.world.nowMs);
@@ -223,9 +242,13 @@ export class SegmentObjects {
   }
 
   #entriesOf(manifest: string): readonly Entry[] | undefined {
+    const read = this.#read(manifest);
+    return read && (read.segments ?? []);
+  }
+
+  #read(manifest: string): StoredManifest | undefined {
     const { objects } = this.#cluster;
     const bytes = objects.damaged.has(manifest) ? undefined : objects.objects.get(manifest)?.bytes;
-    if (bytes === undefined) return undefined;
-    return (JSON.parse(new TextDecoder().decode(bytes)) as { segments?: Entry[] }).segments ?? [];
+    return bytes && (JSON.parse(new TextDecoder().decode(bytes)) as StoredManifest);
   }
 }

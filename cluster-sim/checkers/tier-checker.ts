@@ -2,6 +2,7 @@
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Surroundings } from '../nodes/surroundings.js';
 import type { HistoryBook, KnownSegment, KnownStream } from './history-book.js';
+import type { ReplicaRecord } from './replica-record.js';
 import type { SegmentObjects } from './segment-objects.js';
 import { segmentPath } from './segment-places.js';
 
@@ -10,6 +11,8 @@ export class TierChecker {
   readonly #history: HistoryBook;
   readonly #objects: SegmentObjects;
   readonly #givenUp = new Set<string>();
+  /** By partition, replica and segment: the files that a snapshot has let a replica do without. */
+  readonly #leftOut = new Set<string>();
 
   constructor(cluster: Surroundings, history: HistoryBook, objects: SegmentObjects) {
     this.#cluster = cluster;
@@ -19,11 +22,21 @@ export class TierChecker {
 
   /** Whether the stream has had limits since the segment was sealed, and a snapshot has been archived with it. */
   mayBeRemote(segment: KnownSegment): boolean {
-    const { limits } = this.#streamOf(segment);
-    const asks = limits.some(
-      (each, at) => each.localAgeMs + each.localBytes > 0 && (limits[at + 1]?.lsn ?? Infinity) > segment.sealLsn,
-    );
-    return asks && this.#objects.wasArchived(segment);
+    return this.#hadLimits(segment) && this.#objects.wasArchived(segment);
+  }
+
+  /** A replica installs the repository's snapshot of that LSN. */
+  installs({ partitionId, replicaId }: ReplicaRecord, lsn: number): void {
+    for (const id of this.#objects.remoteIn(partitionId, lsn)) this.#leftOut.add(`${partitionId} ${replicaId} ${id}`);
+  }
+
+  /**
+   * Whether the stream has had limits, and the node's replica has installed a confirmed snapshot that calls the segment remote. That
+   * snapshot may never be archived, so it lets no other replica lack the file, and none delete it.
+   */
+  wasLeftOut(node: SimulatedNode, segment: KnownSegment): boolean {
+    const { partitionId, id } = segment;
+    return this.#leftOut.has(`${partitionId} ${node.replicaIdIn(partitionId)} ${id}`) && this.#hadLimits(segment);
   }
 
   /** A node deletes the file of a segment that its state, as of that LSN, names. */
@@ -70,6 +83,13 @@ export class TierChecker {
     );
     const isOld = localAgeMs > 0 && node.clock.wallMs() - newestMs > 2 * localAgeMs;
     return isOld || (localBytes > 0 && files > localBytes) ? 'repository' : undefined;
+  }
+
+  #hadLimits(segment: KnownSegment): boolean {
+    const { limits } = this.#streamOf(segment);
+    return limits.some(
+      (each, at) => each.localAgeMs + each.localBytes > 0 && (limits[at + 1]?.lsn ?? Infinity) > segment.sealLsn,
+    );
   }
 
   /** At most what the stream takes on a disk that has this file and all newer ones: each batch may be in the store as well. */

@@ -303,7 +303,10 @@ export class Cluster implements Surroundings {
         const manifest = `${this.#formedClusterId}/${record.partitionId}/manifests/${archive.manifest}`;
         this.segments?.objects.archived(record.partitionId, archive.archivedLsn, manifest);
       },
-      onInstalling: ({ nodeId }) => this.onInstalling(nodeId),
+      onInstalling: (record, lsn, isOfPeer) => {
+        if (!isOfPeer) this.segments?.tiers.installs(record, lsn);
+        this.onInstalling(record.nodeId);
+      },
       onInstalled: (record, isOfPeer) => {
         this.count('snapshots installed');
         if (isOfPeer) this.count('bootstraps from a peer');
