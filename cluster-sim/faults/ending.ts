@@ -12,7 +12,7 @@ import { isQuorum, membersOf } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Nemesis } from './nemesis.js';
-import { noStoreFailures } from '../simulated-ordered-store.js';
+import { noStoreFailures, noStoreFaults } from '../simulated-ordered-store.js';
 import { misplaced, restMs } from './placement-ending.js';
 import { replaceNode } from './replacement.js';
 import { SealingEnding } from './sealing-ending.js';
@@ -341,8 +341,9 @@ export class Ending {
     }
     node.disk.slowness = 1;
     node.disk.capacityBytes = Number.POSITIVE_INFINITY;
-    const { writeMsMax } = this.#parts.cluster.plan.stores;
+    const { writeMsMax, flushMsMax } = this.#parts.cluster.plan.stores;
     Object.assign(node.stores.faults, { ...noStoreFailures, writeMsMax });
+    if (node.appliesLittlePerFlush) node.stores.faults.flushMsMax = Math.min(flushMsMax, noStoreFaults.flushMsMax);
     node.clock.setDrift(0);
     // An operation that still hangs would do so for as long as the fault was to last.
     if (node.state === 'starting' || node.state === 'stopping') node.crash('process', undefined);

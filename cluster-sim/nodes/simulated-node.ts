@@ -9,7 +9,7 @@ import { StoreFailure } from '../../src/core/state-store/index.js';
 import { isOfSegments } from '../checkers/segment-places.js';
 import { RealityError } from '../engine/guards.js';
 import { SimulatedDisk, type DiskFault, type DiskOperation } from '../simulated-disk.js';
-import { describeSettings, initialSettings } from '../node-settings.js';
+import { appliesLittlePerFlush, describeSettings, initialSettings } from '../node-settings.js';
 import type { NodeSettings, OperationCrash } from '../plan.js';
 import { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import { mutatedDisk, mutateLogBeforeStart } from './mutant-adapters.js';
@@ -182,6 +182,11 @@ export class SimulatedNode implements Machine {
   /** Settings of the processes that are started from here on. */
   configure(settings: NodeSettings | undefined): void {
     if (settings !== undefined) this.#configured = settings;
+  }
+
+  /** With the settings of now, or of its next start. */
+  get appliesLittlePerFlush(): boolean {
+    return [this.settings, this.#configured].some(appliesLittlePerFlush);
   }
 
   /** A clean stop and a start. */

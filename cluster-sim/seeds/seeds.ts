@@ -253,4 +253,20 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'a repair deleted a damaged object, and that request arrived again when the mended object was the only copy (segment-objects.ts)',
   },
+  {
+    seed: 55130057,
+    profile: 'erasure',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'in the simulator: a replica had to have a file that a confirmed, unarchived snapshot called remote (tier-checker.ts)',
+  },
+  {
+    seed: 55110044,
+    profile: 'sealing',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'in the simulator: a healed node with a tiny buffer applied a few entries for each of its slow flushes (ending.ts)',
+  },
 ];
