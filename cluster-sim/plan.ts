@@ -347,6 +347,8 @@ export interface SealingPlan {
   /** Each is struck after so long on average, when a node next takes it. */
   readonly struckSteps: readonly SealingStep[];
   readonly strikeEveryMs: number;
+  /** Each write and sync of a follower's copy takes up to so much longer. */
+  readonly copyDelayMsMax?: number;
   /** On average; 0: never. */
   readonly fileDamageEveryMs: number;
   readonly objectDamageEveryMs: number;

@@ -1,5 +1,6 @@
 /** How a seed's nodes seal. It is drawn from a stream of its own, after all else. */
 import { RandomStream } from '../engine/random.js';
+import { fairWeather } from '../network/network.js';
 import { isAboutSegments, sealingSteps, type ActionKind, type Plan, type SealingPlan } from '../plan.js';
 import { storedSeeds } from '../seeds/seeds.js';
 
@@ -16,6 +17,28 @@ export function withSealing(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'sealing');
   if (!isAboutSegments(plan.profile) && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
   return { ...plan, sealing: drawSealing(random, plan) };
+}
+
+/**
+ * Retention seldom passes into a segment between its beginning and its seal. In every tenth seed it follows the appends closely and in
+ * small steps, records expire at about the age at which they are sealed, and the copies are slow. It has fewer faults, so that appends flow.
+ */
+export function withCloseRetention(plan: Plan): Plan {
+  const { sealing } = plan;
+  if (sealing === undefined || plan.seed % 10 !== 0) return plan;
+  const random = new RandomStream(plan.seed, 'close retention');
+  const retentionAgeMs = 500 * (sealing.segmentBatches + 1);
+  return {
+    ...plan,
+    maintenanceMs: 200,
+    clients: { ...plan.clients, lullEveryMs: 0, loss: 0 },
+    network: fairWeather,
+    disk: { ...plan.disk, crashPerMillion: 0 },
+    actions: plan.actions.filter(() => random.chance(0.1)),
+    streams: plan.streams.map((stream) => (stream.retentionAgeMs > 0 ? { ...stream, retentionAgeMs } : stream)),
+    // Such short-lived records are sealed only when the partition has too many batches.
+    sealing: { ...sealing, tailBatches: 1, struckSteps: [], copyDelayMsMax: 300 },
+  };
 }
 
 /**

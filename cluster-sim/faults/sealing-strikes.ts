@@ -42,7 +42,7 @@ export class SealingStrikes {
     this.#random = cluster.random('sealing strikes');
   }
 
-  run(segments: SegmentChecker, { struckSteps, strikeEveryMs }: SealingPlan): void {
+  run(segments: SegmentChecker, { struckSteps, strikeEveryMs, copyDelayMsMax }: SealingPlan): void {
     const { world } = this.#cluster;
     // Few runs install a snapshot more than once or twice.
     const nextMs = (step: SealingStep): number =>
@@ -51,7 +51,10 @@ export class SealingStrikes {
     segments.onStep = (step, node, partitionId) => {
       if (!this.#cluster.faultsOn) return undefined;
       if (step === 'copy' && world.nowMs < (this.#fullUntilMs.get(node) ?? 0)) return noSpace;
-      if (world.nowMs < (dueMs.get(step) ?? Infinity)) return undefined;
+      if (world.nowMs < (dueMs.get(step) ?? Infinity)) {
+        if (step !== 'copy' || copyDelayMsMax === undefined) return undefined;
+        return { kind: 'delay', delayMs: this.#random.between(0, copyDelayMsMax) };
+      }
       dueMs.set(step, nextMs(step));
       return this.#strike(this.#random.pick(blowsAt[step]), { step, node, partitionId });
     };
