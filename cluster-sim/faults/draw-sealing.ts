@@ -41,6 +41,13 @@ export function withCloseRetention(plan: Plan): Plan {
   };
 }
 
+/** Strikes at the other steps hold sealing up, so these are seldom reached. Every tenth seed strikes only them, and often. */
+export function withRareStrikes(plan: Plan): Plan {
+  const { sealing } = plan;
+  if (sealing === undefined || plan.seed % 10 !== 5) return plan;
+  return { ...plan, sealing: { ...sealing, struckSteps: ['copy', 'upload', 'install'], strikeEveryMs: 8000 } };
+}
+
 /**
  * A file goes only after a seal, a flush, a release and a snapshot, so these come soon, and most seeds have fewer faults than `sealing`.
  * All nodes see the same repository: what one of them gives up to a repository of its own, the others cannot read.
