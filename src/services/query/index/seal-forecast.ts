@@ -43,6 +43,11 @@ const intervals = {
 };
 /** A sealer that keeps up is no more than so many segments behind. */
 const reachSegments = 16;
+/**
+ * When appends outrun such a sealer, processors are short, and derived files on every replica would set it back further. So it is
+ * waited for up to so many segments, which take it about a minute once the appends ease.
+ */
+const burstSegments = 128;
 /** Sizes are estimated from samples, so the leader may take a tail of fewer segments than this for less than one. */
 const sureSegments = 1.5;
 
@@ -58,6 +63,7 @@ export class SealForecast {
   #seen: { readonly nextSeq: number; readonly atMs: number } | undefined;
   #found: { readonly nextSeq: number; readonly lastId: number | undefined } | undefined;
   #isGrowing = false;
+  #hasKeptUp = false;
   #fastUntilMs = -Infinity;
 
   constructor(parts: ForecastParts, replica: StreamsReplica) {
@@ -87,6 +93,7 @@ export class SealForecast {
     this.#lastSealedId = last?.id;
     if (tail === undefined) return noForecast;
     const { fromSeq, records, segments } = tail;
+    if (segments <= reachSegments) this.#hasKeptUp = true;
     const inTime = { left: [{ fromSeq, toSeq: stream.nextSeq }], isSealedInTime: true, isBacklog: false };
     const notDue = this.#isGrowing && nowMs < this.#fastUntilMs ? inTime : { ...inTime, left: [] };
     if (segments < 1) return notDue;
@@ -95,9 +102,10 @@ export class SealForecast {
     // The leader has had time for a tail that is as it was found, so a new replica does not wait for it.
     if (isAsFound && isDoubtful) return notDue;
     const waited = (nowMs - (this.#dueSinceMs ??= nowMs)) / this.#parts.intervalMs;
+    if (waited >= intervals.patience || segments > burstSegments) this.#hasKeptUp = false;
     if (waited >= intervals.patience) return { ...noForecast, isBacklog: isSealing };
     if (waited >= intervals.doubt && isDoubtful) return notDue;
-    if (segments <= reachSegments) return inTime;
+    if (this.#hasKeptUp) return inTime;
     const toSeq = fromSeq + Math.ceil((records * reachSegments) / segments);
     return { left: [{ fromSeq, toSeq }], isSealedInTime: false, isBacklog: true };
   }

@@ -214,6 +214,18 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.builds.at(-1)![0]).toSatisfy((seq: number) => seq > 800 && seq < 900);
   });
 
+  it('leaves a burst to a sealer that had kept up, as far as 128 segments', async () => {
+    const bench = await benchWith(60);
+    await bench.pass();
+    await bench.append(540);
+    await bench.pass();
+    expect(bench.builds).toEqual([]);
+    await bench.append(3000);
+    bench.beforeBuild = () => Promise.reject(new Error('one build is enough'));
+    await bench.pass();
+    expect(bench.warnings).toEqual([expect.stringContaining('indexing failed')]);
+  });
+
   it.each(['sealing is off', 'its records expire soon'])('builds all of a stream at once when %s', async (why) => {
     const bench = await SealedBench.open({ retentionAgeMs: why === 'sealing is off' ? 0 : 60_000 });
     bench.isSealing = why !== 'sealing is off';
