@@ -46,6 +46,7 @@ interface Followed {
   readonly index: StreamIndex;
   /** As it was when nothing was left to be done. */
   settled: StreamView | undefined;
+  settledAtMs: number;
   /** Since the last survey, it has not had the end of its records indexed. */
   mayIndexEnd: boolean;
   readonly pace: EndPace;
@@ -71,7 +72,7 @@ interface FollowedReplica {
 /** A stream that has grown by less than a block even if it compresses so well is left alone. */
 const compressionMax = 32;
 /** In multiples of `query.indexIntervalMs`. */
-const intervals = { grace: 5, fetch: 30, sweep: 60, retryMax: 600, trimmed: 3600 };
+const intervals = { grace: 5, fetch: 30, sweep: 60, look: 60, retryMax: 600, trimmed: 3600 };
 /** Without a pause, a look at a hundred thousand would hold up consensus. */
 const streamsPerTurn = 4096;
 /** Of its own size. The index can be larger than the records, whose WAL and garbage need room to swell. */
@@ -380,6 +381,7 @@ export class Indexer implements SegmentIndex {
       epoch,
       index,
       settled: undefined,
+      settledAtMs: 0,
       mayIndexEnd: true,
       survey: 0,
       pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
@@ -417,8 +419,9 @@ export class Indexer implements SegmentIndex {
       if (index.hasTrimmedFile(stream)) followed.retryAtMs = 0;
       if (followed.retryAtMs > nowMs) return false;
       if (stream.firstSeq !== settled?.firstSeq) return true;
-      const grownBytes = stream.storedBytes - settled.storedBytes;
-      return grownBytes >= this.#endPatience * this.#growthBytes || index.needsCare(stream, nowMs);
+      return (
+        this.#hasGrown(followed, stream.storedBytes - settled.storedBytes, nowMs) || index.needsCare(stream, nowMs)
+      );
     });
     if (isDue !== true) return;
     this.#queue.add(followed);
@@ -429,6 +432,14 @@ export class Indexer implements SegmentIndex {
     followed.forecast.observe(stream, nowMs);
     followed.mayIndexEnd = !followed.pace.waits(stream.nextSeq, nowMs);
     this.#hasLeftEnds ||= !followed.mayIndexEnd;
+  }
+
+  /** A look loads the whole end. So among many streams it waits for more growth, but not for ever: the stream may fall quiet. */
+  #hasGrown(followed: Followed, grownBytes: number, nowMs: number): boolean {
+    if (grownBytes < this.#growthBytes) return false;
+    this.#unsettled.add(followed);
+    const hasWaited = nowMs - followed.settledAtMs >= intervals.look * this.#intervalMs;
+    return hasWaited || grownBytes >= this.#endPatience * this.#growthBytes;
   }
 
   /** Begins the stream's next file, if it needs one. `release` is called when that is written. */
@@ -450,6 +461,7 @@ export class Indexer implements SegmentIndex {
       followed.failures = 0;
       if (index.hasEndLeft || forecast.left.length > 0) return undefined;
       followed.settled = stream;
+      followed.settledAtMs = this.#parts.environment.clock.monotonicMs();
       if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
       return undefined;
     });

@@ -364,11 +364,14 @@ describe('the indexer', () => {
     expect(await bench.indexed('web')).toBe(2);
     for (let stream = 0; stream < 256; stream += 1) await bench.append(`other-${stream}`, 1);
     await bench.append('web', 3);
-    await bench.settle();
+    await bench.indexer.catchUp();
     expect(bench.tasks).toEqual(['web']);
-    await bench.append('web', 2);
+    // This completes the block, but is too little growth for a look at once.
+    await bench.append('web', 1);
+    await bench.indexer.catchUp();
+    expect(bench.tasks).toEqual(['web']);
     await bench.settle();
-    expect([bench.tasks, await bench.indexed('web')]).toEqual([['web', 'web'], 12]);
+    expect([bench.tasks, await bench.indexed('web')]).toEqual([['web', 'web'], 10]);
   });
 
   it('lets streams take turns', async () => {
