@@ -4,6 +4,7 @@ import type { SqlEvent } from '../../../src/services/sql/common/sql.js';
 import { Scans } from '../../../src/services/sql/feed/scans.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { startTestNode } from '../../support/test-node.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ask, clientOf, failureOf, metricOf, rowsOf } from './support.js';
 
 const endless = 'SELECT max(hash(range)) FROM range(1e15::BIGINT)';
@@ -94,11 +95,16 @@ test('with segments, each record of its start is a row or in a gap', async () =>
 });
 
 /** Retention takes the beginning of `web` while the statement waits for its caller, between `before` and a scan of all of `web`. */
-async function scanAfterRetention(before: string, { allowPartial = false, takesAll = false } = {}) {
-  const node = await startTestNode({ flags: ['--sql-threads=1'] });
+async function scanAfterRetention(before: string, { allowPartial = false, takesAll = false, isExported = false } = {}) {
+  const location = await temporaryDirectory();
+  const node = await startTestNode({ flags: ['--sql-threads=1', `--export-allowed-locations=${location}`] });
   const client = clientOf(node);
   await client.topics.create('web');
   for (let batch = 0; batch < 10; batch++) await client.append('web', ['x'.repeat(1000)], { codec: 'none' });
+  if (isExported) {
+    await node.node.api.call('CreateExport', { definition: { name: 'files', topic: 'web', location } }, {});
+    await node.node.api.call('FlushExport', { name: 'files' }, {});
+  }
   const waits = "SELECT repeat('x', 1000) FROM range(20000)";
   const text = `${before} UNION ALL ${waits} UNION ALL SELECT 'scanned ' || seq FROM web`;
   const events = node.node.sql.execute({ text, ...json, allowPartial }, {});
@@ -123,6 +129,7 @@ test('records that expire before the statement has read as far back are no gap',
 test.each([
   ['another scan has read one of them', 'SELECT line FROM web WHERE seq = 0', {}],
   ['nothing of the shard is left', "SELECT ''", { takesAll: true }],
+  ['the statement reads an archive too', 'SELECT line FROM archive.files', { isExported: true }],
   ['the caller has asked for gaps', "SELECT ''", { allowPartial: true }],
 ])('they are one if %s', async (_, before, options) => {
   const { gaps, firstSeq } = await scanAfterRetention(before, options);

@@ -52,9 +52,13 @@ export class Tables {
     this.#context = context;
   }
 
-  /** A caller that accepts gaps learns of all, because none fails its statement. */
+  /**
+   * A caller that accepts gaps learns of all, because none fails its statement. So does one that reads an archive: it ends where it
+   * did at the start, so records that were exported and have expired since are in neither table.
+   */
   get gaps(): Gap[] {
-    return [...this.#gaps.values()].filter((gap) => this.#allowsPartial || !this.#isOnlyBeginning(gap));
+    const hasAll = this.#allowsPartial || this.#tables.some((table) => 'archive' in table);
+    return [...this.#gaps.values()].filter((gap) => hasAll || !this.#isOnlyBeginning(gap));
   }
 
   /**

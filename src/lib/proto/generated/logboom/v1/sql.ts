@@ -67,7 +67,10 @@ export interface ExecuteSqlRequest {
   readonly format: SqlFormat;
   /** Reads every record, without asking the search index. The answer is the same. */
   readonly noPushdown: boolean;
-  /** A sealed segment of which no sound copy is left is a gap, and does not fail the statement. */
+  /**
+   * A sealed segment of which no sound copy is left is a gap, and does not fail the statement.
+   * A shard's oldest records are one too, if they expire before the statement has read any of them.
+   */
   readonly allowPartial: boolean;
 }
 
