@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 import type { Sizes } from './load/job.js';
 import { shortWarmUpSeconds } from './plan.js';
-import { publishedSystems, publishedWorkloads } from './published-run.js';
+import { publishedRun, publishedSystems, publishedWorkloads } from './published-run.js';
 import { systems } from './systems/catalogue.js';
 import type { System } from './systems/system.js';
 import { workloads } from './workloads.js';
@@ -48,7 +48,13 @@ const usual: Sizes = {
 };
 
 /** A minute holds many flushes, sealed segments and snapshots, of which a burst meets none. */
-const published: Sizes = { ...usual, seconds: 60, readBytes: 512 * mebibyte, fillSecondsMax: 20 };
+const published: Sizes = {
+  ...usual,
+  seconds: 60,
+  readBytes: 256 * mebibyte,
+  restartBytes: 256 * mebibyte,
+  fillSecondsMax: 12,
+};
 
 const smoke: Sizes = {
   seconds: 0.6,
@@ -91,7 +97,7 @@ export const usage = `npm run bench:peers -- [OPTION...]
                         work shares the machine; below 0 takes root
   --out DIR             where results.json, peers.md and peers.svg go
   --report A,B,...      no measuring: the report of these results files together
-  --published           the run that the docs show: eight workloads of up to a minute, once
+  --published           the run that the docs show: nine workloads of up to a minute, once
   --smoke               checks the set-up in a few minutes; the figures mean nothing
   --install             only install what is missing
   --list                workloads
@@ -120,7 +126,8 @@ export function parseOptions(args: readonly string[]): Options {
       const found = systems.find((system) => system.name === name);
       if (found === undefined)
         throw new UsageError(`there is no system "${name}"; there are ${systems.map((each) => each.name).join(', ')}`);
-      return found;
+      const only = isPublished ? publishedRun.get(found.name) : undefined;
+      return only === undefined ? found : { ...found, only };
     }),
     workloads: workloadNames === undefined ? workloads : chosenWorkloads(workloadNames),
     rounds,

@@ -66,8 +66,10 @@ const disruption = ({ workload }: Step): number => (workload.payload === 'random
 
 /** The long warm-up is for servers that have just started and still have to compile their code. */
 export function sizesOf(step: Step, turn: Turn, sizes: Sizes): Sizes {
-  if (step === turn[0] && step.system.hasJit && isTimed(step)) return sizes;
-  return { ...sizes, warmUpSeconds: Math.min(sizes.warmUpSeconds, shortWarmUpSeconds) };
+  const { secondsMax: ownMax = Infinity } = step.workload;
+  const own = { ...sizes, seconds: Math.min(sizes.seconds, ownMax) };
+  if (step === turn[0] && step.system.hasJit && isTimed(step)) return own;
+  return { ...own, warmUpSeconds: Math.min(sizes.warmUpSeconds, shortWarmUpSeconds) };
 }
 
 function gather(steps: readonly Step[]): readonly Turn[] {

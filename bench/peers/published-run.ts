@@ -1,13 +1,7 @@
 /** What `--published` measures, and so what the docs show. It takes less than an hour on two cores. */
 import type { SystemName } from './systems/system.js';
 
-export const publishedSystems: readonly SystemName[] = [
-  'logboom',
-  'logboom-release',
-  'jetstream-batch-sync',
-  'kafka-sync',
-  'kafka',
-];
+const outages = ['failover', 'restart'];
 
 export const publishedWorkloads: readonly string[] = [
   'append-100b-one',
@@ -17,5 +11,17 @@ export const publishedWorkloads: readonly string[] = [
   'append-64k-random',
   'read-text',
   'streams-1000',
-  'failover',
+  ...outages,
 ];
+
+/** Each system with its workloads. etcd is the best peer after a kill, and far behind in the rest. */
+export const publishedRun: ReadonlyMap<SystemName, readonly string[]> = new Map([
+  ['logboom', publishedWorkloads],
+  ['logboom-release', publishedWorkloads],
+  ['jetstream-batch-sync', publishedWorkloads],
+  ['etcd', outages],
+  ['kafka-sync', publishedWorkloads],
+  ['kafka', publishedWorkloads],
+]);
+
+export const publishedSystems: readonly SystemName[] = [...publishedRun.keys()];

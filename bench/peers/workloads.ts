@@ -16,6 +16,8 @@ export interface Workload {
   readonly codecs: 'each' | 'none' | 'recommend';
   /** The figure that tells most, for table, chart and progress. */
   readonly headline: Headline;
+  /** A load that leaves no work behind need not be measured for longer. */
+  readonly secondsMax?: number;
   /** Why a system is left out. */
   readonly without: Readonly<Partial<Record<SystemName, string>>>;
 }
@@ -85,6 +87,7 @@ export const workloads: readonly Workload[] = [
     description: 'append 100 B, one in flight',
     kind: 'append',
     inFlight: 1,
+    secondsMax: 20,
     codecs: 'none',
     headline: { figure: 'p50Ms', unit: 'ms p50', better: 'less' },
   },

@@ -6,8 +6,8 @@ import { DiskWrites } from './disk.js';
 import { Consumption, untilIdle } from './servers.js';
 
 /**
- * Warms the servers up, lets them come to rest, and measures from there until they are at rest again. So work that a system puts
- * off until after the load counts against its rate.
+ * Warms the servers up, lets them come to rest, and measures from there until they are at rest again. So the processor time that a system
+ * puts off until after the load counts against its rate.
  */
 export async function runAppend(context: LoadContext): Promise<Figures> {
   const { client, job } = context;

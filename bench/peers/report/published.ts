@@ -1,5 +1,5 @@
 /** The tables of README.md and docs/overview/benchmarks.md, made from one results file: no I/O. */
-import { publishedSystems, publishedWorkloads } from '../published-run.js';
+import { publishedRun, publishedSystems, publishedWorkloads } from '../published-run.js';
 import { systems } from '../systems/catalogue.js';
 import type { System, SystemName } from '../systems/system.js';
 import { workloads } from '../workloads.js';
@@ -13,7 +13,7 @@ const titleOf = (name: SystemName): string => systemOf(name).title;
 const workloadOf = (name: string): Workload => workloads.find((each) => each.name === name) as Workload;
 
 const syncing = publishedSystems.map(systemOf).filter(({ syncs }) => syncs);
-const headlines = ['append-100b-text', 'append-4k-text', 'failover'];
+const headlines = ['append-1k-text', 'append-4k-text', 'failover', 'restart'];
 
 const costs = [
   ['append-1k-text', 'catchUpSeconds', 'busy after the load, s'],
@@ -23,6 +23,7 @@ const costs = [
   ['append-4k-text', 'catchUpSeconds', 'busy after the load, s'],
   ['append-64k-random', 'diskBytesPerByte', 'bytes written to disk per byte'],
   ['read-text', 'filledMb', 'MB read'],
+  ['restart', 'filledMb', 'MB stored'],
 ] as const;
 
 const blocks: Readonly<Record<string, (results: Results) => string>> = {
@@ -51,11 +52,9 @@ export function withTables(page: string, results: Results): string {
 /** A peer that is left out could be the best one. */
 function requireComplete({ rows, failures }: Results): void {
   const tried = [...rows, ...failures];
-  for (const workload of publishedWorkloads) {
-    const missing = publishedSystems.find(
-      (name) => !tried.some((each) => each.system === name && each.workload === workload),
-    );
-    if (missing !== undefined) throw new Error(`${missing} has not run ${workload}; publish a run of --published`);
+  for (const [name, own] of publishedRun) {
+    const missing = own.find((workload) => !tried.some((each) => each.system === name && each.workload === workload));
+    if (missing !== undefined) throw new Error(`${name} has not run ${missing}; publish a run of --published`);
   }
 }
 

@@ -23,10 +23,18 @@ test('without options everything is measured, against every mode of each peer', 
   expect(options).toMatchObject({ rounds: 3, minutes: undefined, together: false, everyCodec: true });
 });
 
-test('the published run has eight workloads of a minute, the last release and the peers that sync', () => {
+test('the published run has nine workloads of a minute, the last release and the peers that sync', () => {
   const options = parseOptions(['--published']);
-  expect(names(options.systems)).toEqual(['logboom', 'logboom-release', 'jetstream-batch-sync', 'kafka-sync', 'kafka']);
-  expect(options.workloads).toHaveLength(8);
+  expect(names(options.systems)).toEqual([
+    'logboom',
+    'logboom-release',
+    'jetstream-batch-sync',
+    'etcd',
+    'kafka-sync',
+    'kafka',
+  ]);
+  expect(options.workloads).toHaveLength(9);
+  expect(options.systems[3]?.only).toEqual(['failover', 'restart']);
   expect(options).toMatchObject({ rounds: 1, together: true, everyCodec: false, sizes: { seconds: 60 } });
 });
 

@@ -9,8 +9,9 @@ const medians: Record<string, number> = {
   'logboom-release': 100,
   kafka: 80,
   'kafka-sync': 20,
+  etcd: 15,
   // These are measured, and not published.
-  etcd: 1000,
+  jetstream: 1000,
   bare: 500,
 };
 
