@@ -127,10 +127,7 @@ class Verification {
       snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
     }
     const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
-    const remote = new Set<string>();
-    for (const { manifest } of found)
-      for (const { name, place } of manifest?.segments ?? [])
-        if (place !== undefined) remote.add(`${prefixes.segments}${name}`);
+    const remote = new Set(found.flatMap(({ manifest }) => remoteObjectsOf(this.#archive, manifest)));
     return {
       snapshots,
       chunks: this.#read.size,
@@ -292,12 +289,29 @@ export async function removeDamaged(
 ): Promise<string[]> {
   const { store } = archive.tools;
   const removed: string[] = [];
+  const remote = damaged.length > 0 ? await remoteObjectsNow(archive, options) : undefined;
   for (const { object, mayBeOnlyCopy } of damaged) {
-    if (mayBeOnlyCopy || !(await isStillDamaged(archive, object, options))) continue;
+    if (mayBeOnlyCopy || remote?.has(object) || !(await isStillDamaged(archive, object, options))) continue;
     await onObject(store, object, () => store.delete([object], options));
     removed.push(object);
   }
   return removed;
+}
+
+const remoteObjectsOf = ({ prefixes }: ArchivedObjects, manifest: Manifest | undefined): string[] =>
+  manifest?.segments.flatMap(({ name, place }) => (place === undefined ? [] : `${prefixes.segments}${name}`)) ?? [];
+
+/** A segment may have left the disks during the scan. */
+async function remoteObjectsNow(archive: ArchivedObjects, options: ObjectOptions): Promise<Set<string>> {
+  const remote = new Set<string>();
+  for (const { name } of await archive.manifests(options)) {
+    const manifest = await archive.read(name, options).catch((error: unknown) => {
+      if (isDamage(error) || isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED')) return undefined;
+      throw error;
+    });
+    for (const object of remoteObjectsOf(archive, manifest)) remote.add(object);
+  }
+  return remote;
 }
 
 /** The scan may have taken hours. Nodes replace only the objects of segments, and may rely on one as soon as it is repaired. */

@@ -111,6 +111,20 @@ test('removing what is damaged spares a segment that may be the only copy', asyn
   expect([await removeDamaged(archive, damaged), history.objects]).toEqual([[], [object]]);
 });
 
+test('it also spares one that has left the disks since the verification', async () => {
+  const history = await History.of(1);
+  const archive = await history.repository.archive();
+  await history.write(archive);
+  const [object] = history.objects as [string];
+  history.store.tamper(object, flip);
+  const { damaged } = await verifyArchive(archive);
+  expect(damaged).toEqual([{ object, problem: expect.any(String) as string }]);
+  history.log.run(updateStreamCommand(history.log.view('a'), tiered, history.log.limits));
+  await history.seal(0);
+  expect((await writeWithoutFiles(history, archive)).manifest.segments).toMatchObject([{ place: 'remote' }]);
+  expect([await removeDamaged(archive, damaged), history.objects]).toEqual([[], [object]]);
+});
+
 test('an object that is lost after the limits were removed, and before its file is back, stops no snapshot', async () => {
   const history = await History.of(2, tiered);
   const archive = await history.repository.archive();
