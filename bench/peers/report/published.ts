@@ -13,7 +13,7 @@ const titleOf = (name: SystemName): string => systemOf(name).title;
 const workloadOf = (name: string): Workload => workloads.find((each) => each.name === name) as Workload;
 
 const syncing = publishedSystems.map(systemOf).filter(({ syncs }) => syncs);
-const headlines = ['append-1k-text', 'append-4k-text', 'failover', 'restart'];
+const headlines = ['append-100b-text', 'append-4k-text', 'failover', 'restart'];
 
 const costs = [
   ['append-1k-text', 'catchUpSeconds', 'busy after the load, s'],
