@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
@@ -70,17 +69,16 @@ describe.each([false, true])('in processes: %s', (inProcesses) => {
   });
 
   test('a worker is kept for as long as the pool is told', async () => {
-    const counts = async (idleMs: number): Promise<unknown[]> => {
-      const pool = await startPool(60_000, source, idleMs);
-      const first = await pool.run({ name: 'count' }, 0);
-      await setTimeout(5);
-      return [first, await pool.run({ name: 'count' }, 0)];
-    };
-    expect(await Promise.all([counts(1), counts(60_000), counts(Infinity)])).toEqual([
-      [1, 1],
-      [1, 2],
-      [1, 2],
-    ]);
+    const pools = await Promise.all([1000, 1001, Infinity].map((idleMs) => startPool(60_000, source, idleMs)));
+    // Real timers of different lengths fire in any order when the process has been held up.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const counts = (): Promise<unknown[]> => Promise.all(pools.map((pool) => pool.run({ name: 'count' }, 0)));
+    expect(await counts()).toEqual([1, 1, 1]);
+    await vi.advanceTimersByTimeAsync(1000);
+    expect(await counts()).toEqual([1, 2, 2]);
+    await vi.advanceTimersByTimeAsync(86_400_000);
+    expect(await counts()).toEqual([1, 1, 3]);
   });
 
   test('a worker that cannot start is not the fault of the request', async () => {
