@@ -71,8 +71,8 @@ export const bounds = {
   files: { unit: 'open', share: 0.1, amount: 8 },
   disk: { unit: 'MiB', share: 0.2, amount: 2 },
   /**
-   * It has whole files of 4 MiB: the next, a spare, and those with entries that a store has not flushed. After two minutes a quiet
-   * store is flushed only every 72 s, so it rises until about the fourth minute, and then moves by a file or two.
+   * It has whole files of 4 MiB. An idle partition, such as the metadata, keeps them until they exceed `wal.targetBytes`. So it rises
+   * for some minutes, and then moves by a file or two.
    */
   wal: { unit: 'MiB', share: 0, amount: 8 },
   snapshotTime: { unit: 'ms', share: 0.4, amount: 50 },

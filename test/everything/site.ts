@@ -55,7 +55,7 @@ function scaledSettings({ rate, retentionMs }: Plan, repository: string): Settin
   return {
     partitions,
     limits: { recordBytes: '256KiB', batchBytes: '384KiB' },
-    wal: { segmentBytes: '4MiB', cacheBytes: '4MiB', spareSegments: 1 },
+    wal: { segmentBytes: '4MiB', cacheBytes: '4MiB', spareSegments: 1, targetBytes: '8MiB' },
     stateStore: { flushAgeMs: '2s', compareEveryMs: '1m' },
     sealing: {
       segmentBytes: Math.max(64 * 1024, 512 * rate),

@@ -2,6 +2,7 @@
  * Every setting of a node, once. The configuration file, the flags, the environment variables, docs/reference/configuration.md and
  * the type {@link Configuration} all come from this table.
  */
+import { defaultWalTargetBytes } from '../../core/partition/manager/partition-manager-options.js';
 import { defaultFlushSchedulerOptions } from '../../core/state-store/flush/flush-decision.js';
 import { listenerSettings } from './listener-settings.js';
 import { alertSettings } from './alert-settings.js';
@@ -349,6 +350,13 @@ export const settings = {
       max: 64,
       description:
         'Number of preallocated or recycled segment files kept ready, so that appends need not wait for a new one.',
+    }),
+    targetBytes: bytes({
+      default: defaultWalTargetBytes,
+      min: mib,
+      max: defaultWalTargetBytes,
+      description:
+        'Size of the write-ahead log above which partitions with little or no traffic flush or take a snapshot, so that their entries do not keep old segments. A smaller one saves disk, and wakes idle partitions more often.',
     }),
   },
   stateStore: {

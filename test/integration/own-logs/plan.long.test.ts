@@ -4,8 +4,8 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
-import { editedBuild } from '../support/edited-build.js';
 import { SeededRandom, testSeed } from '../support/random.js';
+import { launcher } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const bytesPerSecond = 2_000_000;
@@ -45,7 +45,7 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
   const settings = {
     partitions: shards,
     limits: { recordBytes: '256KiB', batchBytes: '384KiB' },
-    wal: { segmentBytes: '1MiB' },
+    wal: { segmentBytes: '1MiB', targetBytes: '32MiB' },
     stateStore: { flushAgeMs: '2s' },
     snapshots: { repository, logBytes: '2MiB', maxAgeMs: '10s', collectGraceMs: '1min' },
     trim: { delayMs: '10s' },
@@ -54,12 +54,6 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
     log: { file: path.join(logs, '{name}.log'), level: 'debug', fileBytes: '128KiB', totalBytes: '384KiB' },
   };
   const cluster = await ClusterHosts.make(settings);
-  // No setting scales down the size at which the WAL is freed early, and this run appends far less.
-  const [launcher = ''] = editedBuild([
-    { file: 'core/partition/manager/partition-manager.js', from: '?? 1 << 30', to: '?? 32 << 20' },
-    { file: 'cli/commands/plan/volumes.js', from: 'walTargetBytes = gib', to: 'walTargetBytes = 32 * mib' },
-  ]);
-  for (const host of cluster.hosts) host.program = [launcher, 'server'];
   await cluster.start();
   const client = cluster.node(1).client();
   await client.topics.create('web', { shards, retentionAgeMs: retentionMs });

@@ -146,6 +146,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'wal.segmentBytes': ['128MiB', 128 * mib],
   'wal.cacheBytes': ['8MiB', 8 * mib],
   'wal.spareSegments': ['4', 4],
+  'wal.targetBytes': ['256MiB', 256 * 2 ** 20],
   'stateStore.dirtyBudgetBytes': ['200MiB', 200 * mib],
   'stateStore.flushBytes': ['16MiB', 16 * mib],
   'stateStore.flushAgeMs': ['1m', 60_000],

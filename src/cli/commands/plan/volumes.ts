@@ -56,8 +56,6 @@ const spareSegments = 2;
 const garbageShare = 1 / 3;
 /** A state store carries out deletions when they have this size or age. */
 const sweep = { bytes: 16 * mib, ageMs: minuteMs };
-/** Above it, partitions that hold the oldest segments are flushed and archived early. */
-const walTargetBytes = gib;
 /** A store with little traffic is flushed once in this many intervals. */
 const quietFlushIntervals = 36;
 const scheduleJitter = 1.2;
@@ -94,8 +92,8 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const isArchived = trim.mode !== 'persisted';
   // Partitions share segments, so an idle one, such as the metadata, holds the entries of the busy ones.
   const entryBytes = isArchived
-    ? Math.max(walTargetBytes, nodeRate * snapshotEveryMs) + nodeRate * (snapshotMs + trim.delayMs)
-    : Math.min(walTargetBytes, nodeRate * quietFlushIntervals * stateStore.flushAgeMs) + stateStore.dirtyBudgetBytes;
+    ? Math.max(wal.targetBytes, nodeRate * snapshotEveryMs) + nodeRate * (snapshotMs + trim.delayMs)
+    : Math.min(wal.targetBytes, nodeRate * quietFlushIntervals * stateStore.flushAgeMs) + stateStore.dirtyBudgetBytes;
   const rewriteRate =
     (partitions * Math.min(rewrittenBytes, partitionRate * keptMs)) /
     Math.min(logFillsMs, ageShare * snapshots.maxAgeMs);

@@ -12,6 +12,8 @@ import type { RepositoryAccess } from '../archive/repository-access.js';
 import type { NodeHeartbeatTransport, ReplicaTransport } from '../common/types.js';
 import type { ColdOptions } from '../segments/cold/cold-cache.js';
 
+export const defaultWalTargetBytes = 2 ** 30;
+
 export interface PartitionManagerOptions<Result, Machine extends StateMachine<Result>> {
   readonly nodeId: NodeId;
   /**

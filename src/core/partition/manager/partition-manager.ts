@@ -15,7 +15,7 @@ import type { ReplicaHost } from '../common/replica-host.js';
 import { isFencing } from '../common/state-errors.js';
 import type { Replica } from '../replica/replica.js';
 import { LogPurge } from './log-purge.js';
-import type { PartitionManagerOptions, ReplicaPlacement } from './partition-manager-options.js';
+import { defaultWalTargetBytes, type PartitionManagerOptions, type ReplicaPlacement } from './partition-manager-options.js';
 import { awaitReplay } from './replay.js';
 import { ReplicaFactory } from './replica-factory.js';
 import { ReplicaScheduler } from './replica-scheduler.js';
@@ -328,7 +328,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     reclaimWal({
       wal: this.#wal,
       walHealth: this.walHealth,
-      targetBytes: this.#options.walTargetBytes ?? 1 << 30,
+      targetBytes: this.#options.walTargetBytes ?? defaultWalTargetBytes,
       replicas: this.#replicas,
       flushScheduler: this.#flushScheduler,
       scheduler: this.#scheduler,

@@ -117,6 +117,7 @@ export function partitionManagerOptions(
       // Writes accepted before the disk is found full must fit into the current segment.
       maxPendingBytes: Math.min(defaultWalOptions.maxPendingBytes, wal.segmentBytes / 2),
     },
+    walTargetBytes: wal.targetBytes,
     storeSizes: {
       ...defaultStateStoreSizes,
       records: { ...defaultStateStoreSizes.records, blockCacheBytes },
