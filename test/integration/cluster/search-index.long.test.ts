@@ -23,7 +23,7 @@ async function caughtUp(host: ServerHost): Promise<number> {
   return metric('blocks');
 }
 
-test('every replica has an index, also one that was killed and has installed a snapshot', async () => {
+test('every replica that is searched has an index, also one that was killed and has installed a snapshot', async () => {
   const running = await WrittenCluster.start({ ...settingsWith(temporaryDirectory()), query }, testSeed(), {
     pauseTimes: 3,
   });
@@ -38,6 +38,8 @@ test('every replica has an index, also one that was killed and has installed a s
   await until(running.client, 'all replicas have applied the same', hasAll);
 
   for (const host of cluster.hosts) {
+    // SQL reads the replicas of the node that is asked.
+    for (const stream of streams) await host.client().sql.query(`SELECT max(line) FROM ${stream}`);
     expect(await caughtUp(host)).toBeGreaterThan(streams.length);
     expect(readdirSync(rootOf(host))).toHaveLength(streams.length);
     // Less than a quarter of a block of each stream, whose records have about a kilobyte.

@@ -106,6 +106,8 @@ async function leakEverywhere(leak: Leak): Promise<void> {
   for (const topic of ['sealed', 'plain', 'cold'] as const) await leak.append(topic, 20, 30);
   await leak.append('large', 1, 220);
   for (const topic of ['tail', 'labelled'] as const) await leak.append(topic, 4, 10);
+  // A follower indexes only once it is searched, and SQL reads the replica of the node that is asked.
+  for (const host of cluster.hosts) await eventually(() => host.client().sql.query('SELECT max(line) FROM large'));
   const onEachNode = (pattern: string): string[] =>
     cluster.hosts.map(({ dataDirectory }) => `^${dataDirectory}/${pattern}`);
   const expected: Record<Topic, string[]> = {

@@ -12,7 +12,7 @@ const fewStreams = 32;
 
 /**
  * How many times `endShareMin` the ends wait for on a node with so many streams: up to a whole block. A small file costs twice as
- * much for each byte, on every replica, and is built again when it is merged. For many streams that would cost more than their appends.
+ * much for each byte, and is built again when it is merged. For many streams that would cost more than their appends.
  */
 export const endPatience = (streams: number): number => Math.min(1 / endShareMin, Math.max(1, streams / fewStreams));
 

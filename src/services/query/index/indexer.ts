@@ -24,6 +24,7 @@ import { Purges, type PurgeOrder } from './purges.js';
 import { SealForecast, type ForecastParts } from './seal-forecast.js';
 import { SealedChecks } from './sealed-checks.js';
 import { sealedViewOf, type SealedView } from './sealed-view.js';
+import { Standby } from './standby.js';
 import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
 
 export interface IndexerParts {
@@ -43,12 +44,15 @@ interface Followed {
   readonly replica: StreamsReplica;
   readonly id: number;
   readonly epoch: number;
+  readonly standby: Standby;
   readonly index: StreamIndex;
   /** As it was when nothing was left to be done. */
   settled: StreamView | undefined;
   settledAtMs: number;
   /** Since the last survey, it has not had the end of its records indexed. */
   mayIndexEnd: boolean;
+  /** At the last look its replica was on standby, and left the end to the sealer. */
+  isOnStandby: boolean;
   readonly pace: EndPace;
   readonly forecast: SealForecast;
   /** The number of the last survey that found it due. */
@@ -65,6 +69,7 @@ interface FollowedReplica {
   readonly streams: Map<number, Followed>;
   /** Likewise, of the streams that get no derived segments and have been searched. */
   readonly unindexed: Map<number, SealedView>;
+  readonly standby: Standby;
   /** The state in which all its streams were last looked at. */
   walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
 }
@@ -72,7 +77,7 @@ interface FollowedReplica {
 /** A stream that has grown by less than a block even if it compresses so well is left alone. */
 const compressionMax = 32;
 /** In multiples of `query.indexIntervalMs`. */
-const intervals = { grace: 5, fetch: 30, sweep: 60, look: 60, retryMax: 600, trimmed: 3600 };
+const intervals = { grace: 5, fetch: 30, sweep: 60, look: 60, retryMax: 600, trimmed: 3600, searched: 3600 };
 /** Without a pause, a look at a hundred thousand would hold up consensus. */
 const streamsPerTurn = 4096;
 /** Of its own size. The index can be larger than the records, whose WAL and garbage need room to swell. */
@@ -170,6 +175,7 @@ export class Indexer implements SegmentIndex {
       const stream = indexedStream({ replica, id, epoch });
       if (stream === undefined) return this.#sealedOnly(replica, id, epoch);
       const own = this.#followReplica(replica);
+      own.standby.noteSearch(this.#parts.environment.clock.monotonicMs());
       if (this.#isSmall(replica, stream) && !own.streams.has(id)) return [];
       return await this.#follow(own, stream).index.segments(stream);
     } catch (error) {
@@ -259,6 +265,9 @@ export class Indexer implements SegmentIndex {
     const { clock, disk } = this.#parts.environment;
     const { replica, streams } = own;
     const { reader, machine } = replica;
+    if (own.standby.survey(replica.isLeader, nowMs)) {
+      for (const followed of streams.values()) if (followed.isOnStandby) this.#unsettle(followed);
+    }
     const lsn = replica.lsns.applied;
     // Files are damaged, and leave the disk, without an entry in the log.
     const mayHaveNews =
@@ -355,7 +364,8 @@ export class Indexer implements SegmentIndex {
     const known = this.#replicas.get(replica.partitionId);
     if (known?.replica === replica) return known;
     if (known !== undefined) this.#unfollowReplica(known);
-    const own = { replica, streams: new Map<number, Followed>(), unindexed: new Map<number, SealedView>() };
+    const standby = new Standby(intervals.searched * this.#intervalMs);
+    const own = { replica, standby, streams: new Map<number, Followed>(), unindexed: new Map<number, SealedView>() };
     this.#replicas.set(replica.partitionId, own);
     return own;
   }
@@ -379,10 +389,12 @@ export class Indexer implements SegmentIndex {
       replica,
       id,
       epoch,
+      standby: own.standby,
       index,
       settled: undefined,
       settledAtMs: 0,
       mayIndexEnd: true,
+      isOnStandby: false,
       survey: 0,
       pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
       forecast: new SealForecast(this.#forecastParts, replica),
@@ -399,6 +411,11 @@ export class Indexer implements SegmentIndex {
     own.streams.delete(followed.id);
     for (const list of [this.#queue, this.#unsettled]) list.delete(followed);
     this.#setShare(followed, noShare);
+  }
+
+  #unsettle(followed: Followed): void {
+    followed.settled = undefined;
+    this.#unsettled.add(followed);
   }
 
   #isFollowed(followed: Followed): boolean {
@@ -449,17 +466,17 @@ export class Indexer implements SegmentIndex {
     const stream =
       this.#isFollowed(followed) && !isWaiting ? unlessUnavailable(() => indexedStream(followed)) : undefined;
     if (stream === undefined) return release();
-    followed.settled = undefined;
-    this.#unsettled.add(followed);
+    this.#unsettle(followed);
     let givesWay = false as boolean;
     const build = await this.#attempt(followed, stream, async () => {
       const forecast = await followed.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
-      const next = await index.nextBuild(stream, followed.mayIndexEnd, forecast);
+      followed.isOnStandby = followed.standby.isOn && forecast.isSealedInTime;
+      const next = await index.nextBuild(stream, followed.mayIndexEnd && !followed.isOnStandby, forecast);
       givesWay = forecast.isBacklog;
       this.#hasLeftEnds ||= forecast.left.length > 0;
       if (next !== undefined || index.isBuilding || !this.#isFollowed(followed)) return next;
       followed.failures = 0;
-      if (index.hasEndLeft || forecast.left.length > 0) return undefined;
+      if ((index.hasEndLeft && !followed.isOnStandby) || forecast.left.length > 0) return undefined;
       followed.settled = stream;
       followed.settledAtMs = this.#parts.environment.clock.monotonicMs();
       if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
@@ -500,8 +517,14 @@ export class Indexer implements SegmentIndex {
       return undefined;
     } finally {
       const { index } = followed;
-      if (this.#isFollowed(followed))
-        this.#setShare(followed, shareOf(index.knownSealed, index.knownSegments, stream.firstSeq));
+      if (this.#isFollowed(followed)) {
+        const share = shareOf(index.knownSealed, index.knownSegments, stream.firstSeq);
+        // No search scans what a standby leaves, so the metric does not count it as unindexed.
+        this.#setShare(
+          followed,
+          followed.isOnStandby ? { ...share, records: stream.nextSeq - stream.firstSeq } : share,
+        );
+      }
     }
   }
 

@@ -59,6 +59,7 @@ export class SealedBench {
   readonly repository: FakeRepository;
   indexer: Indexer;
   isSealing = true;
+  isLeader = true;
   hasOtherCopies = true;
   /** The replica has stopped, and throws this. */
   failure: Error | undefined;
@@ -93,8 +94,12 @@ export class SealedBench {
       if (this.failure !== undefined) throw this.failure;
       return partition.machine;
     };
+    const isLeader = () => this.isLeader;
     this.#replica = {
       partitionId: 1,
+      get isLeader() {
+        return isLeader();
+      },
       get machine() {
         return machine();
       },

@@ -226,8 +226,47 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.warnings).toEqual([expect.stringContaining('indexing failed')]);
   });
 
-  it.each(['sealing is off', 'its records expire soon'])('builds all of a stream at once when %s', async (why) => {
+  it('builds nothing of a tail on a follower, and all of it as soon as that leads', async () => {
+    const bench = await benchWith(20);
+    bench.isLeader = false;
+    await bench.pass(5);
+    expect([bench.builds, bench.passes, bench.gauges.get('unindexed_records')]).toEqual([[], 5, 0]);
+    bench.isLeader = true;
+    await bench.pass();
+    expect(bench.builds).toEqual([[0, 40]]);
+  });
+
+  it('builds on a follower for an hour after it was searched', async () => {
+    const bench = await benchWith(5);
+    bench.isLeader = false;
+    await bench.pass();
+    await bench.indexer.segmentsOf(bench.stream);
+    await bench.pass(3590);
+    await bench.append(1);
+    await bench.pass(20);
+    await bench.append(1);
+    await bench.pass(20);
+    expect(bench.builds).toEqual([
+      [0, 10],
+      [10, 12],
+    ]);
+  });
+
+  it('builds on a follower what the sealer does not come for', async () => {
+    const bench = await benchWith(75);
+    bench.isLeader = false;
+    await bench.pass(32);
+    expect(bench.builds.reduce((sum, [from, to]) => sum + to - from, 0)).toBe(150);
+  });
+
+  it.each([
+    ['sealing is off', true],
+    ['sealing is off', false],
+    ['its records expire soon', true],
+    ['its records expire soon', false],
+  ])('builds all of a stream at once when %s; as the leader: %s', async (why, isLeader) => {
     const bench = await SealedBench.open({ retentionAgeMs: why === 'sealing is off' ? 0 : 60_000 });
+    bench.isLeader = isLeader;
     bench.isSealing = why !== 'sealing is off';
     await bench.append(70);
     await bench.pass();
@@ -246,6 +285,7 @@ const changes = {
   giveUp: (bench, at) => bench.giveUp(Math.round(at * bench.sealed.length)),
   index: (bench, at) => bench.pass(at < 0.5 ? 1 : 7),
   restart: (bench) => bench.restart(),
+  elect: (bench, at) => (bench.isLeader = at < 0.5),
   repair: (bench) => Promise.all(bench.sealed.map((segment) => bench.repair(segment))),
   damage(bench, at) {
     const segment = pick(
