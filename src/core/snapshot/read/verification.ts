@@ -128,6 +128,8 @@ class Verification {
     }
     const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
     const remote = new Set(found.flatMap(({ manifest }) => remoteObjectsOf(this.#archive, manifest)));
+    if (this.#damaged.size > 0)
+      for (const object of await remoteObjectsNow(this.#archive, this.#reading)) remote.add(object);
     return {
       snapshots,
       chunks: this.#read.size,

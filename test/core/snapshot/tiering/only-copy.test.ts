@@ -1,5 +1,5 @@
 /** Snapshots and their collection, where no replica has the files of the segments. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import {
   CollectionMemory,
   removeDamaged,
@@ -119,10 +119,14 @@ test('it also spares one that has left the disks since the verification', async 
   history.store.tamper(object, flip);
   const { damaged } = await verifyArchive(archive);
   expect(damaged).toEqual([{ object, problem: expect.any(String) as string }]);
+  const listedBefore = await archive.manifests();
   history.log.run(updateStreamCommand(history.log.view('a'), tiered, history.log.limits));
   await history.seal(0);
   expect((await writeWithoutFiles(history, archive)).manifest.segments).toMatchObject([{ place: 'remote' }]);
   expect([await removeDamaged(archive, damaged), history.objects]).toEqual([[], [object]]);
+  // A scan that began before that snapshot says why the object stays.
+  vi.spyOn(archive, 'manifests').mockResolvedValueOnce(listedBefore);
+  expect((await verifyArchive(archive)).damaged).toMatchObject([{ object, mayBeOnlyCopy: true }]);
 });
 
 test('an object that is lost after the limits were removed, and before its file is back, stops no snapshot', async () => {
