@@ -48,6 +48,29 @@ export function withRareStrikes(plan: Plan): Plan {
   return { ...plan, sealing: { ...sealing, struckSteps: ['copy', 'upload', 'install'], strikeEveryMs: 8000 } };
 }
 
+/** An install needs a snapshot with segments, a trim and a lost disk, which other faults seldom let come together. Every tenth seed aims at it. */
+export function withStruckInstalls(plan: Plan): Plan {
+  const { sealing, snapshots } = plan;
+  if (sealing === undefined || snapshots === undefined || plan.seed % 10 !== 3) return plan;
+  const random = new RandomStream(plan.seed, 'struck installs');
+  const wipes = [0.4, 0.6, 0.8].map(
+    (share, at) => ({ atMs: share * plan.durationMs, kind: 'wipe', node: at + 1, downMs: 500 }) as const,
+  );
+  return {
+    ...withQuickFlushes(plan),
+    snapshots: { ...snapshots, ...quickSnapshots, blind: [], marginEntries: 0, delayMs: 0 },
+    actions: [...plan.actions.filter(() => random.chance(0.1)), ...wipes].sort((a, b) => a.atMs - b.atMs),
+    sealing: { ...sealing, struckSteps: ['install'], strikeEveryMs: 8000 },
+  };
+}
+
+const withQuickFlushes = (plan: Plan): Plan => ({
+  ...plan,
+  flushAgeMs: 500,
+  maintenanceMs: 1000,
+  stores: { ...plan.stores, flushMsMax: Math.min(400, plan.stores.flushMsMax) },
+});
+
 /**
  * A file goes only after a seal, a flush, a release and a snapshot, so these come soon, and most seeds have fewer faults than `sealing`.
  * All nodes see the same repository: what one of them gives up to a repository of its own, the others cannot read.
@@ -57,10 +80,7 @@ export function withTiering(plan: Plan): Plan {
   const sizes = [1, 1, 2 * kibibyte, 10 * kibibyte];
   const share = random.pick([0.1, 0.25, 0.25, 0.7]);
   return {
-    ...plan,
-    flushAgeMs: 500,
-    maintenanceMs: 1000,
-    stores: { ...plan.stores, flushMsMax: Math.min(400, plan.stores.flushMsMax) },
+    ...withQuickFlushes(plan),
     clients: { ...plan.clients, walkers: 2, lullEveryMs: random.chance(0.7) ? 0 : plan.clients.lullEveryMs },
     ...(plan.snapshots && { snapshots: { ...plan.snapshots, ...quickSnapshots, blind: [] } }),
     ...(plan.sealing && { sealing: { ...plan.sealing, intervalMs: 100, strikeEveryMs: 40_000 } }),
