@@ -37,6 +37,11 @@ const quantityRules: readonly {
     because: 'the largest batch must fit into half of a segment',
   },
   {
+    smaller: ['wal.segmentBytes', (c) => c.wal.segmentBytes],
+    larger: ['wal.targetBytes', (c) => c.wal.targetBytes],
+    because: 'the write-ahead log always has a whole segment',
+  },
+  {
     smaller: ['limits.batchBytes', (c) => c.limits.batchBytes],
     larger: ['append.sessionInFlightBytes', (c) => c.append.sessionInFlightBytes],
     because: 'the largest batch must be allowed in flight',

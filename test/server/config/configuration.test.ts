@@ -395,6 +395,7 @@ describe('contradictions name both settings and where they come from', () => {
       ['--limits-attribute-bytes-per-record=1MiB', '--limits-record-bytes=64KiB'],
       ['limits.attributeBytesPerRecord', 'limits.recordBytes'],
     ],
+    [['--wal-target-bytes=32MiB'], ['wal.segmentBytes (64MiB)', 'wal.targetBytes (32MiB)', 'a whole segment']],
     [['--wal-segment-bytes=16MiB'], ['wal.segmentBytes (16MiB)', 'limits.batchBytes (8MiB)', 'half of a segment']],
     [['--append-session-in-flight-bytes=1MiB'], ['append.sessionInFlightBytes', 'limits.batchBytes']],
     [['--append-in-flight-bytes=8MiB'], ['append.inFlightBytes', 'append.sessionInFlightBytes']],
