@@ -74,13 +74,13 @@ async function addReplica(old: Node, lsn: number, sent: Sent): Promise<number> {
     const joinedSeconds = (performance.now() - startedMs) / 1000;
     // The second node of a cluster gets no replicas by itself.
     await old.client.cluster.setSetting('replication-factor', '2');
-    const samples = await watch(node, lsn, startedMs);
+    const samples = await watch(old, node, lsn, startedMs);
     note(node, 'replica: until it has joined, s', joinedSeconds);
     note(node, 'replica: until it has all data, s', samples.find(({ hasData }) => hasData)!.seconds);
     note(node, 'replica: CPU s of the new node', usageOfTree(node.server.pid).cpuSeconds);
     const installs = metricIn(await node.server.metrics(), 'bootstrap_seconds_count');
     expectEqual(node, 'whether a snapshot was installed', installs > 0, true);
-    await askAsLeader(old, node, sent);
+    await askAsLeader(node, sent);
     return fullSpeedSeconds(samples);
   } finally {
     await stopNode(node);
@@ -89,13 +89,17 @@ async function addReplica(old: Node, lsn: number, sent: Sent): Promise<number> {
   }
 }
 
-/** Ends two passes of the indexer after the data has come: only then is its count of unindexed records sure to be current. */
-async function watch({ server, side }: Node, lsn: number, startedMs: number): Promise<Sample[]> {
+/**
+ * Makes the new replica the leader when the data has come, because only a leader searches and indexes all. Ends two passes of the
+ * indexer later: only then is its count of unindexed records sure to be current.
+ */
+async function watch(old: Node, { server, side }: Node, lsn: number, startedMs: number): Promise<Sample[]> {
   const applied = new RegExp(
     `^logboom_partition_lsn\\{(?=.*partition="${partition}")(?=.*kind="applied").*\\} (.*)$`,
     'm',
   );
   const samples: Sample[] = [];
+  let roundsBefore: number | undefined;
   for (; performance.now() - startedMs < waitMsMax; await delay(sampleEveryMs)) {
     const text = await server.metrics();
     const sample = {
@@ -105,8 +109,12 @@ async function watch({ server, side }: Node, lsn: number, startedMs: number): Pr
       indexRounds: metricIn(text, 'index_rounds_total'),
     };
     samples.push(sample);
-    const roundsBefore = samples.find(({ hasData }) => hasData)?.indexRounds ?? Infinity;
-    if (isAtFullSpeed(sample) && sample.indexRounds >= roundsBefore + 2) return samples;
+    if (sample.hasData && roundsBefore === undefined) {
+      await untilVoter(old);
+      await old.client.cluster.transferLeadership(partition, { node: newNodeId });
+      roundsBefore = metricIn(await server.metrics(), 'index_rounds_total');
+    }
+    if (isAtFullSpeed(sample) && sample.indexRounds >= (roundsBefore ?? Infinity) + 2) return samples;
   }
   throw new Error(`${side.name}: the new replica did not catch up: ${JSON.stringify(samples.at(-1))}`);
 }
@@ -118,10 +126,7 @@ export function fullSpeedSeconds(samples: readonly Sample[]): number {
   return samples[samples.findLastIndex((sample) => !isAtFullSpeed(sample)) + 1]?.seconds ?? Number.NaN;
 }
 
-/** Leaders search, so the new replica is made one. */
-async function askAsLeader(old: Node, node: Node, { scope, tally }: Sent): Promise<void> {
-  await untilVoter(old);
-  await old.client.cluster.transferLeadership(partition, { node: newNodeId });
+async function askAsLeader(node: Node, { scope, tally }: Sent): Promise<void> {
   const system = logboomOf(node.server);
   const names = ['count by application', 'a word in one pod', 'a trace id'];
   for (const question of questionsOf(scope).filter(({ name }) => names.includes(name))) {

@@ -1,5 +1,6 @@
 /** The metrics of the search index. */
 import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
+import type { SeqRange } from '../common/records.js';
 import { gapsOf } from './build-choice.js';
 import type { SealedView } from './sealed-view.js';
 import type { FiledSegment } from './stream-index.js';
@@ -14,11 +15,21 @@ export interface Share {
 
 export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
 
-/** Sealed files are the records themselves, so their bytes are not those of the index. */
-export function shareOf(sealed: SealedView, derived: readonly FiledSegment[], firstSeq: number): Share {
+/**
+ * Sealed files are the records themselves, so their bytes are not those of the index.
+ *
+ * @param unsearched what a follower leaves out; no search scans it, so it does not count as unindexed
+ */
+export function shareOf(
+  sealed: SealedView,
+  derived: readonly FiledSegment[],
+  unsearched: readonly SeqRange[],
+  firstSeq: number,
+): Share {
   const sum = <Item>(items: readonly Item[], of: (item: Item) => number): number =>
     items.reduce((total, item) => total + of(item), 0);
-  const ranges = [...sealed.ranges, ...derived.flatMap((segment) => gapsOf(segment, sealed.ranges))];
+  const indexed = [...sealed.ranges, ...derived.flatMap((segment) => gapsOf(segment, sealed.ranges))];
+  const ranges = [...indexed, ...unsearched.flatMap((range) => gapsOf(range, indexed))];
   return {
     bytes: sum(derived, ({ fileBytes }) => fileBytes),
     blocks: sealed.blockCount + sum(derived, ({ blockCount }) => blockCount),
@@ -36,7 +47,7 @@ export class IndexMetrics {
   constructor(metrics: Metrics) {
     this.rounds = metrics.counter(
       'logboom_index_rounds_total',
-      'Completed indexer passes over all streams. Two passes after an append, the indexer has caught up with it.',
+      'Completed indexer passes over all streams. Two passes after an append, the indexer has done what it does at once. A follower leaves the newest records out, and among many streams they wait for more.',
     );
     this.rebuilds = metrics.counter(
       'logboom_index_rebuilds_total',
@@ -54,7 +65,7 @@ export class IndexMetrics {
       blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index and in searchable sealed segments.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
-        'Unindexed records, which searches must scan. Up to a block per stream is normal, and a segment under heavy ingest.',
+        'Unindexed records, which searches must scan. Up to a block per stream is normal, and some segments under heavy ingest. The newest records of a follower count only once it is searched.',
       ),
       waitingStreams: metrics.gauge(
         'logboom_index_waiting_streams',

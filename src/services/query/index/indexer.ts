@@ -16,6 +16,7 @@ import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
+import type { SeqRange } from '../common/records.js';
 import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
 import { combined } from './combined-segments.js';
 import { EndPace, endPatience, endShareMin } from './end-pace.js';
@@ -51,8 +52,8 @@ interface Followed {
   settledAtMs: number;
   /** Since the last survey, it has not had the end of its records indexed. */
   mayIndexEnd: boolean;
-  /** At the last look its replica was on standby, and left the end to the sealer. */
-  isOnStandby: boolean;
+  /** The unsealed records, if its replica was on standby at the last look. */
+  leftOnStandby: readonly SeqRange[];
   readonly pace: EndPace;
   readonly forecast: SealForecast;
   /** The number of the last survey that found it due. */
@@ -265,8 +266,8 @@ export class Indexer implements SegmentIndex {
     const { clock, disk } = this.#parts.environment;
     const { replica, streams } = own;
     const { reader, machine } = replica;
-    if (own.standby.survey(replica.isLeader, nowMs)) {
-      for (const followed of streams.values()) if (followed.isOnStandby) this.#unsettle(followed);
+    if (own.standby.survey(nowMs)) {
+      for (const followed of streams.values()) if (followed.leftOnStandby.length > 0) this.#unsettle(followed);
     }
     const lsn = replica.lsns.applied;
     // Files are damaged, and leave the disk, without an entry in the log.
@@ -364,7 +365,7 @@ export class Indexer implements SegmentIndex {
     const known = this.#replicas.get(replica.partitionId);
     if (known?.replica === replica) return known;
     if (known !== undefined) this.#unfollowReplica(known);
-    const standby = new Standby(intervals.searched * this.#intervalMs);
+    const standby = new Standby(replica, intervals.searched * this.#intervalMs);
     const own = { replica, standby, streams: new Map<number, Followed>(), unindexed: new Map<number, SealedView>() };
     this.#replicas.set(replica.partitionId, own);
     return own;
@@ -394,7 +395,7 @@ export class Indexer implements SegmentIndex {
       settled: undefined,
       settledAtMs: 0,
       mayIndexEnd: true,
-      isOnStandby: false,
+      leftOnStandby: [],
       survey: 0,
       pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
       forecast: new SealForecast(this.#forecastParts, replica),
@@ -470,13 +471,14 @@ export class Indexer implements SegmentIndex {
     let givesWay = false as boolean;
     const build = await this.#attempt(followed, stream, async () => {
       const forecast = await followed.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
-      followed.isOnStandby = followed.standby.isOn && forecast.isSealedInTime;
-      const next = await index.nextBuild(stream, followed.mayIndexEnd && !followed.isOnStandby, forecast);
+      followed.leftOnStandby = forecast.isSealedInTime ? followed.standby.leftOf(stream) : [];
+      const left = [...forecast.left, ...followed.leftOnStandby];
+      const next = await index.nextBuild(stream, followed.mayIndexEnd, { ...forecast, left });
       givesWay = forecast.isBacklog;
       this.#hasLeftEnds ||= forecast.left.length > 0;
       if (next !== undefined || index.isBuilding || !this.#isFollowed(followed)) return next;
       followed.failures = 0;
-      if ((index.hasEndLeft && !followed.isOnStandby) || forecast.left.length > 0) return undefined;
+      if (index.hasEndLeft || forecast.left.length > 0) return undefined;
       followed.settled = stream;
       followed.settledAtMs = this.#parts.environment.clock.monotonicMs();
       if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
@@ -516,15 +518,9 @@ export class Indexer implements SegmentIndex {
       this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
       return undefined;
     } finally {
-      const { index } = followed;
-      if (this.#isFollowed(followed)) {
-        const share = shareOf(index.knownSealed, index.knownSegments, stream.firstSeq);
-        // No search scans what a standby leaves, so the metric does not count it as unindexed.
-        this.#setShare(
-          followed,
-          followed.isOnStandby ? { ...share, records: stream.nextSeq - stream.firstSeq } : share,
-        );
-      }
+      const { index, leftOnStandby } = followed;
+      if (this.#isFollowed(followed))
+        this.#setShare(followed, shareOf(index.knownSealed, index.knownSegments, leftOnStandby, stream.firstSeq));
     }
   }
 

@@ -236,6 +236,14 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.builds).toEqual([[0, 40]]);
   });
 
+  it('builds on a follower the sealed records that cannot be searched, and no others', async () => {
+    const bench = await benchWith(20);
+    bench.isLeader = false;
+    await bench.seal(15, 'plain');
+    await bench.pass(2);
+    expect([bench.builds, bench.gauges.get('unindexed_records')]).toEqual([[[0, 30]], 0]);
+  });
+
   it('builds on a follower for an hour after it was searched', async () => {
     const bench = await benchWith(5);
     bench.isLeader = false;
