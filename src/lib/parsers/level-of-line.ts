@@ -30,6 +30,11 @@ const isPlain = folded.map((letter, byte) =>
   Number(letter === 0 && ![quote, equals, backslash, brace, 0x1b].includes(byte)),
 );
 
+/** Commas and semicolons are left out, because they more often end a field of the line. */
+const isOfQuery = folded.map((letter, byte) =>
+  Number(letter !== 0 || '%&*+-./:=[]_~'.includes(String.fromCharCode(byte))),
+);
+
 const ofJson = new StatedLevel();
 const ofText = new StatedLevel();
 /** For each open object, where `keys` stands behind the path to it. No key lies deeper. */
@@ -139,7 +144,14 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
     const after = at < end ? bytes[at] : 0;
     const value = after === equals || after === quote || after === 0x27 ? startOfValue(bytes, at, end) : -1;
     if (value >= 0) {
-      const key = isQuoted ? undefined : keyAt(bytes, startOfKey(bytes, start, from), at);
+      const keyStart = startOfKey(bytes, start, from);
+      if (after === equals && isInQuery(bytes, start, keyStart)) {
+        // Whoever sent the request chose these words.
+        while (at < end && isOfQuery[bytes[at] as number] === 1) at += 1;
+        isHeader = false;
+        continue;
+      }
+      const key = isQuoted ? undefined : keyAt(bytes, keyStart, at);
       // In a sentence, as in `battery level=50`, a number is no level.
       const counts = key !== undefined && (words === 0 || (bytes[value] as number) > 0x39);
       if (counts && ofText.add(key, bytes, value, endOfValue(bytes, value, end))) break;
@@ -249,6 +261,13 @@ function startOfKey(bytes: Buffer, start: number, lastWord: number): number {
     if (folded[byte] === 0 && byte !== 0x5f && byte !== 0x2e && byte !== 0x2d) break;
   }
   return at;
+}
+
+/** Whether the key is a parameter of a URL, as in `/logs?level=error`. */
+function isInQuery(bytes: Buffer, start: number, keyStart: number): boolean {
+  let at = keyStart - 1;
+  if (bytes[at] === 0x26) while (at > start && isOfQuery[bytes[at] as number] === 1) at -= 1;
+  return at >= start && bytes[at] === 0x3f;
 }
 
 /** Behind `=`, `="` or `": "`; -1 when none of them follows. */

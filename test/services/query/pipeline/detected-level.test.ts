@@ -86,6 +86,14 @@ it.each([
   ['info', '[Nest] 12  - 03/14/2026, 6:00:00 AM     LOG [App] no error'],
   ['error', 'I/O error'],
   ['unknown', 'battery level=50'],
+  ['unknown', '10.0.0.1 - - [14/Mar/2026:06:00:00 +0000] "GET /logs?level=error HTTP/1.1" 200 5'],
+  ['unknown', 'GET /p?a=1&level=error HTTP/1.1 status=200'],
+  ['unknown', 'GET /p?all&tag[]=x&log_level=fatal'],
+  ['unknown', 'GET /search?q=disk+error&sort=warning 200'],
+  ['unknown', '{"url":"/logs?level=error"}'],
+  ['warn', 'url=/logs?level=error level=warn'],
+  ['warn', '/logs?level=error,warning,slow'],
+  ['error', 'time=1&level=error&msg=gone'],
   ['unknown', '06:00:00 I think that all is FINE'],
 ])('%s is the level of %s', (level, line) => {
   expect(detectLevel(recordOf(line))).toBe(level);
