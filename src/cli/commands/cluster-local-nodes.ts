@@ -188,16 +188,23 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   const context = makeContext(io, options.output);
   const { file, list } = await openList(options);
   const processes = await import('../local-cluster/node-process.js');
-  for (const name of options.all ? list.nodes.map((node) => node.name) : names) {
-    const entry = findNode(list, name, file.directory);
+  const entries = options.all ? list.nodes : [...new Set(names)].map((name) => findNode(list, name, file.directory));
+  const actOn = async (entry: NodeEntry): Promise<void> => {
     const isThere = processes.processOf(entry) !== undefined;
     // Of all, those are meant for which there is something to do.
-    if (options.all && isThere === (action.name === 'start')) continue;
+    if (options.all && isThere === (action.name === 'start')) return;
     if (!isThere && action.name !== 'start') throw notRunning(entry);
     const startedMs = performance.now();
     const changed = await action.run({ file, list, entry, io, note: (text) => context.note(text), processes });
     await tell(context, changed, performance.now() - startedMs);
+  };
+  if (action.name !== 'start') {
+    for (const entry of entries) await actOn(entry);
+    return;
   }
+  // A node is ready only with a majority, so it may wait for the others that are named.
+  const outcomes = await Promise.allSettled(entries.map(actOn));
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
 }
 
 async function tell(context: CommandContext, entry: NodeEntry, tookMs: number): Promise<void> {

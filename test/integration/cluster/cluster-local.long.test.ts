@@ -348,6 +348,15 @@ test('a cluster on this machine: an append goes on while leaders die and come ba
   );
 });
 
+test('start brings back a cluster of which all nodes were killed', async () => {
+  const cluster = new RunningCluster(await freePorts(2 * portStep + 8));
+  await cluster.ready();
+  for (const action of ['kill', 'start'])
+    await run(['cluster', 'local', action, '--all', '--data-dir', cluster.directory]);
+  expect(cluster.nodes().map(({ state }) => state)).toEqual(['running', 'running', 'running']);
+  expect(await cluster.interrupt()).toBe(0);
+});
+
 test('start of a node that was removed from the cluster does not say that it runs', async () => {
   const cluster = new RunningCluster(await freePorts(2 * portStep + 8));
   await cluster.ready();
