@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/lib/base/errors.js';
 import { parseTokensFile } from '../../src/server/auth/tokens-file.js';
@@ -43,4 +44,11 @@ describe('a hint fits what happened', () => {
     };
     expect(hint()).toMatch(/security\.md/);
   });
+});
+
+test('a wait that a signal has ended names the signal', async () => {
+  const error: unknown = await setTimeout(1000, undefined, { signal: AbortSignal.abort(new Error('SIGTERM')) }).catch(
+    (error: unknown) => error,
+  );
+  expect(describeFailure(error)).toMatchObject({ reason: 'ABORT_ERR', message: 'stopped waiting: SIGTERM' });
 });

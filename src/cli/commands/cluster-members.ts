@@ -151,7 +151,8 @@ async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<
     }
     let told = -1;
     while (member.replicas > 0 && member.state === 'draining') {
-      if (member.replicas !== told) context.note(`${member.name}: ${plural(member.replicas, 'replica')} to go`);
+      const hint = told < 0 ? '; `logboom status` shows what each move waits for' : '';
+      if (member.replicas !== told) context.note(`${member.name}: ${plural(member.replicas, 'replica')} to go${hint}`);
       told = member.replicas;
       await sleep(waitPollMs, undefined, { signal });
       member = memberOf(await client.cluster.membership({ signal }), id) ?? member;

@@ -208,7 +208,10 @@ export function describeFailure(error: unknown): Failure {
   if (error instanceof UsageError) return { reason: 'USAGE', message: error.message, facts: {}, hint: error.hint };
   if (error instanceof CommandError)
     return { reason: error.reason, message: error.message, facts: {}, hint: error.hint ?? hints[error.reason] };
-  const { message, code } = error as NodeJS.ErrnoException;
+  const { message, code, cause } = error as NodeJS.ErrnoException;
+  // Node's own text for a wait that was ended does not name the signal.
+  if (code === 'ABORT_ERR' && cause instanceof Error)
+    return { reason: code, message: `stopped waiting: ${cause.message}`, facts: {}, hint: undefined };
   const fileProblem = describeFileProblem(error);
   if (fileProblem !== undefined) return { reason: code ?? '', message: fileProblem, facts: {}, hint: undefined };
   return { reason: code ?? 'INTERNAL', message: message ?? String(error), facts: {}, hint: undefined };
