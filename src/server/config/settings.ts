@@ -356,7 +356,7 @@ export const settings = {
       min: mib,
       max: defaultWalTargetBytes,
       description:
-        'Size of the write-ahead log above which partitions with little or no traffic flush or take a snapshot, so that their entries do not keep old segments. A smaller one saves disk, and wakes idle partitions more often.',
+        'Size of the write-ahead log above which partitions with little or no traffic flush or take a snapshot, so that their entries do not keep old segments. Spare segments come on top. A smaller one saves disk, and wakes idle partitions more often.',
     }),
   },
   stateStore: {
