@@ -60,6 +60,12 @@ describe('range aggregations', () => {
     expect(await instant(text)).toEqual([`app=web,host=a: ${value}`]);
   });
 
+  it('continues a counter that begins below zero to the edge of its window', async () => {
+    // Up by 10 in 50 s, and so by 12 in the minute.
+    const given = [at(10, 'web', 'a', 'v=-2'), at(60, 'web', 'a', 'v=8')];
+    expect(await instant(`rate_counter(${values})`, given)).toEqual(['app=web,host=a: 0.2']);
+  });
+
   it.each([
     ['max_over_time({} | logfmt | unwrap v [1m]) by (app)', ['app=db: -3', 'app=web: 30']],
     ['avg_over_time({} | logfmt | unwrap v [1m]) without (app)', ['host=a: 2.6', 'host=b: 20']],

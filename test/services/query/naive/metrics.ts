@@ -118,7 +118,9 @@ function counterRate(readings: readonly Reading[], start: bigint, end: bigint): 
   const length = Number(end - start);
   if (from === to) return sum(rises) / (length / 1e9);
   const [slope, pace] = [sum(rises) / (to - from), (to - from) / rises.length];
-  const begins = Math.max(from < 1.1 * pace ? 0 : from - pace / 2, slope > 0 ? from - firstValue / slope : -Infinity);
+  // As in Prometheus, a series that is below zero already has no zero to stop at.
+  const zeroAt = slope > 0 && firstValue >= 0 ? from - firstValue / slope : -Infinity;
+  const begins = Math.max(from < 1.1 * pace ? 0 : from - pace / 2, zeroAt);
   const ends = length - to < 1.1 * pace ? length : to + pace / 2;
   return (slope * (ends - begins)) / (length / 1e9);
 }
