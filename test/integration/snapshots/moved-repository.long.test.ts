@@ -63,6 +63,10 @@ test.runIf(isSoak).each([
   renameSync(from, `${from}.gone`);
   const identity = (place: string): string => readFileSync(path.join(place, 'repository.json'), 'utf8');
   expect(identity(to) === identity(`${from}.gone`)).toBe(isCopied);
+  // The last step of the move. A node that is killed before the metadata names its new repository rightly holds every trim, and it
+  // reports that once a second, when it has seen an archived snapshot there.
+  await running.snapshotAndTrim();
+  await running.during(pause(3000));
   const away = await running.follower();
   await running.trimPast(away);
   cluster.node(away).spawn();
