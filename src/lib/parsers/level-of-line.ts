@@ -115,6 +115,7 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
   let isQuoted = false;
   /** Words that are no part of a time, and no keys or values. */
   let words = 0;
+  let lastKeyEnd = start;
   ofText.clear();
   for (let at = start; at < end;) {
     const first = bytes[at] as number;
@@ -145,12 +146,13 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
     const value = after === equals || after === quote || after === 0x27 ? startOfValue(bytes, at, end) : -1;
     if (value >= 0) {
       const keyStart = startOfKey(bytes, start, from);
-      if (after === equals && isInQuery(bytes, start, keyStart)) {
+      if (after === equals && isInQuery(bytes, lastKeyEnd, keyStart)) {
         // Whoever sent the request chose these words.
         while (at < end && isOfQuery[bytes[at] as number] === 1) at += 1;
         isHeader = false;
         continue;
       }
+      lastKeyEnd = at;
       const key = isQuoted ? undefined : keyAt(bytes, keyStart, at);
       // In a sentence, as in `battery level=50`, a number is no level.
       const counts = key !== undefined && (words === 0 || (bytes[value] as number) > 0x39);
@@ -263,7 +265,11 @@ function startOfKey(bytes: Buffer, start: number, lastWord: number): number {
   return at;
 }
 
-/** Whether the key is a parameter of a URL, as in `/logs?level=error`. */
+/**
+ * Whether the key is a parameter of a URL, as in `/logs?level=error`.
+ *
+ * @param start the end of the last key that was none, so that a form of many fields is not walked again for each
+ */
 function isInQuery(bytes: Buffer, start: number, keyStart: number): boolean {
   let at = keyStart - 1;
   if (bytes[at] === 0x26) while (at > start && isOfQuery[bytes[at] as number] === 1) at -= 1;

@@ -91,6 +91,7 @@ it.each([
   ['unknown', 'GET /p?all&tag[]=x&log_level=fatal'],
   ['unknown', 'GET /search?q=disk+error&sort=warning 200'],
   ['unknown', '{"url":"/logs?level=error"}'],
+  ['unknown', 'url=/logs?all&level=error'],
   ['warn', 'url=/logs?level=error level=warn'],
   ['warn', '/logs?level=error,warning,slow'],
   ['error', 'time=1&level=error&msg=gone'],
