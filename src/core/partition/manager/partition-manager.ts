@@ -15,7 +15,11 @@ import type { ReplicaHost } from '../common/replica-host.js';
 import { isFencing } from '../common/state-errors.js';
 import type { Replica } from '../replica/replica.js';
 import { LogPurge } from './log-purge.js';
-import { defaultWalTargetBytes, type PartitionManagerOptions, type ReplicaPlacement } from './partition-manager-options.js';
+import {
+  defaultWalTargetBytes,
+  type PartitionManagerOptions,
+  type ReplicaPlacement,
+} from './partition-manager-options.js';
 import { awaitReplay } from './replay.js';
 import { ReplicaFactory } from './replica-factory.js';
 import { ReplicaScheduler } from './replica-scheduler.js';
