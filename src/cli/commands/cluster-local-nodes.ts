@@ -189,22 +189,25 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   const { file, list } = await openList(options);
   const processes = await import('../local-cluster/node-process.js');
   const entries = options.all ? list.nodes : [...new Set(names)].map((name) => findNode(list, name, file.directory));
-  const actOn = async (entry: NodeEntry): Promise<void> => {
+  const actOn = async (entry: NodeEntry, before?: Promise<unknown>): Promise<void> => {
     const isThere = processes.processOf(entry) !== undefined;
     // Of all, those are meant for which there is something to do.
     if (options.all && isThere === (action.name === 'start')) return;
     if (!isThere && action.name !== 'start') throw notRunning(entry);
     const startedMs = performance.now();
     const changed = await action.run({ file, list, entry, io, note: (text) => context.note(text), processes });
-    await tell(context, changed, performance.now() - startedMs);
+    const tookMs = performance.now() - startedMs;
+    await before;
+    await tell(context, changed, tookMs);
   };
   if (action.name !== 'start') {
     for (const entry of entries) await actOn(entry);
     return;
   }
-  // A node is ready only with a majority, so it may wait for the others that are named.
-  const outcomes = await Promise.allSettled(entries.map(actOn));
-  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+  // A node is ready only with a majority, so all start at once. They are reported in the order in which they were named.
+  const starts: Promise<void>[] = [];
+  for (const entry of entries) starts.push(actOn(entry, Promise.allSettled(starts)));
+  for (const outcome of await Promise.allSettled(starts)) if (outcome.status === 'rejected') throw outcome.reason;
 }
 
 async function tell(context: CommandContext, entry: NodeEntry, tookMs: number): Promise<void> {

@@ -354,6 +354,11 @@ test('start brings back a cluster of which all nodes were killed', async () => {
   for (const action of ['kill', 'start'])
     await run(['cluster', 'local', action, '--all', '--data-dir', cluster.directory]);
   expect(cluster.nodes().map(({ state }) => state)).toEqual(['running', 'running', 'running']);
+
+  await run(['cluster', 'local', 'kill', '--all', '--data-dir', cluster.directory]);
+  const output = await run(['cluster', 'local', 'start', 'n3', 'n1', 'n2', '--data-dir', cluster.directory]);
+  expect(output.toString().match(/^n\d running/gm)).toEqual(['n3 running', 'n1 running', 'n2 running']);
+  cluster.nodes();
   expect(await cluster.interrupt()).toBe(0);
 });
 
