@@ -188,7 +188,7 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   const context = makeContext(io, options.output);
   const { file, list } = await openList(options);
   const processes = await import('../local-cluster/node-process.js');
-  const entries = options.all ? list.nodes : [...new Set(names)].map((name) => findNode(list, name, file.directory));
+  const entries = options.all ? list.nodes : [...new Set(names.map((name) => findNode(list, name, file.directory)))];
   const actOn = async (entry: NodeEntry, before?: Promise<unknown>): Promise<void> => {
     const isThere = processes.processOf(entry) !== undefined;
     // Of all, those are meant for which there is something to do.

@@ -356,7 +356,8 @@ test('start brings back a cluster of which all nodes were killed', async () => {
   expect(cluster.nodes().map(({ state }) => state)).toEqual(['running', 'running', 'running']);
 
   await run(['cluster', 'local', 'kill', '--all', '--data-dir', cluster.directory]);
-  const output = await run(['cluster', 'local', 'start', 'n3', 'n1', 'n2', '--data-dir', cluster.directory]);
+  // A node that is named twice, by name and by number, starts once.
+  const output = await run(['cluster', 'local', 'start', 'n3', 'n1', 'n2', '1', '--data-dir', cluster.directory]);
   expect(output.toString().match(/^n\d running/gm)).toEqual(['n3 running', 'n1 running', 'n2 running']);
   cluster.nodes();
   expect(await cluster.interrupt()).toBe(0);
