@@ -6,10 +6,10 @@ const folded = importedFolded;
 
 /** A letter's kind is its place in the alphabet, and that of any byte without a meaning is 0. */
 const digit = 27;
-/** These bytes end a key, or begin a string, an object or an escape. */
+/** These bytes end a key, or begin a string, a query, an object or an escape. */
 const mark = 28;
 const kinds = folded.map((letter, byte) =>
-  '"\'=\\{\x1b'.includes(String.fromCharCode(byte)) ? mark : letter > 0x39 ? letter & 31 : letter === 0 ? 0 : digit,
+  '"\'=?\\{\x1b'.includes(String.fromCharCode(byte)) ? mark : letter > 0x39 ? letter & 31 : letter === 0 ? 0 : digit,
 );
 
 const trigramMask = 2 ** 15 - 1;

@@ -4,6 +4,7 @@ import { hasAt } from './common/fields.js';
 import { endOfDullWords, mayBeLevelWord } from './dull-words.js';
 import * as levels from './level.js';
 import type { Level } from './level.js';
+import { endOfQuery } from './url-query.js';
 
 // V8 folds a module's own constants into hot loops, but not imported ones.
 const { endsLevelKey, folded, keyAt, keys, levelOfName, levelOfSyslog, levelWords, numberAt, StatedLevel } = levels;
@@ -17,6 +18,7 @@ const backslash = 0x5c;
 const space = 0x20;
 const colon = 0x3a;
 const equals = 0x3d;
+const questionMark = 0x3f;
 const brace = 0x7b;
 const dockerStart = Buffer.from('{"log":"');
 /** Loguru and NestJS have these levels, which are ordinary words in other layouts. */
@@ -27,12 +29,7 @@ const tagBeforeLevel =
 
 /** Bytes between words that have no meaning here. */
 const isPlain = folded.map((letter, byte) =>
-  Number(letter === 0 && ![quote, equals, backslash, brace, 0x1b].includes(byte)),
-);
-
-/** Commas and semicolons are left out, because they more often end a field of the line. */
-const isOfQuery = folded.map((letter, byte) =>
-  Number(letter !== 0 || '%&*+-./:=[]_~'.includes(String.fromCharCode(byte))),
+  Number(letter === 0 && ![quote, equals, questionMark, backslash, brace, 0x1b].includes(byte)),
 );
 
 const ofJson = new StatedLevel();
@@ -115,7 +112,6 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
   let isQuoted = false;
   /** Words that are no part of a time, and no keys or values. */
   let words = 0;
-  let lastKeyEnd = start;
   ofText.clear();
   for (let at = start; at < end;) {
     const first = bytes[at] as number;
@@ -128,7 +124,12 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       else if (first === equals) isHeader = false;
       else if (first === backslash && folded[bytes[at + 1] as number] === 0) at += 1;
       else if (first === 0x1b) at = Math.max(at, endOfControlSequence(bytes, at, end) - 1);
-      else if (first === brace && mayHaveJson && isHeader && !isQuoted) {
+      else if (first === questionMark) {
+        // Whoever sent the request chose the words of its query.
+        const queryEnd = endOfQuery(bytes, at + 1, end);
+        if (queryEnd > at + 1) isHeader = false;
+        at = queryEnd - 1;
+      } else if (first === brace && mayHaveJson && isHeader && !isQuoted) {
         mayHaveJson = false;
         const stated = levelOfJson(bytes, at, lineEnd);
         if (stated !== undefined) return stated;
@@ -145,15 +146,7 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
     const after = at < end ? bytes[at] : 0;
     const value = after === equals || after === quote || after === 0x27 ? startOfValue(bytes, at, end) : -1;
     if (value >= 0) {
-      const keyStart = startOfKey(bytes, start, from);
-      if (after === equals && isInQuery(bytes, lastKeyEnd, keyStart)) {
-        // Whoever sent the request chose these words.
-        while (at < end && isOfQuery[bytes[at] as number] === 1) at += 1;
-        isHeader = false;
-        continue;
-      }
-      lastKeyEnd = at;
-      const key = isQuoted ? undefined : keyAt(bytes, keyStart, at);
+      const key = isQuoted ? undefined : keyAt(bytes, startOfKey(bytes, start, from), at);
       // In a sentence, as in `battery level=50`, a number is no level.
       const counts = key !== undefined && (words === 0 || (bytes[value] as number) > 0x39);
       if (counts && ofText.add(key, bytes, value, endOfValue(bytes, value, end))) break;
@@ -263,17 +256,6 @@ function startOfKey(bytes: Buffer, start: number, lastWord: number): number {
     if (folded[byte] === 0 && byte !== 0x5f && byte !== 0x2e && byte !== 0x2d) break;
   }
   return at;
-}
-
-/**
- * Whether the key is a parameter of a URL, as in `/logs?level=error`.
- *
- * @param start the end of the last key that was none, so that a form of many fields is not walked again for each
- */
-function isInQuery(bytes: Buffer, start: number, keyStart: number): boolean {
-  let at = keyStart - 1;
-  if (bytes[at] === 0x26) while (at > start && isOfQuery[bytes[at] as number] === 1) at -= 1;
-  return at >= start && bytes[at] === 0x3f;
 }
 
 /** Behind `=`, `="` or `": "`; -1 when none of them follows. */
