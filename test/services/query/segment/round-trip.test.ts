@@ -39,9 +39,12 @@ it('gives back any batches, also after a merge, which makes the same file as one
 });
 
 it('needs no second copy of a batch in any order of fields and label sets', () => {
+  // Without a line of some length, a batch may be little but unused label sets, which is the next test's case.
+  const line = field(0x0a, field(0x0a, Buffer.alloc(1000)));
   const property = fc.property(contents(false), ({ content, recordCount, codec }) => {
     const splitter = new RecordSetSplitter();
-    for (splitter.open(content, codec === Codec.zstdLabels, recordCount); splitter.next(););
+    splitter.open(Buffer.concat([line, content]), codec === Codec.zstdLabels, recordCount + 1);
+    while (splitter.next());
     expect(splitter.frame()).toBeDefined();
   });
   fc.assert(property, { numRuns: rounds(200, 10_000) });
