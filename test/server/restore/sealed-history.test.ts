@@ -75,4 +75,4 @@ test('a restored node has the sealed records, archives them as its own, and repa
   const repaired = await startTestNode({ flags: flagsFor(moved), directory: data });
   await expect.poll(() => verified(repaired), patience).toMatchObject({ segments: 4, damaged: [] });
   expect(await linesOf(repaired)).toEqual(lines);
-}, 180_000);
+});

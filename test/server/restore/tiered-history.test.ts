@@ -60,7 +60,7 @@ test('a restore copies it within the repository, and the new cluster does withou
 
   await node.call('updateStream', { name: 's', localBytes: 0 });
   await expect.poll(() => filesOf(node), patience).toHaveLength(4);
-}, 180_000);
+});
 
 test('a restored cluster that is started with another repository takes no snapshot until it has been copied', async () => {
   const { directory, repository } = await history();
@@ -72,7 +72,7 @@ test('a restored cluster that is started with another repository takes no snapsh
   await cp(repository, other, { recursive: true, filter: (name) => !name.endsWith('/repository.json') });
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   expect(await linesOf(node)).toEqual(lines);
-}, 180_000);
+});
 
 test('a repository that lacks it takes no snapshot until it has been copied', async () => {
   const { directory, repository, data, cluster } = await history();
@@ -89,7 +89,7 @@ test('a repository that lacks it takes no snapshot until it has been copied', as
   await rm(repository, { recursive: true });
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   expect(await linesOf(node)).toEqual(lines);
-}, 180_000);
+});
 
 test('a lost object costs its own records only: snapshots and a restore go on, and putting it back mends it', async () => {
   const { directory, repository, data, segments, objects } = await history();
@@ -116,4 +116,4 @@ test('a lost object costs its own records only: snapshots and a restore go on, a
     }
     await node.stop();
   }
-}, 180_000);
+});

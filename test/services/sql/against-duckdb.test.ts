@@ -35,35 +35,31 @@ async function plainDuckDb(rows: readonly PlainRow[]): Promise<DuckDBConnection>
 
 const sorted = (rows: readonly unknown[]): string[] => rows.map((row) => JSON.stringify(row)).sort();
 
-test(
-  'random statements get the same answers, with and without pushdown',
-  { timeout: rounds(150_000, 900_000) },
-  async () => {
-    const random = new SeededRandom(testSeed());
-    const node = await startTestNode({ flags: ['--query-block-bytes=2KiB', '--query-index-interval-ms=10'] });
-    const plain = await plainDuckDb(await appendRandomRows(clientOf(node), random, topics));
-    await indexCaughtUp(node);
+test('random statements get the same answers, with and without pushdown', async () => {
+  const random = new SeededRandom(testSeed());
+  const node = await startTestNode({ flags: ['--query-block-bytes=2KiB', '--query-index-interval-ms=10'] });
+  const plain = await plainDuckDb(await appendRandomRows(clientOf(node), random, topics));
+  await indexCaughtUp(node);
 
-    const count = rounds(20, 200);
-    const seen = { withRows: 0, withSkips: 0 };
-    for (let round = 0; round < count; round++) {
-      const { text, parameters } = randomStatement(random, ['web', 'audit']);
-      // As text on both sides, so that the encoders of results play no part.
-      const statement = `SELECT COLUMNS(*)::VARCHAR FROM (${text})`;
-      const expected = sorted((await plain.runAndReadAll(statement, [...parameters])).getRows());
-      const context = `${text} with ${JSON.stringify(parameters)}`;
-      for (const noPushdown of [false, true]) {
-        const answer = await ask(node, statement, {
-          parameters: parameters.map((each) => ({ text: each })),
-          noPushdown,
-        });
-        expect(sorted(rowsIn(answer)), `${context}, noPushdown ${noPushdown}`).toEqual(expected);
-        if (noPushdown) expect(answer.stats.recordsSkipped).toBe(0);
-        else seen.withSkips += Number(answer.stats.recordsSkipped > 0);
-      }
-      seen.withRows += Number(expected.length > 0);
+  const count = rounds(20, 200);
+  const seen = { withRows: 0, withSkips: 0 };
+  for (let round = 0; round < count; round++) {
+    const { text, parameters } = randomStatement(random, ['web', 'audit']);
+    // As text on both sides, so that the encoders of results play no part.
+    const statement = `SELECT COLUMNS(*)::VARCHAR FROM (${text})`;
+    const expected = sorted((await plain.runAndReadAll(statement, [...parameters])).getRows());
+    const context = `${text} with ${JSON.stringify(parameters)}`;
+    for (const noPushdown of [false, true]) {
+      const answer = await ask(node, statement, {
+        parameters: parameters.map((each) => ({ text: each })),
+        noPushdown,
+      });
+      expect(sorted(rowsIn(answer)), `${context}, noPushdown ${noPushdown}`).toEqual(expected);
+      if (noPushdown) expect(answer.stats.recordsSkipped).toBe(0);
+      else seen.withSkips += Number(answer.stats.recordsSkipped > 0);
     }
-    expect(seen.withRows).toBeGreaterThan(count / 3);
-    expect(seen.withSkips).toBeGreaterThan(count / 10);
-  },
-);
+    seen.withRows += Number(expected.length > 0);
+  }
+  expect(seen.withRows).toBeGreaterThan(count / 3);
+  expect(seen.withSkips).toBeGreaterThan(count / 10);
+});

@@ -99,7 +99,7 @@ const never = '--query-index-interval-ms=24h';
 const often = '--query-index-interval-ms=10';
 const blocks = '--query-block-bytes=2KiB';
 
-test('answers are the same with segments absent, present, partial and damaged', { timeout: 280_000 }, async () => {
+test('answers are the same with segments absent, present, partial and damaged', async () => {
   const random = new SeededRandom(testSeed());
   let node = await startTestNode({ flags: [blocks, never] });
   await fill(node, random);
@@ -148,7 +148,7 @@ test('answers are the same with segments absent, present, partial and damaged', 
   }
 });
 
-test('answers are the same from sealed files, also once retention has cut into one', { timeout: 120_000 }, async () => {
+test('answers are the same from sealed files, also once retention has cut into one', async () => {
   let node = await startTestNode({ flags: [never, '--sealing-enabled=false'] });
   await fill(node, new SeededRandom(testSeed()));
   const expected = new Map<string, string>();
@@ -235,7 +235,7 @@ function goesOnInAnotherTask(segment: Segment): void {
   expect(readRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [] });
 }
 
-test('a segment without text gives its columns, and retention leaves one gap', { timeout: 120_000 }, async () => {
+test('a segment without text gives its columns, and retention leaves one gap', async () => {
   const random = new SeededRandom(testSeed());
   const node = await startTestNode({ flags: ['--query-block-bytes=16KiB', often] });
   const client = clientOf(node);
