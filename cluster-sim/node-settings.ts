@@ -75,10 +75,11 @@ export function drawSettings(random: RandomStream, plan: Omit<Plan, 'actions'>):
 
 /**
  * During a flush, a store takes one buffer and one group of entries. Flushes that outlast `flushAgeMs` follow each other without a
- * pause, so with both of them tiny a node falls behind for good. A real server's buffer has 16 MiB, and no setting changes that.
+ * pause, so with both of them tiny a node falls behind for good. With a buffer that no entry fits, each step of a client waits for a
+ * flush. A real server's buffer has 16 MiB, and no setting changes that.
  */
 export const appliesLittlePerFlush = ({ heldBytesMax, groupEntriesMax }: NodeSettings): boolean =>
-  heldBytesMax <= 2 * kibibyte && groupEntriesMax <= 16;
+  heldBytesMax <= 1 || (heldBytesMax <= 2 * kibibyte && groupEntriesMax <= 16);
 
 /** Of the most patient node that there ever is. */
 export function electionTicksMax({ electionTicks, actions }: Pick<Plan, 'electionTicks' | 'actions'>): number {
