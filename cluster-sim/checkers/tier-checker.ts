@@ -13,6 +13,10 @@ export class TierChecker {
   readonly #givenUp = new Set<string>();
   /** By partition, replica and segment: the files that a snapshot has let a replica do without. */
   readonly #leftOut = new Set<string>();
+  /** The ids of those among them that the snapshot's own state did not know as archived. */
+  readonly #leftOutEarly = new Set<number>();
+  /** Ascending. A state of the LSN `commit` knows that its partition is archived up to `archivedLsn`. */
+  readonly #archives: Pick<ReplicaRecord, 'partitionId' | 'archivedLsn' | 'commit'>[] = [];
 
   constructor(cluster: Surroundings, history: HistoryBook, objects: SegmentObjects) {
     this.#cluster = cluster;
@@ -25,9 +29,23 @@ export class TierChecker {
     return this.#hadLimits(segment) && this.#objects.wasArchived(segment);
   }
 
+  archived({ partitionId, archivedLsn, commit }: ReplicaRecord): void {
+    this.#archives.push({ partitionId, archivedLsn, commit });
+  }
+
   /** A replica installs the repository's snapshot of that LSN. */
   installs({ partitionId, replicaId }: ReplicaRecord, lsn: number): void {
-    for (const id of this.#objects.remoteIn(partitionId, lsn)) this.#leftOut.add(`${partitionId} ${replicaId} ${id}`);
+    const known = this.#archives.findLast((each) => each.partitionId === partitionId && each.commit <= lsn);
+    const { sealed } = this.#history.of(partitionId);
+    for (const id of this.#objects.remoteIn(partitionId, lsn)) {
+      this.#leftOut.add(`${partitionId} ${replicaId} ${id}`);
+      if ((sealed.get(id)?.sealLsn ?? 0) > (known?.archivedLsn ?? 0)) this.#leftOutEarly.add(id);
+    }
+  }
+
+  /** A replica reads such a segment only once it has fetched the file, or has applied the entry that calls it archived. */
+  wasLeftOutEarly(id: number): boolean {
+    return this.#leftOutEarly.has(id);
   }
 
   /**

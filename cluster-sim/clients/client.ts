@@ -124,9 +124,11 @@ export abstract class Client {
       this.cluster.count('reads refused for want of the repository');
       return this.cluster.plan.tiering !== undefined || this.#hasDamagedFiles;
     }
-    // A repeat may be overtaken by seals. A file is unavailable only after damage, since each replica has all records.
+    // A repeat may be overtaken by seals. A file is unavailable only after damage, or on a replica that a snapshot has not given it.
     if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) {
-      return this.cluster.segments !== undefined && (error.facts['segment'] === undefined || this.#hasDamagedFiles);
+      const [{ segments }, { segment }] = [this.cluster, error.facts];
+      if (segments === undefined) return false;
+      return segment === undefined || this.#hasDamagedFiles || segments.tiers.wasLeftOutEarly(Number(segment));
     }
     // A node of a cluster does not have every partition, and may not have it any more.
     if (isLogboomError(error, 'PARTITION_NOT_FOUND')) return this.cluster.plan.membership !== undefined;

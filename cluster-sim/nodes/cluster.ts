@@ -302,6 +302,7 @@ export class Cluster implements Surroundings {
         this.archives.archived(record.partitionId, archive);
         const manifest = `${this.#formedClusterId}/${record.partitionId}/manifests/${archive.manifest}`;
         this.segments?.objects.archived(record.partitionId, archive.archivedLsn, manifest);
+        this.segments?.tiers.archived(record);
       },
       onInstalling: (record, lsn, isOfPeer) => {
         if (!isOfPeer) this.segments?.tiers.installs(record, lsn);

@@ -269,4 +269,20 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'in the simulator: a healed node with a tiny buffer applied a few entries for each of its slow flushes (ending.ts)',
   },
+  {
+    seed: 61300097,
+    profile: 'sealing',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'in the simulator: on a healed node without a buffer, each step of a topic change waited for a slow flush (node-settings.ts)',
+  },
+  {
+    seed: 61300035,
+    profile: 'tiering',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'in the simulator: a new replica had to serve a remote segment before it knew that it was archived (tier-checker.ts)',
+  },
 ];
