@@ -11,7 +11,8 @@ COPY tsconfig.json tsconfig.build.json ./
 COPY src src
 COPY console console
 COPY scripts/build-console.mjs scripts/
-RUN npm run build && rm dist/.tsbuildinfo
+# Types are for those who install the package.
+RUN npm run build && rm dist/.tsbuildinfo && find dist -name '*.d.ts' -delete
 # What runs needs neither the tools, nor binaries for other platforms, nor the sources and types of packages.
 RUN npm prune --omit=dev --ignore-scripts --loglevel=error \
   && find node_modules -type d -path '*/prebuilds/*' ! -name "linux-$(node -p process.arch)*" -prune -exec rm -r {} + \
