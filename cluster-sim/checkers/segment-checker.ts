@@ -214,6 +214,11 @@ export class SegmentChecker {
     const { ended, sealed } = this.history.of(partitionId);
     const [segment, endedLsn = Infinity] = [sealed.get(id), ended.get(id)];
     const record = this.#recordOf(node, partitionId);
+    // Only an unfinished import brings a file that lies beyond the log, and the replica may discard that to make room.
+    if (record !== undefined && id > Math.max(record.lastLsn, record.installing?.lsn ?? 0)) {
+      this.#cluster.count('files of unfinished imports deleted');
+      return 'sweep';
+    }
     const [persistedLsn, appliedLsn] = [record?.persisted ?? 0, record?.applied ?? 0];
     // A file that may be given up need not wait for its retirement to be persisted.
     const liveLsn = segment !== undefined && this.tiers.mayBeRemote(segment) ? persistedLsn : appliedLsn;

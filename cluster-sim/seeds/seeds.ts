@@ -285,4 +285,11 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'in the simulator: a new replica had to serve a remote segment before it knew that it was archived (tier-checker.ts)',
   },
+  {
+    seed: 61300022,
+    profile: 'swarm',
+    durationMs: 600_000,
+    seals: true,
+    found: 'in the simulator: a full node had to keep the files of an import that it gave up (segment-checker.ts)',
+  },
 ];
