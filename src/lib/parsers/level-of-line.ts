@@ -126,8 +126,8 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       else if (first === 0x1b) at = Math.max(at, endOfControlSequence(bytes, at, end) - 1);
       else if (first === questionMark) {
         // Whoever sent the request chose the words of its query.
-        const queryEnd = endOfQuery(bytes, at + 1, end);
-        if (queryEnd > at + 1) isHeader = false;
+        const queryEnd = endOfQuery(bytes, start, at + 1, end);
+        if (isHeader && queryEnd > at + 1) isHeader = !bytes.subarray(at, queryEnd).includes(equals);
         at = queryEnd - 1;
       } else if (first === brace && mayHaveJson && isHeader && !isQuoted) {
         mayHaveJson = false;
