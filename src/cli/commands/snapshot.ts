@@ -47,8 +47,8 @@ function addCreate(snapshot: Command, io: CommandIo): void {
       'after',
       `
 Returns when the snapshot is complete in the repository, confirmed by a quorum
-of replicas, and committed. Only new data is uploaded. If a snapshot is already
-in progress, the command waits for that one. Appends and reads continue and have
+of replicas, and committed. It has every record that was acknowledged before the
+command began. Only new data is uploaded. Appends and reads continue and have
 priority, so a snapshot takes longer under load.
 
 With --all, a failed partition does not stop the others; the exit code is then

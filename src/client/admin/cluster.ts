@@ -141,7 +141,7 @@ export class Cluster {
   }
 
   /**
-   * Takes a snapshot of a partition, or joins the one that is in flight, and resolves when it is complete in the repository,
+   * Takes a snapshot of all that a partition has acknowledged so far, and resolves when it is complete in the repository,
    * confirmed by a quorum and committed. Takes as long as there is new data, so it has no deadline unless one is given;
    * `partitions` tells how far it is.
    *

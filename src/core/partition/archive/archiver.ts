@@ -40,7 +40,7 @@ export interface PinnedCheckpoint {
 
 export interface ArchiverParts extends ArchivingContext {
   readonly schedule: SnapshotSchedule;
-  readonly collection: Pick<GarbageCollection, 'ended'>;
+  readonly collection: Pick<GarbageCollection, 'tick' | 'ended'>;
   readonly throttle: SnapshotThrottle;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
@@ -54,6 +54,10 @@ export class Archiver {
   readonly #parts: ArchiverParts;
   #job: { readonly done: Promise<ArchiveState>; readonly abort: AbortController } | undefined;
   #underWay: SnapshotUnderWay | undefined;
+  /** Whether the job has asked for its checkpoint, so that it lacks what is acknowledged from now on. */
+  #hasAskedForCheckpoint = false;
+  /** Calls of `snapshotOfLive` that wait for their turn. The next snapshot is theirs too, whoever begins it. */
+  #waitingForLive = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAtMs: number } | undefined;
 
   constructor(parts: ArchiverParts) {
@@ -103,24 +107,37 @@ export class Archiver {
   }
 
   /**
-   * Takes a snapshot and has it confirmed, or joins the one in progress.
+   * Answers a confirmed snapshot of all that was committed before this call. Whoever restores it counts on that, so
+   * the call joins only a snapshot whose checkpoint is yet to come, and takes another after an older one.
    *
    * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, REPOSITORY_UNAVAILABLE, STATE_DIVERGED, SNAPSHOT_NOT_CONFIRMED,
    * ...
    */
   async snapshot(): Promise<ArchiveState> {
+    const { repository, collection, signal } = this.#parts;
+    // The commit LSN cannot tell whether a job is older: a deposed leader may not know of its successor's entries.
+    const older = this.#hasAskedForCheckpoint ? this.#job : undefined;
     while (this.#job !== undefined) {
-      if (!this.#job.abort.signal.aborted) return this.#job.done;
-      // This job was aborted when an earlier leadership ended. Wait for it to finish, then start a new one.
-      await this.#job.done.catch(() => {});
+      if (this.#job.abort.signal.aborted) {
+        // This job was aborted when an earlier leadership ended. Wait for it to finish, then start a new one.
+        await this.#job.done.catch(() => {});
+      } else {
+        if (this.#job !== older) return this.#job.done;
+        await older.done;
+        // Snapshots that follow each other without a pause would keep the collection from ever deleting.
+        if (repository !== undefined && !signal.aborted) collection.tick(repository, this.isBusy);
+      }
     }
     return this.#begin();
   }
 
   /** Takes a snapshot that begins after this call, and has no batch that was deleted or sealed before. @throws as `snapshot` does */
   async snapshotOfLive(): Promise<ArchiveState> {
-    while (this.#job !== undefined) await this.#job.done.catch(() => {});
-    return this.#begin(true);
+    this.#waitingForLive += 1;
+    await this.#job?.done.catch(() => {});
+    const done = this.#job?.done ?? this.#begin();
+    this.#waitingForLive -= 1;
+    return done;
   }
 
   /** Begins a snapshot even if they are not automatic, unless one is in progress or has just failed. */
@@ -128,15 +145,16 @@ export class Archiver {
     if (this.#job === undefined && !this.#waitsToRetry) void this.#begin().catch(() => {});
   }
 
-  #begin(isOnlyLive = false): Promise<ArchiveState> {
+  #begin(): Promise<ArchiveState> {
     const abort = new AbortController();
     const either = new AbortController();
     linkAbort(either, abort.signal);
     const unlink = linkAbort(either, this.#parts.signal);
-    const done = this.#run(either.signal, isOnlyLive).finally(() => {
+    const done = this.#run(either.signal, this.#waitingForLive > 0).finally(() => {
       unlink();
       this.#job = undefined;
       this.#underWay = undefined;
+      this.#hasAskedForCheckpoint = false;
     });
     this.#job = { done, abort };
     return done;
@@ -192,6 +210,7 @@ export class Archiver {
     const release = await repository.takeSlot(signal);
     const unpin = this.#parts.segments.files.pin(replica.raftStatus.applied);
     try {
+      this.#hasAskedForCheckpoint = true;
       const checkpoint = await this.#parts.checkpoint();
       const { state, lsn, term, confState } = checkpoint;
       this.#underWay = { lsn, progress: undefined };

@@ -193,8 +193,8 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   verify(onProgress?: (progress: VerificationProgress) => void, signal?: AbortSignal): Promise<ReplicaVerification>;
   storeBytes(): Promise<number>;
   /**
-   * Takes a snapshot of the applied state, and has it confirmed by a quorum and committed. Joins a snapshot that is
-   * already in progress.
+   * Takes a snapshot of all that is committed, and has it confirmed by a quorum and committed. Joins a snapshot in
+   * progress only if its checkpoint is yet to come.
    *
    * @throws LogboomError NOT_LEADER, REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, SNAPSHOT_NOT_CONFIRMED, ...
    */

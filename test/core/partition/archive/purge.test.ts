@@ -354,3 +354,47 @@ describe('a single node', () => {
       expect(await purgeLog(group, node, asLsn(1))).toEqual(done);
     }));
 });
+
+describe('while one snapshot after another is asked for', () => {
+  /** Each snapshot takes a second, and meanwhile there are new entries and new calls. */
+  function keepAsking(group: TestGroup, leader: TestNode): () => Promise<void> {
+    group.travel = (message) => (message.type === 'host' ? 500 : 1);
+    const calls: Promise<unknown>[] = [];
+    const stop = new AbortController();
+    const asking = (async () => {
+      while (!stop.signal.aborted) {
+        await group.propose(leader, 'more');
+        calls.push(leader.replica.snapshot());
+        await group.world.sleep(200);
+      }
+    })();
+    return async () => {
+      stop.abort();
+      await asking;
+      await Promise.all(calls);
+    };
+  }
+
+  it('a purge gets its turn', () =>
+    three(40, archived(sharedObjects()), async (group, leader) => {
+      const lsn = await leak(group);
+      const stop = keepAsking(group, leader);
+      await group.world.sleep(2000);
+      expect(await purgeArchive(group, leader, lsn)).toEqual(done);
+      await stop();
+    }));
+
+  it('old snapshots are collected', async () => {
+    const objects = sharedObjects();
+    const over = { manifestsKept: 1, collectEveryMs: 2500, graceMs: 10_000 };
+    await three(41, archived(objects, over), async (group, leader) => {
+      const stop = keepAsking(group, leader);
+      await group.until(() => leader.replica.status.archivedLsn !== undefined);
+      const [first] = await namesIn(objects, 'manifests');
+      expect(first).toBeDefined();
+      await group.world.sleep(40_000);
+      expect(await namesIn(objects, 'manifests')).not.toContain(first);
+      await stop();
+    });
+  });
+});

@@ -77,6 +77,22 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it('has what was acknowledged before it was asked for, although an older one was under way', () =>
+    three(2, archived(sharedObjects()), async (group, leader) => {
+      const { replica } = leader;
+      await appendMany(group, 20);
+      // The older one waits for its confirmation.
+      group.travel = (message) => (message.type === 'host' ? 500 : 1);
+      const older = replica.snapshot();
+      await group.until(() => replica.status.snapshot?.lsn !== undefined);
+      const { lsn } = await replica.propose(new Uint8Array(100));
+      expect(replica.status.snapshot!.lsn).toBeLessThan(lsn);
+      const [one, other] = await Promise.all([replica.snapshot(), replica.snapshot()]);
+      expect((await older).archivedLsn).toBeLessThan(lsn);
+      expect(one.archivedLsn).toBeGreaterThan(lsn);
+      expect(other).toEqual(one);
+    }));
+
   it('is refused by a follower, and without a repository, which the status tells', async () => {
     await three(3, archived(undefined), async (group, leader) => {
       const follower = group.nodes.find((node) => node !== leader)!;

@@ -5801,7 +5801,7 @@ export const ClusterServiceDefinition = {
     },
     /**
      * Takes a snapshot of a partition, and returns when it is complete in the repository, confirmed by a quorum, and
-     * committed. If a snapshot is already in progress, waits for that one.
+     * committed. It has every record that was acknowledged before the call, even if an older snapshot was in progress.
      */
     createSnapshot: {
       name: "CreateSnapshot",
