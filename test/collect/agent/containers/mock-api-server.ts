@@ -6,6 +6,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
+import type { Duplex } from 'node:stream';
 import { TestAuthority } from '../../../support/certificates.js';
 
 export interface MockPod {
@@ -29,6 +30,8 @@ export class MockApiServer {
   /** The event at index N has the version N + 1. */
   readonly #events: string[] = [];
   readonly #watches = new Set<ServerResponse>();
+  /** `closeAllConnections` misses those that are in their TLS handshake, and they would bring requests after the close. */
+  readonly #sockets = new Set<Duplex>();
   #oldestVersion = 0;
   #token = '';
 
@@ -40,6 +43,7 @@ export class MockApiServer {
     writeFileSync(this.caFile, authority.certificate);
     this.rotateToken();
     this.#server = createServer({ cert, key }, (request, response) => this.#answer(request, response));
+    this.#server.on('connection', (socket: Duplex) => this.#sockets.add(socket));
   }
 
   get url(): string {
@@ -52,7 +56,7 @@ export class MockApiServer {
 
   async close(): Promise<void> {
     this.#server.close();
-    this.#server.closeAllConnections();
+    for (const socket of this.#sockets) socket.destroy();
     await once(this.#server, 'close');
   }
 
@@ -82,7 +86,7 @@ export class MockApiServer {
   }
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
-    const { pathname, searchParams: query } = new URL(request.url!, this.url);
+    const { pathname, searchParams: query } = new URL(request.url!, 'https://127.0.0.1');
     if (this.refusal) return void response.writeHead(this.refusal).end();
     if (request.headers.authorization !== `Bearer ${this.#token}`) return void response.writeHead(401).end();
     if (pathname !== '/api/v1/pods' || query.get('fieldSelector') !== 'spec.nodeName=node-1')
