@@ -1,9 +1,10 @@
 /** Purging a partition's snapshots, and the write-ahead logs of its nodes. */
 import { createHash } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { MemoryObjectStore } from '../../../../cluster-sim/memory-object-store.js';
 import { defaultReplicaOptions, type TrimMode } from '../../../../src/core/partition/index.js';
 import { ObjectStoreError, type ObjectStore } from '../../../../src/core/object-store/types.js';
+import { PartitionArchive } from '../../../../src/core/snapshot/archive.js';
 import { asLsn, asReplicaId, type Lsn } from '../../../../src/lib/base/ids.js';
 import type { PlacedSegment, SegmentRef } from '../../../../src/lib/base/ports/segment-codec.js';
 import type { PurgeProgress } from '../../../../src/lib/base/ports/purge.js';
@@ -375,14 +376,21 @@ describe('while one snapshot after another is asked for', () => {
     };
   }
 
-  it('a purge gets its turn', () =>
-    three(40, archived(sharedObjects()), async (group, leader) => {
+  it('a purge gets its turn, with a snapshot of live values alone', async () => {
+    const write = vi.spyOn(PartitionArchive.prototype, 'write');
+    onTestFinished(() => write.mockRestore());
+    await three(40, archived(sharedObjects()), async (group, leader) => {
       const lsn = await leak(group);
       const stop = keepAsking(group, leader);
       await group.world.sleep(2000);
       expect(await purgeArchive(group, leader, lsn)).toEqual(done);
       await stop();
-    }));
+      const ofLive = write.mock.calls.filter(([{ isOnlyLive }]) => isOnlyLive).map(([{ facts }]) => facts.lsn);
+      expect(ofLive).toHaveLength(1);
+      expect(ofLive[0]).toBeGreaterThan(lsn);
+      expect(leader.replica.status.groupTrimPoint).toBeGreaterThanOrEqual(ofLive[0]!);
+    });
+  });
 
   it('old snapshots are collected', async () => {
     const objects = sharedObjects();
