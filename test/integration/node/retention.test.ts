@@ -101,7 +101,8 @@ test('retention by age and by bytes while appends go on', async () => {
 });
 
 test('a large stream is deleted in the background, without stopping appends', async () => {
-  const host = await ServerHost.make(settings);
+  // Sealing would shrink most of these records to nothing, and the store lets a small rest wait a minute for more deletions.
+  const host = await ServerHost.make({ ...settings, sealing: { enabled: false } });
   await host.start();
   const client = host.client({ codec: 'none' });
   await client.streams.create('large');
@@ -115,9 +116,10 @@ test('a large stream is deleted in the background, without stopping appends', as
   await expect.poll(() => storeBytes(client)).toBeGreaterThan(30 * mib);
   const before = await client.streams.get('large');
   await client.streams.create('beside');
+  // Its records count among the store's bytes, so they must stay few however long the deletion takes.
   const writer = new Writer(
     host.client(),
-    { index: 0, stream: 'beside', kind: 'producer', codec: 'none', valueBytesMax: 500, pauseMs: 50 },
+    { index: 0, stream: 'beside', kind: 'producer', codec: 'none', valueBytesMax: 500, pauseMs: 50, halvedAfter: 500 },
     1,
   );
   writer.run();

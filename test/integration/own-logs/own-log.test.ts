@@ -7,7 +7,7 @@ import { agentLogTopic, serverLogTopic } from '../../../src/lib/base/shards.js';
 import { runHere } from '../../cli/command-runner.js';
 import { bytesOf, linesOf, messagesOf, numbersOf } from '../../lib/own-logs/support.js';
 import { eventually } from '../../support/patience.js';
-import { childOf } from '../support/child-processes.js';
+import { childOf, isRunning } from '../support/child-processes.js';
 import { rounds } from '../../support/rounds.js';
 import { tokensFileOf } from '../../support/secured-node.js';
 import { AgentProcess, fieldsOf, recordsOf } from '../agent/agent-process.js';
@@ -75,12 +75,14 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
   }
 
   await appender.close();
+  const writer = childOf(cluster.node(1).process.pid, 'own-logs/writer');
   volume.freeze();
   expect(await cluster.node(1).process.stop()).toEqual({ code: 0, signal: null });
   const bytesAtExit = bytesOf(files[0] ?? '');
   volume.thaw();
   // The writer has outlived the node.
   await eventually(() => expect(bytesOf(files[0] ?? '')).not.toBe(bytesAtExit));
+  await eventually(() => expect(isRunning(writer)).toBe(false));
 });
 
 test('a failed WAL write, and then a refused start, are the last lines of the file', async ({ skip }) => {
