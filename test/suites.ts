@@ -43,7 +43,7 @@ export const onlyInSoak = [
   '{cli/search/patterns,console/{alerts,patterns},server/api/streams/{remote-reads,sealed-reads}}',
   '{node/purge,services/erasure/{cluster,compressed}}',
   'integration/third-party/{logrotate,otlp-loki,postgres-dialect,ripgrep,s3,syslog-lumberjack}',
-  'services/{query/erasure/against-naive,sql/segments}',
+  'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
