@@ -32,6 +32,8 @@ export class KnownStream {
   retention: { readonly retentionBytes: number; readonly retentionAgeMs: number } | undefined;
   /** The local limits from each LSN on, ascending. */
   readonly limits: ({ readonly lsn: number } & LocalLimits)[] = [];
+  /** Each has set the times of the batches before it back to at most `timeMs`. */
+  readonly resets: { readonly lsn: number; readonly timeMs: number }[] = [];
   /** The retained ones. */
   batches: KnownBatch[] = [];
   nextSeq = 0;
@@ -45,6 +47,12 @@ export class KnownStream {
 
   noteLimits(lsn: number, { localAgeMs = 0, localBytes = 0 }: StreamConfig): void {
     this.limits.push({ lsn, localAgeMs, localBytes });
+  }
+
+  /** A stored batch's time as readers see it at an LSN, or now. A replica that is behind has batches that `batches` has lost. */
+  timeOf(stored: Pick<KnownBatch, 'lsn' | 'appendTimeMs'>, atLsn = Infinity): number {
+    const resets = this.resets.filter(({ lsn }) => stored.lsn < lsn && lsn <= atLsn);
+    return Math.min(stored.appendTimeMs, ...resets.map(({ timeMs }) => timeMs));
   }
 
   get firstSeq(): number {
@@ -163,7 +171,7 @@ export class HistoryBook {
     else if (command.type === 'seal-segment') this.#sealed(command.segment, step);
     else if (command.type === 'erase-records') this.#erased(command.ranges, stream);
     else if (command.type === 'set-first-seq') this.#retained(command.firstSeq, step);
-    else if (command.type === 'reset-time') this.#reset(Math.max(step.timeMs, command.callerTimeMs), stream);
+    else if (command.type === 'reset-time') this.#reset(Math.max(step.timeMs, command.callerTimeMs), step);
     else if (command.type === 'drop-producers') for (const id of command.producerIds) stream.epochs.delete(id);
     else if (result.type === 'stream-updated') this.#updated(result.stream.config, step);
     else if (result.type === 'stream-deleted') this.#retire(Infinity, step, 'segments of deleted streams');
@@ -256,7 +264,8 @@ export class HistoryBook {
     }
   }
 
-  #reset(timeMs: number, stream: KnownStream): void {
+  #reset(timeMs: number, { stream, lsn }: Step): void {
+    stream.resets.push({ lsn, timeMs });
     const later = stream.batches.filter(({ appendTimeMs }) => appendTimeMs > timeMs);
     for (const batch of later) batch.appendTimeMs = timeMs;
     if ((later[0]?.firstSeq ?? Infinity) < (stream.segments.at(-1)?.toSeq ?? 0)) {

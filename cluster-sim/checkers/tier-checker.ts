@@ -65,7 +65,7 @@ export class TierChecker {
     const stream = this.#streamOf(segment);
     const limits = stream.limits.findLast(({ lsn }) => lsn <= appliedLsn);
     const { localAgeMs = 0, localBytes = 0 } = limits ?? {};
-    const isOld = localAgeMs > 0 && node.clock.wallMs() - oldestTimeOf(stream, segment) >= localAgeMs;
+    const isOld = localAgeMs > 0 && node.clock.wallMs() - stream.timeOf(segment.last, appliedLsn) >= localAgeMs;
     const isTooMuch = localBytes > 0 && this.#bytesFrom(segment, stream) > localBytes;
     verdict.require(
       isOld || isTooMuch,
@@ -92,7 +92,7 @@ export class TierChecker {
   placeOf(node: SimulatedNode, segment: KnownSegment): 'disk' | 'repository' | undefined {
     const stream = this.#streamOf(segment);
     const { localAgeMs = 0, localBytes = 0 } = stream.limits.at(-1) ?? {};
-    const mayBeOld = localAgeMs > 0 && node.clock.wallMs() - oldestTimeOf(stream, segment) >= localAgeMs;
+    const mayBeOld = localAgeMs > 0 && node.clock.wallMs() - stream.timeOf(segment.last) >= localAgeMs;
     if (!mayBeOld && (localBytes === 0 || 2 * this.#bytesFrom(segment, stream) <= localBytes)) return 'disk';
     const newer = stream.segments.filter(({ toSeq }) => toSeq >= segment.toSeq);
     const files = newer.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
@@ -121,9 +121,4 @@ export class TierChecker {
   #streamOf({ partitionId, streamId }: KnownSegment): KnownStream {
     return this.#history.of(partitionId).allStreams.get(streamId) as KnownStream;
   }
-}
-
-/** Of its last batch, which a reset may have set back. */
-function oldestTimeOf({ batches }: KnownStream, { last }: KnownSegment): number {
-  return batches.find(({ lsn }) => lsn === last.lsn)?.appendTimeMs ?? last.appendTimeMs;
 }
