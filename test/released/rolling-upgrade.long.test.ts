@@ -7,6 +7,7 @@ import { StreamChecker } from '../integration/support/stream-checker.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import { Writer } from '../integration/support/writers.js';
 import type { WriterKind } from '../integration/support/writers.js';
+import { eventually } from '../support/patience.js';
 import { rounds } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
@@ -67,16 +68,14 @@ describe.each(builtReleases)('release $version', ({ commit }) => {
     /** Each build leads the other, and takes snapshots, which count only when the replicas agree on their state. */
     const leadInTurn = async (leaders: readonly number[]): Promise<void> => {
       for (const node of leaders) {
-        for (const partition of [0, ...streamPartitions]) await client.cluster.transferLeadership(partition, { node });
+        // A transfer is refused while its successor lags.
+        for (const partition of [0, ...streamPartitions])
+          await eventually(() => client.cluster.transferLeadership(partition, { node }));
         await everyWriterGetsOn();
         await takeSnapshots();
       }
     };
-    const expectNoErrorIn = (id: number): void => {
-      const errors = cluster.node(id).process.logLines.filter(({ level }) => level === 'error');
-      // On a busy machine a sync can outlast the short election timeout of these nodes. They rightly say so, and go on.
-      expect(errors.filter(({ msg }) => msg !== 'the disk hangs: a WAL write has not completed')).toEqual([]);
-    };
+    const expectNoErrorIn = (id: number): void => expect(cluster.node(id).process.faults).toEqual([]);
 
     await everyWriterGetsOn();
     await takeSnapshots();

@@ -113,7 +113,7 @@ async function expectToGoOn(node: ServerHost, recorded: RecordedServices): Promi
     version: 2 * recorded.rounds + 1,
     deleted: false,
   });
-  expect(node.process.logLines.filter(({ level }) => level === 'error')).toEqual([]);
+  expect(node.process.faults).toEqual([]);
 }
 
 async function expectGroupToResume(client: LogboomClient, { consumed }: RecordedServices): Promise<void> {

@@ -102,10 +102,13 @@ test('a cluster with TLS, mutual TLS on links and tokens works, on every node an
   const owner = client('owner');
   const streams = ['web-1', 'web-2', 'web-3', 'app-1'];
   for (const stream of streams) await owner.streams.create(stream, { ifNotExists: true });
-  const { nodes } = await owner.cluster.describe();
-  expect(nodes.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok']);
-  for (const { replicas } of await owner.cluster.partitions())
-    expect(replicas.map(({ role }) => role)).not.toContain('unreachable');
+  // A peer that takes over a second to answer counts as unreachable.
+  await expect
+    .poll(async () => (await owner.cluster.describe()).nodes.map(({ state }) => state))
+    .toEqual(['ok', 'ok', 'ok']);
+  await expect
+    .poll(async () => (await owner.cluster.partitions()).flatMap(({ replicas }) => replicas.map(({ role }) => role)))
+    .not.toContain('unreachable');
 
   // Each node gets calls for partitions that it does not lead: they are forwarded, with the rights of the caller.
   for (const { address } of cluster.hosts) {
@@ -155,8 +158,9 @@ test('a fourth node joins over mutual TLS: where certificates carry hosts, only 
   await expect.poll(() => node.process.log).toContain('logboom cluster add 4');
   // Through any node, also one that does not lead the metadata; and nobody without the right.
   const owner = client('owner', 2);
-  const { members, pending } = await owner.cluster.membership();
-  expect([members.length, pending]).toMatchObject([3, [{ id: 4, kind: 'add' }]]);
+  await expect
+    .poll(() => owner.cluster.membership())
+    .toMatchObject({ members: [{}, {}, {}], pending: [{ id: 4, kind: 'add' }] });
   expect(await reasonOf(client('web', 3).cluster.addNode(4))).toBe('PERMISSION_DENIED');
   expect(await client('owner', 3).cluster.addNode(4)).toMatchObject({ id: 4, state: 'active' });
   await node.process.started();

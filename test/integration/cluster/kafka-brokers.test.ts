@@ -7,7 +7,8 @@ import { ClusterHosts } from '../support/cluster-hosts.js';
 import { smallSettings } from '../support/small-settings.js';
 
 test('brokers are the live nodes with a listener, and each takes a batch beyond limits.batchRecords', async () => {
-  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3 });
+  // The batches are sent once, so a stall must not cause an election.
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { electionTimeoutMs: 3000 } });
   const started = cluster.hosts.map((host, index) => host.spawn({ kafka: { enabled: index < 2, port: 0 } }));
   const [first = '', second = ''] = await Promise.all(
     started.map(async (process) => String((await process.logged('the node serves'))['kafka'])),

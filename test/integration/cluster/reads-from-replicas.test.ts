@@ -25,7 +25,7 @@ test('replicas answer reads with a bound, also while nobody leads', async () => 
   let minLsn = 0;
   for (let at = 0; at < records; at += 1) {
     written.push(`order ${at}`);
-    minLsn = (await writer.append(stream, [`order ${at}`])).lsn;
+    minLsn = (await writer.append(stream, [`order ${at}`], { producer: { id: 'test', firstRecordNumber: at } })).lsn;
     // Whichever replica it is, the writer finds its own record there.
     const reader = clients[at % clients.length]!;
     const page = await reader.readPage(stream, { last: 1, minLsn });

@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
+import { patienceMs } from '../../support/patience.js';
 import { readStream } from '../support/contents.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import type { ServerHost } from '../support/server-process.js';
@@ -15,7 +16,8 @@ import { patient, settingsWith, until } from '../support/written-cluster.js';
 const textOf = (at: number): string => `record ${at} ${'of a stream '.repeat(50)}`;
 
 async function append(client: LogboomClient, from: number, to: number): Promise<void> {
-  for (let at = from; at < to; at++) await client.append('a', [textOf(at)]);
+  for (let at = from; at < to; at++)
+    await client.append('a', [textOf(at)], { producer: { id: 'test', firstRecordNumber: at }, deadlineMs: patienceMs });
 }
 
 /** Flips a bit of the record with that text wherever it lies in the node's tables. Answers how to undo it. */

@@ -10,7 +10,7 @@ import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { patienceMs } from '../../support/patience.js';
+import { eventually, patienceMs } from '../../support/patience.js';
 import { isSoak } from '../../support/rounds.js';
 
 const streams = ['a', 'b', 'c', 'd', 'e'];
@@ -182,22 +182,22 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   }
 
   // The new cluster is soon in the repository too, in a place of its own, and trims its log.
-  for (let waits = 0; ; waits++) {
-    const found = await after.cluster.partitions();
-    if (found.every(({ replicas }) => replicas.every(({ archivedLsn }) => (archivedLsn ?? 0) > 0))) break;
-    expect(waits, JSON.stringify(found)).toBeLessThan(300);
-    await pause(100);
-  }
+  await eventually(async () => {
+    for (const { replicas } of await after.cluster.partitions())
+      for (const { archivedLsn } of replicas) expect(archivedLsn ?? 0).toBeGreaterThan(0);
+  });
   const names = readdirSync(path.join(repository, newId));
   expect(names.filter((name) => name !== '0').sort()).toEqual(['1', '2', 'restore.json', 'restored']);
+  const clients = cluster.hosts.map((host) => host.client(patient));
   for (const id of [1, 2]) {
-    const seen: string[] = [];
-    for (const host of cluster.hosts) {
-      const { appliedLsn, digest, damaged } = await host.client(patient).cluster.verifyPartition(id);
-      expect(damaged).toEqual([]);
-      seen.push(`${appliedLsn} ${digest}`);
-    }
-    expect(new Set(seen).size, seen.join()).toBe(1);
+    // An election between two of the calls adds an entry.
+    const found = await eventually(async () => {
+      const answers = await Promise.all(clients.map((each) => each.cluster.verifyPartition(id)));
+      expect(new Set(answers.map(({ appliedLsn }) => appliedLsn)).size).toBe(1);
+      return answers;
+    });
+    expect(found.flatMap(({ damaged }) => damaged)).toEqual([]);
+    expect(new Set(found.map(({ digest }) => digest)).size).toBe(1);
   }
 
   // A node that runs is no target; and one that was restored and lost again knows nothing of what it has voted for.

@@ -57,8 +57,11 @@ test.skipIf(s3ServerBinary === undefined)(
     await client.streams.create('a', { ifNotExists: true });
     let next = 0;
     const append = async (records: number): Promise<void> => {
-      for (let at = 0; at < records; at++)
-        await client.append('a', [`${next++} ${seeded.bytes(4000).toString('hex')}`]);
+      for (let at = 0; at < records; at++, next++) {
+        // Only a numbered append is sent again after an election.
+        const options = { producer: { id: 'test', firstRecordNumber: next }, deadlineMs: patienceMs };
+        await client.append('a', [`${next} ${seeded.bytes(4000).toString('hex')}`], options);
+      }
     };
     await append(20);
     await hasReleased(cluster.hosts);

@@ -90,6 +90,12 @@ export class ServerProcess {
     });
   }
 
+  /** Its errors, but for a slow sync: on a busy machine one can outlast the election timeout. The node rightly says so, and goes on. */
+  get faults(): readonly Record<string, unknown>[] {
+    const ofSlowSync = 'the disk hangs: a WAL write has not completed';
+    return this.logLines.filter(({ level, msg }) => level === 'error' && msg !== ofSlowSync);
+  }
+
   /** Resolves when the node serves; rejects, with its log, when it ends before. */
   async started(): Promise<StartedFacts> {
     const line = await this.logged('the node serves');

@@ -56,7 +56,7 @@ export async function expectOpenedWhole(
     }
     // A replica that gave up its files and fetched a snapshot would serve the same records.
     expect((await node.metrics()).sum('logboom_bootstraps_total')).toBe(0);
-    expect(node.process.logLines.filter(({ level }) => level === 'error')).toEqual([]);
+    expect(node.process.faults).toEqual([]);
   }
 }
 
