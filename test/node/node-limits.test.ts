@@ -4,11 +4,12 @@ import type { ClusterResponses, PageMessage } from '../support/messages.js';
 import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { streamCodecs } from '../support/proto-codecs.js';
 import { batchOf, collect, detailsOf, reasonOf, startTestNode, unary, valuesOf } from '../support/test-node.js';
+import { patienceMs } from '../support/patience.js';
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Repeats until it holds. */
-async function eventually(holds: () => Promise<boolean> | boolean, timeoutMs = 60_000): Promise<void> {
+async function eventually(holds: () => Promise<boolean> | boolean, timeoutMs = patienceMs): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await holds())) {
     if (performance.now() > deadlineMs) throw new Error('it never came about');

@@ -373,19 +373,17 @@ describe('tails', () => {
   test('without a start only what comes; a deadline or the caller ends it', async () => {
     await create('tail2');
     await append('tail2', ['old']);
-    const tail = streams.tail({ stream: 'tail2' }, { deadline: Date.now() + 2500 });
+    const tail = streams.tail({ stream: 'tail2' });
     const { messages, ended, until } = collect(tail);
     await until(1);
     expect(messages[0]!.recordCount).toBe(0);
     await append('tail2', ['new']);
     await until(2);
     expect(valuesOf(messages[1]!)).toEqual(['new']);
-    expect(await ended).toMatchObject({ code: 4 });
-    const cancelled = streams.tail({ stream: 'tail2' });
-    const other = collect(cancelled);
-    await other.until(1);
-    cancelled.cancel();
-    expect(await other.ended).toMatchObject({ code: 1 });
+    tail.cancel();
+    expect(await ended).toMatchObject({ code: 1 });
+    const timed = collect(streams.tail({ stream: 'tail2' }, { deadline: Date.now() + 500 }));
+    expect(await timed.ended).toMatchObject({ code: 4 });
     expect(await reasonOf(call('append', { stream: 'tail2', batch: batchOf(['x']) }))).toBe('OK');
     expect(detailsOf(await collect(streams.tail({ stream: 'missing' })).ended).errorInfo.reason).toBe(
       'STREAM_NOT_FOUND',

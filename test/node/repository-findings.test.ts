@@ -8,6 +8,7 @@ import { connectRepository } from '../../src/node/snapshots.js';
 import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../support/test-node.js';
+import { patienceMs } from '../support/patience.js';
 
 const findingsOf = async ({ node }: TestNode): Promise<unknown[]> =>
   (await node.api.call('Diagnose', {}, {})).findings.filter(({ code }) => code.startsWith('REPOSITORY_'));
@@ -79,7 +80,7 @@ test('a cluster beside the snapshots of another says so after a restart too, unt
   const flags = [`--snapshots-repository=${await temporaryDirectory()}`];
   const withSnapshot = async (): Promise<TestNode> => {
     const started = await startTestNode({ flags });
-    await vi.waitFor(() => started.node.api.call('CreateSnapshot', { partition: 1 }, {}), { timeout: 20_000 });
+    await vi.waitFor(() => started.node.api.call('CreateSnapshot', { partition: 1 }, {}), { timeout: patienceMs });
     return started;
   };
   const lost = await withSnapshot();

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import type { CommandOptions, CommandResult } from '../command-runner.js';
 import { lines, ServedCommands } from '../served-commands.js';
+import { patienceMs } from '../../support/patience.js';
 
 // Small pages, so that few records make many.
 const server = new ServedCommands(['--partitions=2', '--query-hits=7']);
@@ -205,7 +206,7 @@ describe('following', () => {
     let text = '';
     const done = run(args, { ...options, signal: stop.signal, onOutput: (more) => (text += more) });
     return {
-      shows: (expected: string) => vi.waitFor(() => expect(text).toBe(expected), { timeout: 20_000, interval: 10 }),
+      shows: (expected: string) => vi.waitFor(() => expect(text).toBe(expected), { timeout: patienceMs, interval: 10 }),
       stop: () => (stop.abort(), done),
     };
   }

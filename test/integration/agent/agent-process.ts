@@ -81,7 +81,7 @@ export class AgentProcess {
 export async function recordsOf(client: LogboomClient, topic: string, fromSeq = 0): Promise<LogRecord[]> {
   const records: LogRecord[] = [];
   try {
-    for await (const record of client.read(topic, { fromSeq })) records.push(record);
+    for await (const record of client.read(topic, { fromSeq, deadlineMs: patienceMs })) records.push(record);
   } catch (error) {
     if ((error as { reason?: string }).reason !== 'STREAM_NOT_FOUND') throw error;
   }

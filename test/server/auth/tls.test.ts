@@ -148,7 +148,7 @@ test('a renewed certificate is in force without a restart, and one that does not
   expect((await open.streams.get('s')).nextSeq).toBe(0);
 });
 
-async function until(condition: () => Promise<boolean>, timeoutMs = 60_000): Promise<void> {
+async function until(condition: () => Promise<boolean>, timeoutMs = patienceMs): Promise<void> {
   const endMs = Date.now() + timeoutMs;
   while (!(await condition())) {
     if (Date.now() > endMs) throw new Error('waited in vain');

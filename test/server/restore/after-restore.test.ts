@@ -6,6 +6,7 @@ import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { runHere } from '../../cli/command-runner.js';
 import { appendLines, definitionIn, linesIn } from '../../services/export/support.js';
 import { append, callsOf, checkpointsOf, commitAlone, type Call } from '../../services/groups/support.js';
+import { eventually } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 
@@ -53,6 +54,8 @@ async function scene(): Promise<Scene> {
     return { call: callsOf(() => node.api), run, stop, takenIn };
   };
   const first = await start(`${root}/lost`, []);
+  // A node serves before it has reached its repository.
+  await eventually(() => first.call('ListSnapshots', { partition: 1 }));
   const restore: Scene['restore'] = async () => {
     await first.stop();
     const command = ['snapshot', 'restore', ...shared, '--partitions=2', '--wal-segment-bytes=32MiB'];

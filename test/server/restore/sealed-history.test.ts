@@ -5,7 +5,7 @@ import { runHere, type CommandResult } from '../../cli/command-runner.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
-const patience = { timeout: 60_000, interval: 50 };
+const patience = { interval: 50 };
 const lines = Array.from({ length: 40 }, (_, at) => `line ${at}`);
 const namesIn = (directory: string): Promise<string[]> =>
   readdir(directory).then(

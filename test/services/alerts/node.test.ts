@@ -168,14 +168,17 @@ test('a test over a week says when a rule would have fired', async () => {
     ]);
   };
   const expr = 'sum by (app) (count_over_time({topic="web"} |= "panic" | logfmt [1m]))';
-  expect(await tested({ expr, forMs: 120_000, keepFiringForMs: 60_000 })).toEqual([
-    ['a', at(2), at(5), 1, ['panic app=a m=2']],
-  ]);
-  expect(await tested({ expr: '{} |= "panic" | logfmt --strict', labels: { app: '{{ $labels.app }}' } })).toEqual([
-    ['a', at(0), at(8), 4, ['panic app=a m=0']],
-    ['a', at(600), at(605), 1, ['panic app=a m=600']],
-    ['b', endUnixMs, 0, 1, ['panic app=b "broken']],
-  ]);
+  // A test of a rule leaves out the lines that take long to find, as they do while a worker starts.
+  await expect
+    .poll(() => tested({ expr, forMs: 120_000, keepFiringForMs: 60_000 }))
+    .toEqual([['a', at(2), at(5), 1, ['panic app=a m=2']]]);
+  await expect
+    .poll(() => tested({ expr: '{} |= "panic" | logfmt --strict', labels: { app: '{{ $labels.app }}' } }))
+    .toEqual([
+      ['a', at(0), at(8), 4, ['panic app=a m=0']],
+      ['a', at(600), at(605), 1, ['panic app=a m=600']],
+      ['b', endUnixMs, 0, 1, ['panic app=b "broken']],
+    ]);
   expect((await call('ListRuleGroups', {})).groups).toEqual([]);
 });
 

@@ -14,6 +14,7 @@ import { isTieredRun } from '../../support/sealing/sealed-run.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { appendLines, definitionIn, linesIn, objectsIn, reasonOf } from './support.js';
+import { eventually } from '../../support/patience.js';
 
 const name = 'e';
 
@@ -194,6 +195,8 @@ test.skipIf(isTieredRun)(
     expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
     await before('CreateExport', { definition: definitionIn(root) });
     const lines = await appendLines(before, 't', 'in the snapshot', 2);
+    // A node serves before it has reached its repository.
+    await eventually(() => before('ListSnapshots', { partition: 1 }));
     await before('CreateSnapshot', { partition: 1 });
     lines.push(...(await appendLines(before, 't', 'lost by the restore', 2)));
     lines.push(...(await appendLines(before, 't#1', 'exported', 2)));

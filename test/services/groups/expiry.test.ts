@@ -22,7 +22,7 @@ test('a group goes with its last member, unless it has a checkpoint or a hold', 
   for (const member of members) await member.beat();
   await call('UpdateGroup', { group: 'held', hold: { topic: 't', bytes: 1 } });
   for (const index of [0, 2]) await members[index]?.leave();
-  await expect.poll(() => namesOf(call), { timeout: 30_000 }).toEqual(['committed', 'held', 'joined']);
+  await expect.poll(() => namesOf(call)).toEqual(['committed', 'held', 'joined']);
 });
 
 test('with groups.expiryMs a group that repeats its commit stays, and an unused one goes', async () => {
@@ -31,7 +31,7 @@ test('with groups.expiryMs a group that repeats its commit stays, and an unused 
   await call('CreateTopic', { name: 't' });
   await commitAlone(call, 'unused', {});
   const afterCommit = (): Promise<string[]> => commitAlone(call, 'used', {}).then(() => namesOf(call));
-  await expect.poll(afterCommit, { timeout: 30_000 }).toEqual(['used']);
+  await expect.poll(afterCommit).toEqual(['used']);
 });
 
 const hourMs = 3_600_000;

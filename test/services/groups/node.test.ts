@@ -8,6 +8,7 @@ import { startSecuredNode } from '../../support/secured-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { append, callsOf, checkpointsOf, commitAlone, TestMember, type Call } from './support.js';
+import { eventually } from '../../support/patience.js';
 
 const reasonOf = (outcome: Promise<unknown>): Promise<string> =>
   outcome.then(
@@ -95,7 +96,7 @@ test('metrics, names, pages and refusals; and groups go on while the disk is ful
   });
   const call = callsOf(() => node.api);
   const lag = /^logboom_group_lag_records\{group=" a\.b \\"c\\" ",topic="t"\} 1$/m;
-  await expect.poll(metrics, { timeout: 20_000 }).toMatch(lag);
+  await expect.poll(metrics).toMatch(lag);
   expect(await reasonOf(append(call, 't', 1))).toBe('DISK_FULL');
 
   const names = [' a.b "c" ', '__proto__', 'spark-kafka-source-9b1f-driver-0', 'x'.repeat(255), '组 一'];
@@ -139,6 +140,8 @@ test('after a restore a checkpoint is at most the fork, and no earlier lease cou
   const { topic } = await before('CreateTopic', { name: 't', shards: 2 });
   expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
   for (const stream of ['t', 't#1']) await append(before, stream, 2);
+  // A node serves before it has reached its repository.
+  await eventually(() => before('ListSnapshots', { partition: 2 }));
   await before('CreateSnapshot', { partition: 2 });
   for (const stream of ['t', 't#1']) await append(before, stream, 3);
   const old = new TestMember(before, 'a');

@@ -6,7 +6,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../../../src/client/index.js';
 import { runHere } from '../../../cli/command-runner.js';
 import { ServedCommands } from '../../../cli/served-commands.js';
-import { patienceMs } from '../../../support/patience.js';
+import { eventually, patienceMs } from '../../../support/patience.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { startTestNode } from '../../../support/test-node.js';
 
@@ -137,6 +137,8 @@ test('a restored cluster has its pipelines; a group that it has never heard of k
   };
   const lost = await start('lost');
   await lost.client.pipelines.apply([pipeline('early', 'e', 'e1')]);
+  // A node serves before it has reached its repository.
+  await eventually(() => lost.api.call('ListSnapshots', { partition: 1 }, {}));
   for (const partition of [0, 1]) await lost.api.call('CreateSnapshot', { partition }, {});
   await lost.client.pipelines.apply([pipeline('early', 'e', 'e2'), pipeline('late', 'l', 'l1')]);
   await soon(() => lost.agents.map(({ running }) => running)).toEqual([{ e: 'e2' }, { l: 'l1' }]);

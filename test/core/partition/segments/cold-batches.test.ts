@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { ColdBench } from './cold-bench.js';
 
 const batchCount = 8;
-const patience = { timeout: 30_000, interval: 2 };
+const patience = { interval: 2 };
 
 async function open(segmentCount: number, payloadBytes = 20_000) {
   const bench = await ColdBench.open({ cacheBytes: 2 ** 26 });

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { ColdBench, signal } from './cold-bench.js';
 
 const block = 4096;
-const patience = { timeout: 30_000, interval: 2 };
+const patience = { interval: 2 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const never = (): Promise<never> => new Promise(() => {});
 

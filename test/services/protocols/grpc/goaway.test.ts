@@ -109,7 +109,7 @@ test.each([100, 1500])('1,500 calls that are cancelled, %i at a time, cut off no
   onTestFinished(() => client.close());
   const append = (signal = new AbortController().signal): Promise<unknown> =>
     unaryCall(client, methods.Append.path, answer, new Metadata(), { signal }).catch((error: unknown) => error);
-  const arrived = (count: number) => expect.poll(() => waiting.length, { interval: 5, timeout: 20_000 }).toBe(count);
+  const arrived = (count: number) => expect.poll(() => waiting.length, { interval: 5 }).toBe(count);
   const bystander = append();
   await arrived(1);
   for (let made = atOnce; made <= 1500; made += atOnce) {

@@ -21,7 +21,7 @@ async function start(...flags: string[]) {
   const records = async (topic: string): Promise<Stored[]> =>
     ((await (await fetch(url(topic, 'limit=10000'))).json()) as { records?: Stored[] }).records ?? [];
   const holds = (topic: string, values: string[]) =>
-    expect.poll(async () => (await records(topic)).map(({ value }) => value), { timeout: 20_000 }).toEqual(values);
+    expect.poll(async () => (await records(topic)).map(({ value }) => value)).toEqual(values);
   const open = (topic: string, method = 'PUT') => {
     const sender = request(url(topic), { method, agent: false }).on('error', () => {});
     onTestFinished(() => void sender.destroy());

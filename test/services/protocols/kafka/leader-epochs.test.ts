@@ -13,6 +13,7 @@ import { restoredDirectory, startKafkaNode } from './support/kafka-node.js';
 import { fetchOne, listOffset } from './support/record-calls.js';
 import type { KafkaClient } from './support/kafka-client.js';
 import { isTieredRun } from '../../../support/sealing/sealed-run.js';
+import { eventually } from '../../../support/patience.js';
 
 async function epochOf(client: KafkaClient): Promise<number> {
   return (await client.call(metadata, { topics: [{ name: 'web' }] })).topics[0]!.partitions[0]!.leaderEpoch;
@@ -34,7 +35,7 @@ async function committedIn(client: KafkaClient, groupId: string): Promise<object
 
 /** Epochs count seconds. */
 async function afterSecondOf(epoch: number): Promise<void> {
-  await expect.poll(() => Date.now(), { timeout: 30_000 }).toBeGreaterThan(Date.UTC(2020, 0) + (epoch + 1) * 1000);
+  await expect.poll(() => Date.now()).toBeGreaterThan(Date.UTC(2020, 0) + (epoch + 1) * 1000);
 }
 
 // It chooses what its snapshots hold, and the tiered run takes more.
@@ -45,6 +46,8 @@ test.skipIf(isTieredRun)(
     const first = await startKafkaNode([`--snapshots-repository=${url}`]);
     await first.node.api.call('CreateTopic', { name: 'web' }, {});
     await first.append('web', ['kept', 'kept']);
+    // A node serves before it has reached its repository.
+    await eventually(() => first.node.api.call('ListSnapshots', { partition: 1 }, {}));
     for (const partition of [0, 1, 2]) await first.node.api.call('CreateSnapshot', { partition }, {});
     await first.append('web', ['undone', 'undone']);
     const original = await epochOf(await first.connect());

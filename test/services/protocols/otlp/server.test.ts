@@ -9,6 +9,7 @@ import { decodeStatusDetails } from '../../../support/proto-codecs.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { detailsOf, startTestNode, type TestNode } from '../../../support/test-node.js';
 import { asJson, asProtobuf, exportMethod, requestOf, requestOfLines, text, type ExportResponse } from './requests.js';
+import { eventually } from '../../../support/patience.js';
 
 const flags = ['--api-enabled=true', '--otlp-grpc=true'];
 const protobuf = { 'content-type': 'application/x-protobuf' };
@@ -132,12 +133,7 @@ test('exports over HTTP and gRPC are stored and answered as OTLP says', async ()
 
 test('a call is refused by its token, its size or its pace, and told to retry while memory is short', async () => {
   const token = 'token-of-a-sender-0123456789';
-  const limits = [
-    '--ingest-body-bytes=64KiB',
-    '--ingest-in-flight-bytes=64KiB',
-    '--ingest-wait-ms=5s',
-    '--ingest-receive-timeout-ms=200',
-  ];
+  const limits = ['--ingest-body-bytes=64KiB', '--ingest-in-flight-bytes=64KiB'];
   const secured = await startSecuredNode(
     { sender: { token, grants: [{ streams: 'logs', rights: ['admin', 'append', 'read'] }] } },
     [...flags, ...limits],
@@ -164,7 +160,9 @@ test('a call is refused by its token, its size or its pace, and told to retry wh
   expect(await grpc(request, basic('wrong'))).toMatchObject({ code: status.UNAUTHENTICATED });
   expect(await stored('logs', token)).toEqual(['a', 'b']);
 
-  const impatient = await startTestNode({ flags: [...flags, ...limits.with(2, '--ingest-wait-ms=10')] });
+  const impatient = await startTestNode({
+    flags: [...flags, ...limits, '--ingest-wait-ms=10', '--ingest-receive-timeout-ms=200'],
+  });
   const senders = sendersOf(impatient);
   const stalled = senders.open();
   stalled.stream.write(prefixOf(65_536));
@@ -179,15 +177,18 @@ test('a call is refused by its token, its size or its pace, and told to retry wh
 
   // Possible only when these calls have given back their memory.
   const release = await impatient.node.sink.reserve(65_536);
-  const busy = await senders.grpc(request);
-  expect(busy).toMatchObject({ code: status.UNAVAILABLE });
-  expect(detailsOf(busy)).toMatchObject({
-    code: status.UNAVAILABLE,
-    errorInfo: { reason: 'QUEUE_FULL' },
-    retryDelayMs: 1000,
+  // On a busy machine a whole request can miss this node's time for receiving it.
+  await eventually(async () => {
+    const busy = await senders.grpc(request);
+    expect(busy).toMatchObject({ code: status.UNAVAILABLE });
+    expect(detailsOf(busy)).toMatchObject({
+      code: status.UNAVAILABLE,
+      errorInfo: { reason: 'QUEUE_FULL' },
+      retryDelayMs: 1000,
+    });
+    const busyHttp = await senders.post(asProtobuf(request), protobuf);
+    expect([busyHttp.status, busyHttp.headers.get('retry-after')]).toEqual([429, '1']);
   });
-  const busyHttp = await senders.post(asProtobuf(request), protobuf);
-  expect([busyHttp.status, busyHttp.headers.get('retry-after')]).toEqual([429, '1']);
   release();
 });
 

@@ -5,7 +5,7 @@ import { startTestNode, type TestNode } from '../../../support/test-node.js';
 import { indexCaughtUp } from '../naive/comparison.js';
 
 const flags = ['--query-block-bytes=4KiB', '--query-index-interval-ms=10'];
-const patiently = { timeout: 20_000, interval: 20 };
+const patiently = { interval: 20 };
 
 const metric = async (node: TestNode, name: string): Promise<number> =>
   Number(new RegExp(`^logboom_index_${name}(?:{.*})? (\\S+)$`, 'm').exec(await node.metrics())?.[1] ?? 0);

@@ -244,7 +244,7 @@ describe('the indexer', () => {
     const caughtUp = bench.indexer.catchUp();
     // Each build ends while the next one is under way.
     for (let ended = 0; ended < 10; ended += 1) {
-      await expect.poll(() => waiting.length, { interval: 2, timeout: 20_000 }).toBe(ended + 2);
+      await expect.poll(() => waiting.length, { interval: 2 }).toBe(ended + 2);
       if (ended === 1) {
         bench.indexer.discard((await bench.segments('web'))[0]!);
         bench.listings = 0;

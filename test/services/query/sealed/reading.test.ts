@@ -174,7 +174,7 @@ describe('reading', () => {
   it('forgets a reader that has gone', async () => {
     const { ahead, read } = cached({ idleMs: 200 });
     for (const index of range(0, 9)) await read([index]);
-    await expect.poll(() => ahead.bytes, { timeout: 10_000 }).toBe(0);
+    await expect.poll(() => ahead.bytes).toBe(0);
   });
 
   it('forgets a file that nobody reads any more', async () => {
