@@ -2,6 +2,7 @@
  * Links between the nodes of a run, as `src/core/transport/http2` makes them: who connects to whom, who is turned away, which
  * messages and calls arrive. What travels goes through the simulated network, so it may come late, twice or never; but never to
  * another process than the one that the connection was made with, for a connection ends with either of its processes.
+ * A call ends with its connection, and does not wait for its deadline when the network has lost a part of it.
  */
 import { jitteredBackoffMs } from '../../src/lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../src/lib/base/errors.js';
@@ -175,7 +176,7 @@ export class SimulatedLinks implements NodeLinks {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined) throw unreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
     await peer.ready();
-    return this.#callOn(peer.machine, nodeId, { method, request, timeoutMs });
+    return peer.whileConnected(this.#callOn(peer.machine, nodeId, { method, request, timeoutMs }));
   }
 
   callAt(
@@ -217,23 +218,29 @@ export class SimulatedLinks implements NodeLinks {
   }
 
   /** Runs `arrive` in the process that runs on the machine when the frame gets there; with undefined when there is none. */
-  transmit(machine: number, bytes: number, arrive: (target: SimulatedLinks | undefined) => void): void {
+  transmit(
+    machine: number,
+    bytes: number,
+    arrive: (target: SimulatedLinks | undefined) => void,
+    onLost?: () => void,
+  ): void {
     const { fabric } = this.parts;
-    fabric.network.send(this.machine, machine, bytes + headerBytes, () => {
+    const deliver = (): void => {
       const target = fabric.at(machine);
       if (target !== undefined) target.parts.clock.inProcess(() => target.isRunning && arrive(target));
       else if (fabric.hasPower(machine)) arrive(undefined);
-    });
+    };
+    fabric.network.send(this.machine, machine, bytes + headerBytes, deliver, onLost);
   }
 
   /** What a machine answers; to the process that asked, or to nobody. */
-  answer(from: number, bytes: number, arrive: () => void): void {
+  answer(from: number, bytes: number, arrive: () => void, onLost?: () => void): void {
     const { fabric } = this.parts;
-    fabric.network.send(from, this.machine, bytes + headerBytes, () =>
+    const deliver = (): void =>
       this.parts.clock.inProcess(() => {
         if (this.isRunning && fabric.at(this.machine) === this) arrive();
-      }),
-    );
+      });
+    fabric.network.send(from, this.machine, bytes + headerBytes, deliver, onLost);
   }
 
   /** The other side of `Peer.connect`. @throws LogboomError why it is turned away */
@@ -272,12 +279,19 @@ export class SimulatedLinks implements NodeLinks {
       );
       const hello = this.helloTo(toNodeId);
       let isTaken = false;
-      const settle = (bytes: number, how: () => void): void =>
-        this.answer(machine, bytes, () => {
+      // A real connection delivers a frame in the end, or is given up when its pings stay unanswered.
+      const onLost = (): void => {
+        if (!this.isRunning) return;
+        clock.setTimer(options.pingTimeoutMs, () => reject(unreachable(`${method} was lost on its way`, 'unknown')));
+      };
+      const settle = (bytes: number, how: () => void): void => {
+        const arrive = (): void => {
           timer.cancel();
           how();
-        });
-      this.transmit(machine, request.length, (target) => {
+        };
+        this.answer(machine, bytes, arrive, onLost);
+      };
+      const serve = (target: SimulatedLinks | undefined): void => {
         // A connection repeats nothing: only the network of the simulation does.
         if (isTaken) return;
         isTaken = true;
@@ -293,7 +307,8 @@ export class SimulatedLinks implements NodeLinks {
             settle(told.length, () => reject(decodeError(told)));
           },
         );
-      });
+      };
+      this.transmit(machine, request.length, serve, onLost);
     });
   }
 
@@ -355,6 +370,8 @@ class Peer {
   #heardMs = 0;
   #timer: Timer | undefined;
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
+  /** Each fails a call that is under way on the connection. */
+  readonly #calls = new Set<(failure: LogboomError) => void>();
 
   constructor(links: SimulatedLinks, nodeId: NodeId, machine: number) {
     this.#links = links;
@@ -374,6 +391,14 @@ class Peer {
     }
     return new Promise((resolve, reject) => {
       this.#waiting.push((failure) => (failure === undefined ? resolve() : reject(failure)));
+    });
+  }
+
+  /** The outcome of a call, unless the connection ends first. */
+  whileConnected(call: Promise<Uint8Array>): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      this.#calls.add(reject);
+      void call.then(resolve, reject).finally(() => this.#calls.delete(reject));
     });
   }
 
@@ -443,6 +468,8 @@ class Peer {
     if (this.#session !== undefined) this.#session.isAbandoned = true;
     this.#queue = [];
     this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
+    // A process that is gone learns nothing any more.
+    if (this.#links.isRunning) this.#failCalls();
   }
 
   #opened(session: Session, hello: Hello, nowMs: number): void {
@@ -510,7 +537,13 @@ class Peer {
     const limits = { minMs: options.backoffMinMs, maxMs: options.backoffMaxMs };
     this.#wait(jitteredBackoffMs(limits, this.#failedAttempts, environment.random), () => this.connect());
     this.#tellWaiting(unreachable(error.message, 'not-sent', error));
+    this.#failCalls();
     if (hadWork) host.onUnreachable(this.nodeId, 'all');
+  }
+
+  #failCalls(): void {
+    for (const fail of this.#calls) fail(unreachable(`the connection to node ${this.nodeId} has ended`, 'unknown'));
+    this.#calls.clear();
   }
 
   #wait(delayMs: number, then: () => void): void {

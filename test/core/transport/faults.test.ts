@@ -62,12 +62,16 @@ describe('a connection that is not sound', () => {
     expect(statusOf(one, two).lastFailure?.error).toMatchObject({ reason: 'LINK_CORRUPT', facts: { fault: 'length' } });
   });
 
-  it('that passes nothing on is torn down and made again', async () => {
+  it('that passes nothing on is torn down with its calls, and made again', async () => {
     const [one, two] = [await startNode(1), await startNode(2)];
     const proxy = await startProxy(two.address);
     one.links.setPeer(two.id, proxy.address);
     await until(() => isConnected(one, two), 'the link');
     proxy.hold(true);
+    await expect(one.links.call(two.id, 'unheard', new Uint8Array(1), { timeoutMs: 60_000 })).rejects.toMatchObject({
+      reason: 'NODE_UNREACHABLE',
+      facts: { outcome: 'unknown' },
+    });
     await until(() => !isConnected(one, two), 'the link to be found dead');
     expect(statusOf(one, two).lastFailure?.error.message).toContain('no answer to a ping');
     proxy.hold(false);
