@@ -12,6 +12,8 @@ import type { RepositoryAccess } from './repository-access.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
+  /** Has the named object of a segment repaired. */
+  readonly onDamagedSegment: (id: number) => void;
 }
 
 export class GarbageCollection {
@@ -79,6 +81,7 @@ export class GarbageCollection {
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, onlyLooks, signal });
+    for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
     this.#keepsDeletedSegments = this.#memory.named.hasSegmentsBeyond(rule.archived);
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }

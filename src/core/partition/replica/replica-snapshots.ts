@@ -115,7 +115,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#age = new UnarchivedAge({ ...context, log, timeOf: (command) => machine.timeOf?.(command) });
     if (repository !== undefined) this.#age.beginAt(reader.appliedLsn);
     this.#pressure = new SpacePressure(context, (demandedLsn) => this.#onPressed(demandedLsn));
-    this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
+    this.#collection = new GarbageCollection({
+      ...context,
+      bootstrapHolds: this.#bootstrapHolds,
+      onDamagedSegment: (id) => this.#archivedSegments.suspect(id),
+    });
     this.#schedule = new SnapshotSchedule({
       ...context,
       age: this.#age,

@@ -42,7 +42,8 @@
  * misses a chunk fails, and its caller tries an older snapshot.
  *
  * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the archived
- * manifest is gone, and other objects of a segment whose named object is gone.
+ * manifest is gone, and other objects of a segment whose named object is gone or damaged. A listing does not show all damage, so
+ * the collector reads the named object just before it deletes another.
  *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
  * exists.
@@ -59,7 +60,7 @@ import { onObject } from '../common/failures.js';
 import { newestLsn, parseSegmentName } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentsFolder } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
-import type { ManifestEntry } from '../common/types.js';
+import type { ManifestEntry, ManifestSegment } from '../common/types.js';
 
 /** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
 export class CollectionMemory {
@@ -94,6 +95,8 @@ export interface CollectionReport {
   readonly unreferencedChunks: number;
   /** Manifests that cannot be read. No chunk is deleted while there are any. */
   readonly unreadableManifests: readonly string[];
+  /** Ids of the segments whose named object was found damaged. Their other objects stay until it is repaired. */
+  readonly damagedSegments: readonly number[];
 }
 
 const deletionObjects = 1000;
@@ -141,22 +144,22 @@ export async function collectGarbage(
     unreadableManifests.length === 0 && !run.hasMissedManifest
       ? unreferenced(run.collectable(chunks, hasArchived), [memory.named.chunks.keys()])
       : new Set<string>();
-  const deleted = observe(memory.chunks, useless, beganMs);
+  const due = observe(memory.chunks, useless, beganMs);
   await run.deleteConfirmations(observe(memory.confirmations, run.orphans(left), beganMs));
-  const objects = deleted.map(
-    (name) => `${name.startsWith(segmentsFolder) ? archive.prefixes.partition : archive.prefixes.chunks}${name}`,
-  );
-  for (let at = 0; at < objects.length; at += deletionObjects) {
-    await run.delete(objects.slice(at, at + deletionObjects));
-  }
+  const { deleted, damagedSegments } = await run.deleteUnlessOnlyCopy(due);
   return {
     deletedManifests,
     deletedChunks: deleted.length,
     deletedBytes: deleted.reduce((sum, name) => sum + (chunks.get(name) ?? 0), 0),
     unreferencedChunks: useless.size,
     unreadableManifests,
+    damagedSegments,
   };
 }
+
+/** @param name as `referencesOf` gives it */
+const segmentOf = (name: string): ReturnType<typeof parseSegmentName> =>
+  name.startsWith(segmentsFolder) ? parseSegmentName(name.slice(segmentsFolder.length)) : undefined;
 
 /** Holds one manifest in memory at a time: a large partition may have thousands, of several megabytes each. */
 class CollectionRun {
@@ -189,17 +192,56 @@ class CollectionRun {
   /** Leaves out the segments that wait for their first confirmed snapshot, and those that may be an only copy. */
   collectable(there: ReadonlyMap<string, number>, hasArchived: boolean): string[] {
     const confirmedLsn = newestLsn(this.#confirmed);
-    const parse = (name: string): ReturnType<typeof parseSegmentName> =>
-      parseSegmentName(name.slice(segmentsFolder.length));
     const lacking = new Set<number | undefined>();
     for (const [name, bytes] of this.#named.chunks)
-      if (bytes === undefined || there.get(name) !== bytes) lacking.add(parse(name)?.id);
+      if (bytes === undefined || there.get(name) !== bytes) lacking.add(segmentOf(name)?.id);
     return [...there.keys()].filter((name) => {
       if (this.#named.chunks.has(name)) return false;
       if (!name.startsWith(segmentsFolder)) return true;
-      const { id, snapshotLsn = Infinity } = parse(name) ?? {};
+      const { id, snapshotLsn = Infinity } = segmentOf(name) ?? {};
       return hasArchived && snapshotLsn <= confirmedLsn && !lacking.has(id);
     });
+  }
+
+  /** Spare objects of named segments go last and one at a time, so that a run which fails among the reads has made progress. */
+  async deleteUnlessOnlyCopy(names: readonly string[]): Promise<{ deleted: string[]; damagedSegments: number[] }> {
+    const { prefixes } = this.#archive;
+    const named = this.#namedObjectsBeside(names);
+    const objectOf = (name: string): string =>
+      `${name.startsWith(segmentsFolder) ? prefixes.partition : prefixes.chunks}${name}`;
+    const deleted = names.filter((name) => !named.has(segmentOf(name)?.id));
+    for (let at = 0; at < deleted.length; at += deletionObjects)
+      await this.delete(deleted.slice(at, at + deletionObjects).map(objectOf));
+    const damaged = new Set<number>();
+    for (const name of names) {
+      const id = segmentOf(name)?.id;
+      if (id === undefined || !named.has(id) || damaged.has(id)) continue;
+      if (await this.#isAnySound(named.get(id) ?? [])) {
+        await this.delete([objectOf(name)]);
+        deleted.push(name);
+      } else damaged.add(id);
+    }
+    return { deleted, damagedSegments: [...damaged] };
+  }
+
+  /** By id: the objects that manifests name for the segments among `names`. */
+  #namedObjectsBeside(names: readonly string[]): Map<number | undefined, ManifestSegment[]> {
+    const ids = new Set(names.flatMap((name) => segmentOf(name)?.id ?? []));
+    const objects = new Map<number | undefined, ManifestSegment[]>();
+    if (ids.size === 0) return objects;
+    for (const [name, fileBytes = 0] of this.#named.chunks) {
+      const segment = segmentOf(name);
+      if (segment === undefined || !ids.has(segment.id)) continue;
+      const { id, sha256 } = segment;
+      objects.set(id, [...(objects.get(id) ?? []), { id, sha256, fileBytes, name: name.slice(segmentsFolder.length) }]);
+    }
+    return objects;
+  }
+
+  async #isAnySound(objects: readonly ManifestSegment[]): Promise<boolean> {
+    const { signal = new AbortController().signal } = this.#options;
+    for (const object of objects) if (await this.#archive.isSound(object, signal)) return true;
+    return false;
   }
 
   /** Newest first. */

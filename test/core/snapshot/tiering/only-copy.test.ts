@@ -22,10 +22,13 @@ const writeWithoutFiles = (history: History, archive: PartitionArchive) =>
     loadSegment: () => Promise.reject(new LogboomError('SEGMENT_UNAVAILABLE', 'nobody answers')),
   });
 
-async function collectAll({ repository }: History, archive: PartitionArchive, archived: string): Promise<void> {
+/** Answers the ids of the segments that were found damaged. */
+async function collectAll({ repository }: History, archive: PartitionArchive, archived: string): Promise<number[]> {
   const memory = new CollectionMemory();
+  const damaged = new Set<number>();
   for (let run = 0; run < 8; run++, repository.clock.aheadMs += graceMs / 2)
-    await archive.collect(memory, { keep: 1, graceMs, archived });
+    for (const id of (await archive.collect(memory, { keep: 1, graceMs, archived })).damagedSegments) damaged.add(id);
+  return [...damaged];
 }
 
 test('the segments stay while the archived manifest is lost and no snapshot takes its place', async () => {
@@ -64,6 +67,42 @@ test('a copy of a missing segment stays, whatever its name, until a snapshot tak
   history.store.objects.set(other, stored);
   await collectAll(history, archive, name);
   expect(history.objects).toEqual([other]);
+});
+
+/** A segment with the object that its snapshot names, and a sound one that no snapshot names. */
+async function withSpareObject() {
+  const history = await History.of(1, tiered);
+  const archive = await history.repository.archive();
+  const { name, manifest } = await history.write(archive);
+  const [named] = history.objects as [string];
+  const spare = named.replace(/[0-9a-f]+$/, (ending) => '0'.repeat(ending.length));
+  history.store.objects.set(spare, { ...history.store.objects.get(named)! });
+  return { history, archive, archived: name, segment: manifest.segments[0]!, named, spare };
+}
+
+test('a spare object stays while the named one is damaged, and goes after the repair', async () => {
+  const { history, archive, archived, segment, named, spare } = await withSpareObject();
+  history.store.tamper(named, flip);
+  const damaged = await collectAll(history, archive, archived);
+  expect(history.objects.toSorted()).toEqual([spare, named]);
+  expect(damaged).toEqual([segment.id]);
+  await archive.repairSegment(segment, fileOf(segment.id), signal);
+  expect([await collectAll(history, archive, archived), history.objects]).toEqual([[], [named]]);
+});
+
+test('a spare object stays while the named one cannot be read', async () => {
+  const { history, archive, archived, named } = await withSpareObject();
+  history.store.intercept = ({ kind, name }) => (kind === 'get' && name === named ? 'fail' : undefined);
+  expect(await reasonOf(collectAll(history, archive, archived))).toBe('REPOSITORY_UNAVAILABLE');
+  expect(history.objects).toHaveLength(2);
+});
+
+test('all objects of a retired segment go, although the named one is damaged', async () => {
+  const { history, archive, named } = await withSpareObject();
+  history.store.tamper(named, flip);
+  await history.deleteStream();
+  await collectAll(history, archive, (await writeWithoutFiles(history, archive)).name);
+  expect(history.objects).toEqual([]);
 });
 
 test('a cluster that returns to its former repository does not call missing what it has given up to the other', async () => {
