@@ -261,6 +261,25 @@ describe('a group with sealed segments', () => {
     });
   });
 
+  test('repairs an object that only the collector has found damaged, and then frees the spare one', () => {
+    const objects = sharedObjects();
+    const options = { scrubIntervalMs: 0, graceMs: 1_800_000, collectEveryMs: 300_000 };
+    const group = new TestGroup(4, 1, archived(objects, options));
+    return group.run(async () => {
+      await group.startAll();
+      const node = await group.leader();
+      await group.until(() => node.repository?.problem === '');
+      await seal(group, 1);
+      await node.replica.snapshot();
+      const [named] = namesOf(objects) as [string];
+      const spare = named.replace(/[0-9a-f]+$/, (ending) => '0'.repeat(ending.length));
+      objects.objects.set(spare, { ...objects.objects.get(named)! });
+      damage(objects, named);
+      await group.world.sleep(2 * 3_600_000);
+      expect([namesOf(objects), isSound(objects, named)]).toEqual([[named], true]);
+    }, 3 * 3_600_000);
+  });
+
   test('keeps the files of a replica that has diverged beside its state', () =>
     three(6, archived(sharedObjects()), async (group, leader) => {
       await seal(group, 2);
