@@ -34,8 +34,17 @@ type Replica = Manager['replicas'][number];
 
 const restMsMax = 240_000;
 const lookEveryMs = 1000;
-/** A sealer estimates a tail from a few of its batches. */
-const estimateSlack = 3;
+/** An estimate is kept until a fifth of its records is sealed or deleted, and two of its eight samples may lie there. */
+const samplesInTailMin = 6 / 8;
+
+/**
+ * The fewest batches that a sealer may take a tail for. It samples by seq and scales by records, so it may have seen only the largest
+ * batch, however many small ones lie beside it.
+ */
+export function leastEstimateOf(tail: readonly Pick<KnownBatch, 'recordCount'>[]): number {
+  const counts = tail.map(({ recordCount }) => recordCount);
+  return (samplesInTailMin * counts.reduce((sum, count) => sum + count, 0)) / Math.max(1, ...counts);
+}
 
 export class SealingEnding {
   readonly #parts: SealingEndingParts;
@@ -92,15 +101,16 @@ export class SealingEnding {
       const name = machine.streamById(id)?.name ?? '';
       if (isSystemStream(name) || name === auditTopic) continue;
       const { retentionBytes = 1, retentionAgeMs } = retention ?? {};
-      const isLong = tail.length > estimateSlack * plan.segmentBatches;
+      const estimate = leastEstimateOf(tail);
+      const isLong = estimate > plan.segmentBatches;
       if (isLong && retentionBytes === 0 && retentionAgeMs === 0)
         return `the seal of ${tail.length} batches of ${name}`;
-      if (isLong) batches += tail.length;
+      if (isLong) batches += estimate;
       // Nothing holds back the retention of the plan's own streams.
       const isPlanned = cluster.plan.streams.some((stream) => stream.name === name && stream.retentionBytes > 0);
       if (isPlanned && retention && storedBytes > retentionBytes) return `the retention of ${name}`;
     }
-    return batches > estimateSlack * plan.tailBatches ? `the seal of a tail of ${batches} batches` : undefined;
+    return batches > plan.tailBatches ? `the seal of a tail of ${Math.ceil(batches)} batches or more` : undefined;
   }
 
   #onDisk(node: SimulatedNode, replica: Replica): string | undefined {
