@@ -25,8 +25,7 @@
  *    - If it was before e, or there was none, take the next run, which is after u. Either E still exists, and that run
  *      sees the chunk referenced. Or E is gone, so more than G has passed, and the collector discards its observations.
  *
- * A collector that lists manifests after p sees M. It decides from a listing made just before it deletes. A delayed
- * delete request cannot hit a later upload (unique names).
+ * A collector that lists manifests after p sees M. A delayed delete request cannot hit a later upload (unique names).
  *
  * Segments are collected like chunks, but a writer may also take up one that an interrupted attempt has left, however long ago.
  * Its name has the LSN of that attempt. A collector counts it as unreferenced only after it has seen a confirmation of that LSN
@@ -42,8 +41,7 @@
  * misses a chunk fails, and its caller tries an older snapshot.
  *
  * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the archived
- * manifest is gone, and other objects of a segment whose named object is gone or damaged. A listing does not show all damage, so
- * the collector reads the named object just before it deletes another.
+ * manifest is gone, and other objects of a segment whose named object is gone or damaged (spare-objects.ts).
  *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
  * exists.
@@ -57,10 +55,11 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 import { onObject } from '../common/failures.js';
-import { newestLsn, parseSegmentName } from '../format/names.js';
-import { NamedChunks, referencesOf, segmentsFolder } from './named-chunks.js';
+import { newestLsn } from '../format/names.js';
+import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
-import type { ManifestEntry, ManifestSegment } from '../common/types.js';
+import { SpareObjects } from './spare-objects.js';
+import type { ManifestEntry } from '../common/types.js';
 
 /** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
 export class CollectionMemory {
@@ -68,6 +67,7 @@ export class CollectionMemory {
   readonly confirmations = new UselessSince();
   readonly chunks = new UselessSince();
   readonly named = new NamedChunks();
+  readonly spares = new SpareObjects(this.named);
 }
 
 export interface CollectionOptions extends ObjectOptions {
@@ -95,7 +95,7 @@ export interface CollectionReport {
   readonly unreferencedChunks: number;
   /** Manifests that cannot be read. No chunk is deleted while there are any. */
   readonly unreadableManifests: readonly string[];
-  /** Ids of the segments whose named object was found damaged. Their other objects stay until it is repaired. */
+  /** Ids of the segments whose named object is damaged or could not be read. Their other objects stay. */
   readonly damagedSegments: readonly number[];
 }
 
@@ -146,7 +146,18 @@ export async function collectGarbage(
       : new Set<string>();
   const due = observe(memory.chunks, useless, beganMs);
   await run.deleteConfirmations(observe(memory.confirmations, run.orphans(left), beganMs));
-  const { deleted, damagedSegments } = await run.deleteUnlessOnlyCopy(due);
+  const objectOf = (name: string): string =>
+    `${name.startsWith(segmentsFolder) ? archive.prefixes.partition : archive.prefixes.chunks}${name}`;
+  const { spared, others: deleted } = memory.spares.among(due);
+  for (let at = 0; at < deleted.length; at += deletionObjects)
+    await run.delete(deleted.slice(at, at + deletionObjects).map(objectOf));
+  const damagedSegments: number[] = [];
+  for await (const { id, spares, isSound } of memory.spares.check(archive, spared, options.signal)) {
+    if (isSound) {
+      await run.delete(spares.map(objectOf));
+      deleted.push(...spares);
+    } else damagedSegments.push(id);
+  }
   return {
     deletedManifests,
     deletedChunks: deleted.length,
@@ -156,10 +167,6 @@ export async function collectGarbage(
     damagedSegments,
   };
 }
-
-/** @param name as `referencesOf` gives it */
-const segmentOf = (name: string): ReturnType<typeof parseSegmentName> =>
-  name.startsWith(segmentsFolder) ? parseSegmentName(name.slice(segmentsFolder.length)) : undefined;
 
 /** Holds one manifest in memory at a time: a large partition may have thousands, of several megabytes each. */
 class CollectionRun {
@@ -201,47 +208,6 @@ class CollectionRun {
       const { id, snapshotLsn = Infinity } = segmentOf(name) ?? {};
       return hasArchived && snapshotLsn <= confirmedLsn && !lacking.has(id);
     });
-  }
-
-  /** Spare objects of named segments go last and one at a time, so that a run which fails among the reads has made progress. */
-  async deleteUnlessOnlyCopy(names: readonly string[]): Promise<{ deleted: string[]; damagedSegments: number[] }> {
-    const { prefixes } = this.#archive;
-    const named = this.#namedObjectsBeside(names);
-    const objectOf = (name: string): string =>
-      `${name.startsWith(segmentsFolder) ? prefixes.partition : prefixes.chunks}${name}`;
-    const deleted = names.filter((name) => !named.has(segmentOf(name)?.id));
-    for (let at = 0; at < deleted.length; at += deletionObjects)
-      await this.delete(deleted.slice(at, at + deletionObjects).map(objectOf));
-    const damaged = new Set<number>();
-    for (const name of names) {
-      const id = segmentOf(name)?.id;
-      if (id === undefined || !named.has(id) || damaged.has(id)) continue;
-      if (await this.#isAnySound(named.get(id) ?? [])) {
-        await this.delete([objectOf(name)]);
-        deleted.push(name);
-      } else damaged.add(id);
-    }
-    return { deleted, damagedSegments: [...damaged] };
-  }
-
-  /** By id: the objects that manifests name for the segments among `names`. */
-  #namedObjectsBeside(names: readonly string[]): Map<number | undefined, ManifestSegment[]> {
-    const ids = new Set(names.flatMap((name) => segmentOf(name)?.id ?? []));
-    const objects = new Map<number | undefined, ManifestSegment[]>();
-    if (ids.size === 0) return objects;
-    for (const [name, fileBytes = 0] of this.#named.chunks) {
-      const segment = segmentOf(name);
-      if (segment === undefined || !ids.has(segment.id)) continue;
-      const { id, sha256 } = segment;
-      objects.set(id, [...(objects.get(id) ?? []), { id, sha256, fileBytes, name: name.slice(segmentsFolder.length) }]);
-    }
-    return objects;
-  }
-
-  async #isAnySound(objects: readonly ManifestSegment[]): Promise<boolean> {
-    const { signal = new AbortController().signal } = this.#options;
-    for (const object of objects) if (await this.#archive.isSound(object, signal)) return true;
-    return false;
   }
 
   /** Newest first. */

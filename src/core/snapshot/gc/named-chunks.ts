@@ -1,4 +1,5 @@
 import type { Manifest } from '../common/types.js';
+import { parseSegmentName } from '../format/names.js';
 
 export const segmentsFolder = 'segments/';
 
@@ -14,6 +15,10 @@ export function* referencesOf({
   for (const { name, fileBytes, place } of segments)
     yield [`${segmentsFolder}${name}`, place === 'missing' ? undefined : fileBytes];
 }
+
+/** @param name as `referencesOf` gives it */
+export const segmentOf = (name: string): ReturnType<typeof parseSegmentName> =>
+  name.startsWith(segmentsFolder) ? parseSegmentName(name.slice(segmentsFolder.length)) : undefined;
 
 /** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {

@@ -91,10 +91,35 @@ test('a spare object stays while the named one is damaged, and goes after the re
 });
 
 test('a spare object stays while the named one cannot be read', async () => {
-  const { history, archive, archived, named } = await withSpareObject();
+  const { history, archive, archived, segment, named } = await withSpareObject();
   history.store.intercept = ({ kind, name }) => (kind === 'get' && name === named ? 'fail' : undefined);
-  expect(await reasonOf(collectAll(history, archive, archived))).toBe('REPOSITORY_UNAVAILABLE');
+  expect(await collectAll(history, archive, archived)).toEqual([segment.id]);
   expect(history.objects).toHaveLength(2);
+});
+
+test('a run reads for a limited time, and an object that is slow to fail keeps no other spare', async () => {
+  const history = await History.of(3, tiered);
+  const { repository, store } = history;
+  const archive = await repository.archive();
+  const { name: archived } = await history.write(archive);
+  const named = history.objects;
+  const spares = named.map((name) => name.replace(/[0-9a-f]+$/, (ending) => '0'.repeat(ending.length)));
+  for (const [at, spare] of spares.entries()) store.objects.set(spare, { ...store.objects.get(named[at]!)! });
+  let read = new Set<string>();
+  store.intercept = ({ kind, name }) => {
+    if (kind !== 'get' || !named.includes(name)) return undefined;
+    if (!read.has(name)) repository.clock.aheadMs += 30_000;
+    read.add(name);
+    return name === named[0] ? 'fail' : undefined;
+  };
+  const memory = new CollectionMemory();
+  const hourMs = 3_600_000;
+  for (let run = 0; run < 12; run++, repository.clock.aheadMs += hourMs / 4) {
+    read = new Set();
+    await archive.collect(memory, { keep: 1, graceMs: hourMs, archived });
+    expect(read.size).toBeLessThanOrEqual(1);
+  }
+  expect(history.objects.toSorted()).toEqual([spares[0], ...named].toSorted());
 });
 
 test('all objects of a retired segment go, although the named one is damaged', async () => {
