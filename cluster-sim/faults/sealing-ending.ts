@@ -34,16 +34,18 @@ type Replica = Manager['replicas'][number];
 
 const restMsMax = 240_000;
 const lookEveryMs = 1000;
-/** An estimate is kept until a fifth of its records is sealed or deleted, and two of its eight samples may lie there. */
-const samplesInTailMin = 6 / 8;
+const samples = 8;
+/** An estimate is kept until a fifth of its records is sealed or deleted, and two of its samples may lie there. */
+const samplesInTailMin = samples - 2;
+/** It is also kept until the tail has grown by a quarter, so the samples lie at least a tenth of the tail apart. */
+const stepsMax = 1.25 * samples;
 
-/**
- * The fewest batches that a sealer may take a tail for. It samples by seq and scales by records, so it may have seen only the largest
- * batch, however many small ones lie beside it.
- */
+/** The fewest batches that a sealer may take a tail for. It samples by seq and scales by records, so at worst it hits the largest. */
 export function leastEstimateOf(tail: readonly Pick<KnownBatch, 'recordCount'>[]): number {
-  const counts = tail.map(({ recordCount }) => recordCount);
-  return (samplesInTailMin * counts.reduce((sum, count) => sum + count, 0)) / Math.max(1, ...counts);
+  const counts = tail.map(({ recordCount }) => recordCount).sort((one, other) => other - one);
+  const records = counts.reduce((sum, count) => sum + count, 0);
+  const hit = counts.flatMap((count) => Array<number>(Math.ceil((stepsMax * count) / records)).fill(count));
+  return hit.slice(0, samplesInTailMin).reduce((sum, count) => sum + records / samples / count, 0);
 }
 
 export class SealingEnding {

@@ -32,6 +32,10 @@ test('no seal is demanded of small batches that hide behind a large one', async 
   expect(least([...kept, ...added])).toBeLessThan(1.3);
 });
 
+test('a seal is demanded of many small batches beside a large one', () => {
+  expect(least([40, ...Array<number>(200).fill(1)])).toBeCloseTo(121.5);
+});
+
 test('of equal batches, a seal is demanded nearly as soon as it is due', async () => {
   const kept = Array<number>(80).fill(2);
   expect(least(kept)).toBe(60);
