@@ -191,12 +191,14 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   const clients = cluster.hosts.map((host) => host.client(patient));
   for (const id of [1, 2]) {
     // An election between two of the calls adds an entry.
+    const damage: unknown[] = [];
     const found = await eventually(async () => {
       const answers = await Promise.all(clients.map((each) => each.cluster.verifyPartition(id)));
+      damage.push(...answers.flatMap(({ damaged }) => damaged));
       expect(new Set(answers.map(({ appliedLsn }) => appliedLsn)).size).toBe(1);
       return answers;
     });
-    expect(found.flatMap(({ damaged }) => damaged)).toEqual([]);
+    expect(damage).toEqual([]);
     expect(new Set(found.map(({ digest }) => digest)).size).toBe(1);
   }
 

@@ -20,8 +20,8 @@ async function start(...flags: string[]) {
   const url = (topic: string, query = ''): string => `${api}/v1/topics/${topic}/records?${query}`;
   const records = async (topic: string): Promise<Stored[]> =>
     ((await (await fetch(url(topic, 'limit=10000'))).json()) as { records?: Stored[] }).records ?? [];
-  const holds = (topic: string, values: string[]) =>
-    expect.poll(async () => (await records(topic)).map(({ value }) => value)).toEqual(values);
+  const holds = (topic: string, values: string[], wait = {}) =>
+    expect.poll(async () => (await records(topic)).map(({ value }) => value), wait).toEqual(values);
   const open = (topic: string, method = 'PUT') => {
     const sender = request(url(topic), { method, agent: false }).on('error', () => {});
     onTestFinished(() => void sender.destroy());
@@ -75,7 +75,8 @@ it('stores a slow chunked POST whole or not at all', async () => {
 it('stores a chunked POST as it comes once it has outlasted the time for a body', async () => {
   const { holds, open } = await start('--ingest-receive-timeout-ms=1s');
   open('endless', 'POST').sender.write('a\n');
-  await holds('endless', ['a']);
+  // After a minute the default would store it too.
+  await holds('endless', ['a'], { timeout: 55_000 });
 });
 
 it('takes streams beyond every limit of memory, and says what is stored when one fails', async () => {
