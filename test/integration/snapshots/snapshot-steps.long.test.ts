@@ -56,7 +56,7 @@ const collecting: readonly DeadlyStep[] = [
   step(
     'chunks are collected',
     'core/snapshot/gc/collector.js',
-    'await run.delete(objects.slice(at, at + deletionObjects));',
+    'await run.delete(deleted.slice(at, at + deletionObjects).map(objectOf));',
   ),
 ];
 

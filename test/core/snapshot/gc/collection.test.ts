@@ -387,93 +387,94 @@ describe('two that write at the same time', () => {
       keep: fc.integer({ min: 1, max: 2 }),
       paceMs: fc.constantFrom(3, 4, 8),
     });
-    await fc.assert(
-      fc.asyncProperty(scenario, async ({ seed, keep, paceMs }) => {
-        const repository = new TestRepository();
-        const { store, clock } = repository;
-        let state = seed;
-        const draw = (bound: number): number => {
-          state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;
-          return (state >>> 8) % bound;
-        };
-        const waiting: (() => void)[] = [];
-        store.intercept = () =>
-          new Promise((resolve) => {
-            waiting.push(() => resolve(draw(40) === 0 ? (draw(2) === 0 ? 'fail' : 'lose') : undefined));
-          });
-        const sleepers: { atMs: number; wake: () => void }[] = [];
-        const sleep = (delayMs: number): Promise<void> =>
-          new Promise((wake) => sleepers.push({ atMs: clock.aheadMs + delayMs, wake }));
-        const { log, stored } = await filled(6);
-        const known = new Map<string, Manifest>();
-        let running = 5;
-        const process = async (work: () => Promise<void>): Promise<void> => {
-          await work();
-          running -= 1;
-        };
-        const untilItWorks = async <Value>(work: () => Promise<Value>): Promise<Value> => {
-          for (;;) {
-            try {
-              return await work();
-            } catch (error) {
-              if ((error as { reason?: string }).reason !== 'REPOSITORY_UNAVAILABLE') throw error;
-            }
-          }
-        };
-        const writer = (number: number) => async (): Promise<void> => {
-          const archive = await untilItWorks(() => repository.archive(seed + number));
-          for (let round = 0; round < 10; round++) {
-            await sleep(draw(600));
-            log.create(`writer-${number}/${round}`);
-            await append(log, stored, 1);
-            const reason = await reasonOf(
-              (async () => {
-                const { name } = await stored.write(archive);
-                known.set(name, await archive.readBack(name));
-                confirmed += 1;
-              })(),
-            );
-            expect([undefined, 'REPOSITORY_UNAVAILABLE', 'SNAPSHOT_EXPIRED']).toContain(reason);
-          }
-        };
-        const collector = (number: number) => async (): Promise<void> => {
-          const archive = await untilItWorks(() => repository.archive(seed + 10 + number));
-          const memory = new CollectionMemory();
-          while (running > 2) {
-            await sleep(draw(200));
-            const report = await archive
-              .collect(memory, { keep, graceMs, onlyLooks: draw(3) === 0 })
-              .catch(() => undefined);
-            deleted += report?.deletedChunks ?? 0;
-          }
-        };
-        const all = Promise.all([...[1, 2, 3].map(writer), ...[1, 2].map(collector)].map(process));
-        let done = false;
-        const end = (): void => void (done = true);
-        all.then(end, end);
-        while (!done) {
-          const objects = store.objects.size;
-          for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve));
-          clock.aheadMs += draw(paceMs);
-          const asleep = sleepers.splice(0);
-          for (const sleeper of asleep) {
-            if (sleeper.atMs <= clock.aheadMs) sleeper.wake();
-            else sleepers.push(sleeper);
-          }
-          waiting.splice(draw(waiting.length || 1), 1)[0]?.();
-          await new Promise((resolve) => setImmediate(resolve));
-          if (store.objects.size >= objects) continue;
-          for (const name of store.names('/manifests/')) {
-            const manifest = known.get(name.split('/').at(-1)!);
-            if (manifest === undefined) continue;
-            for (const chunk of manifest.chunks) expect(store.objects.has(`c1/3/chunks/${chunk.name}`)).toBe(true);
+    const property = fc.asyncProperty(scenario, async ({ seed, keep, paceMs }) => {
+      const repository = new TestRepository();
+      const { store, clock } = repository;
+      let state = seed;
+      const draw = (bound: number): number => {
+        state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;
+        return (state >>> 8) % bound;
+      };
+      const waiting: (() => void)[] = [];
+      store.intercept = () =>
+        new Promise((resolve) => {
+          waiting.push(() => resolve(draw(40) === 0 ? (draw(2) === 0 ? 'fail' : 'lose') : undefined));
+        });
+      const sleepers: { atMs: number; wake: () => void }[] = [];
+      const sleep = (delayMs: number): Promise<void> =>
+        new Promise((wake) => sleepers.push({ atMs: clock.aheadMs + delayMs, wake }));
+      const { log, stored } = await filled(6);
+      const known = new Map<string, Manifest>();
+      let running = 5;
+      const process = async (work: () => Promise<void>): Promise<void> => {
+        await work();
+        running -= 1;
+      };
+      const untilItWorks = async <Value>(work: () => Promise<Value>): Promise<Value> => {
+        for (;;) {
+          try {
+            return await work();
+          } catch (error) {
+            if ((error as { reason?: string }).reason !== 'REPOSITORY_UNAVAILABLE') throw error;
           }
         }
-        await all;
-        for (const name of store.names('/manifests/')) parseManifest(name, store.bytesOf(name));
-      }),
-      { numRuns: rounds(2, 8) },
-    );
+      };
+      const writer = (number: number) => async (): Promise<void> => {
+        const archive = await untilItWorks(() => repository.archive(seed + number));
+        for (let round = 0; round < 10; round++) {
+          await sleep(draw(600));
+          log.create(`writer-${number}/${round}`);
+          await append(log, stored, 1);
+          const reason = await reasonOf(
+            (async () => {
+              const { name } = await stored.write(archive);
+              known.set(name, await archive.readBack(name));
+              confirmed += 1;
+            })(),
+          );
+          expect([undefined, 'REPOSITORY_UNAVAILABLE', 'SNAPSHOT_EXPIRED']).toContain(reason);
+        }
+      };
+      const collector = (number: number) => async (): Promise<void> => {
+        const archive = await untilItWorks(() => repository.archive(seed + 10 + number));
+        const memory = new CollectionMemory();
+        while (running > 2) {
+          await sleep(draw(200));
+          const report = await archive
+            .collect(memory, { keep, graceMs, onlyLooks: draw(3) === 0 })
+            .catch(() => undefined);
+          deleted += report?.deletedChunks ?? 0;
+        }
+      };
+      const all = Promise.all([...[1, 2, 3].map(writer), ...[1, 2].map(collector)].map(process));
+      let done = false;
+      const end = (): void => void (done = true);
+      all.then(end, end);
+      while (!done) {
+        const objects = store.objects.size;
+        for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve));
+        clock.aheadMs += draw(paceMs);
+        const asleep = sleepers.splice(0);
+        for (const sleeper of asleep) {
+          if (sleeper.atMs <= clock.aheadMs) sleeper.wake();
+          else sleepers.push(sleeper);
+        }
+        waiting.splice(draw(waiting.length || 1), 1)[0]?.();
+        await new Promise((resolve) => setImmediate(resolve));
+        if (store.objects.size >= objects) continue;
+        for (const name of store.names('/manifests/')) {
+          const manifest = known.get(name.split('/').at(-1)!);
+          if (manifest === undefined) continue;
+          for (const chunk of manifest.chunks) expect(store.objects.has(`c1/3/chunks/${chunk.name}`)).toBe(true);
+        }
+      }
+      await all;
+      for (const name of store.names('/manifests/')) parseManifest(name, store.bytesOf(name));
+    });
+    await fc.assert(property, { numRuns: rounds(2, 8) });
+    // Some steps take real time, so a seed's course varies, and about one in eight deletes nothing.
+    for (let more = 0; more < 10 && (confirmed <= rounds(20, 80) || deleted <= rounds(5, 20)); more++)
+      await fc.assert(property, { numRuns: 2 });
     expect(confirmed).toBeGreaterThan(rounds(20, 80));
     expect(deleted).toBeGreaterThan(rounds(5, 20));
   });
