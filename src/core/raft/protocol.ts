@@ -356,13 +356,18 @@ export class Protocol {
     const state = this.#state;
     const { log, outbox, term } = state;
     const { start, from } = message;
+    // The host may have reset the stored log already. A match would then be with the snapshot that it is installing,
+    // and would commit the entries that this snapshot replaces. The leader is answered when the installation ends.
+    if (state.installBegun !== undefined) {
+      state.installFrom = from;
+      return;
+    }
     if (start.lsn > log.commit && log.matches(start.lsn, start.term)) log.commitTo(start.lsn);
     if (start.lsn <= log.commit) {
       outbox.appendAccepted(from, term, log.commit);
       return;
     }
     state.installFrom = from;
-    if (state.installBegun !== undefined) return;
     // The leader repeats its request in case a message was lost. Only a higher LSN is passed to the host: the leader
     // has then trimmed further, and the older snapshot is useless.
     if (state.installing !== undefined && start.lsn <= state.installing.lsn) return;

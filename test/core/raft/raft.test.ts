@@ -270,6 +270,31 @@ describe('bootstrap', () => {
     expect(hosts[2].core.onSnapshotDone(start)).toBe(false);
     expect(hosts[2].core.lastLsn).toBe(lastLsn);
   });
+
+  // The old log ends below, at or above the snapshot, with entries that a deposed leader never committed.
+  it.each([2, 3, 4])('commits nothing by the new log before it is done, when the old log ends at %i', (lastLsn) => {
+    const log = new ScenarioLog();
+    for (let lsn = 1; lsn <= lastLsn; lsn += 1)
+      log.append([{ term: asTerm(1), lsn: asLsn(lsn), kind: EntryKind.normal, data: bytes(1) }]);
+    const host = new Host(3, [1, 2, 3], { hardState: { term: asTerm(1), vote: noReplica, commit: asLsn(1) } }, log);
+    const { core } = host;
+    const start = { lsn: asLsn(3), term: asTerm(2), confState: votersConf(1, 2, 3) };
+    core.step({ type: 'snapshot', from: asReplicaId(1), to: core.id, term: asTerm(2), start });
+    host.settle();
+    expect(core.beginSnapshot(start)).toBe(true);
+    log.install(start);
+
+    // The host has reset the log and is still replacing the state when the next leader is heard.
+    const next = { from: asReplicaId(2), to: core.id, term: asTerm(3) };
+    const commit = start.lsn;
+    core.step({ ...next, type: 'append', previousLsn: start.lsn, previousTerm: start.term, entries: [], commit });
+    core.step({ ...next, type: 'snapshot', start });
+    expect(core.commit).toBe(1);
+
+    expect(core.onSnapshotDone(start)).toBe(true);
+    expect([core.commit, core.lastLsn]).toEqual([3, 3]);
+    expect(host.settle()).toMatchObject([{ type: 'append-response', to: 2, term: 3, lsn: 3, rejected: false }]);
+  });
 });
 
 describe('configuration changes', () => {
