@@ -292,4 +292,19 @@ export const storedSeeds: readonly StoredSeed[] = [
     seals: true,
     found: 'in the simulator: a full node had to keep the files of an import that it gave up (segment-checker.ts)',
   },
+  {
+    seed: 61400022,
+    profile: 'tiering',
+    durationMs: 60_000,
+    seals: true,
+    found:
+      'the collector deleted the last sound object of a segment whose named object was damaged but had the right size (spare-objects.ts)',
+  },
+  {
+    seed: 61700066,
+    profile: 'wired',
+    durationMs: 600_000,
+    found:
+      'a snapshot request during an installation matched the log that was already reset, and committed the old one (protocol.ts)',
+  },
 ];
