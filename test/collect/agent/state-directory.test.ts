@@ -1,6 +1,7 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { loadIdentity } from '../../../src/collect/agent/identity.js';
 import { askStatus, StatusSocket } from '../../../src/collect/agent/status/status-socket.js';
 import type { StatusReport } from '../../../src/collect/agent/status/status.js';
@@ -35,4 +36,16 @@ test('of agents that start together one gets the directory, however long its pat
   await winners[0]?.close();
   expect(await askStatus(directory)).toBeUndefined();
   expect(await readdir(directory)).toEqual([]);
+});
+
+test('an agent that stops while another connects to it leaves the directory to that one', async () => {
+  const directory = await temporaryDirectory();
+  const first = await lock(directory, 'first');
+  // The connection is made before the next tick, and accepted after it.
+  const stopFirst = (): void => process.nextTick(() => void first.close());
+  subscribe('net.client.socket', stopFirst);
+  onTestFinished(() => void unsubscribe('net.client.socket', stopFirst));
+  const second = await lock(directory, 'second');
+  expect(await askStatus(directory)).toEqual({ name: 'second' });
+  await second.close();
 });

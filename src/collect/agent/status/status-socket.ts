@@ -17,9 +17,11 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { StatusReport } from './status.js';
 
 const socketName = /^agent-[\da-f]+\.sock$/;
-const lockAttempts = 4;
+const lockAttempts = 6;
 const connectionsMax = 16;
 const answerTimeoutMs = 10_000;
+/** A connection is reset when the listener closes before it has accepted it. */
+const nobodyListens = ['ECONNREFUSED', 'ECONNRESET', 'ENOENT', 'ENOTSOCK'];
 
 /** A socket's path has about 100 bytes. Through an open directory it is short, however deep the directory lies. */
 function shortPath(directory: string, handle: FileHandle): string {
@@ -34,7 +36,7 @@ async function reach(file: string): Promise<Socket | undefined> {
     await once(socket, 'connect');
     return socket;
   } catch (error) {
-    if (['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    if (nobodyListens.includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw error;
   }
 }
