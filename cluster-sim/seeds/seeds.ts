@@ -307,4 +307,11 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'a snapshot request during an installation matched the log that was already reset, and committed the old one (protocol.ts)',
   },
+  {
+    seed: 61700076,
+    profile: 'erasure',
+    durationMs: 60_000,
+    seals: true,
+    found: 'a power loss brought back a file that an erasure had deleted from the cache (cache-files.ts)',
+  },
 ];

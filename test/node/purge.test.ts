@@ -3,6 +3,7 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
 import { asPartitionId } from '../../src/lib/base/ids.js';
+import { nodeDisk } from '../../src/lib/platform/node-disk.js';
 import { NodeStorage } from '../../src/node/node-storage.js';
 import { eventually } from '../support/patience.js';
 import { filesHolding } from '../support/purge/files-holding.js';
@@ -73,7 +74,10 @@ test('a deleted topic leaves every file, also with a restart in between, and so 
   await writeFile(`${partitions}/1.staging/000005.ldb`, secret);
 
   const second = await start(directory);
+  const syncs = vi.spyOn(nodeDisk, 'syncDirectory');
+  onTestFinished(() => syncs.mockRestore());
   await second.purgeNow().done();
+  expect(syncs).toHaveBeenCalledWith(partitions);
   expect(await filesHolding(directory, secret)).toEqual([]);
   expect(await second.read('kept')).toEqual(kept);
 });

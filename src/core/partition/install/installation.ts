@@ -10,8 +10,8 @@
  *
  * The rename to `7.ready` is the commit point. Before it, the replica is unchanged. After it, three steps remain: reset
  * the log to the snapshot, remove the old store, and rename `7.ready` to `7`. Every start repeats them while `7.ready`
- * exists, so each is idempotent. The log is reset only while it begins below the snapshot. The replica neither votes
- * nor accepts entries between the commit point and the last step, so a repeated reset loses nothing.
+ * exists, so each is idempotent. The log is reset only while it begins below the snapshot. The replica sends no vote
+ * and accepts no entry between the commit point and the last step, so a repeated reset loses nothing.
  *
  * A process that was killed right after a rename leaves a name that is visible but not durable. The next start makes it
  * durable before acting on it. Otherwise a power loss could undo the rename and keep the steps after it.
@@ -111,6 +111,11 @@ export async function removeState(disk: Disk, directory: string): Promise<void> 
 /** Deletes an abandoned import. */
 export async function removeStaging(disk: Disk, directory: string): Promise<void> {
   await disk.removeTree(stagingDirectory(directory));
+}
+
+/** Until this has returned, a power loss can bring back an import that was deleted. */
+export async function syncStagingRemoval(disk: Disk, directory: string): Promise<void> {
+  await disk.syncDirectory(parentOf(directory));
 }
 
 async function resetLog(

@@ -31,6 +31,7 @@ import {
   prepareInstallation,
   removeStaging,
   stagingDirectory,
+  syncStagingRemoval,
   type ImportedStart,
 } from '../install/installation.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
@@ -286,8 +287,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return this.#schedule.unarchivedBytes;
   }
 
-  discardImport(): Promise<boolean> {
-    return this.#bootstrap.discardImport();
+  async discardImport(): Promise<boolean> {
+    if (!(await this.#bootstrap.discardImport())) return false;
+    await syncStagingRemoval(this.#parts.environment.disk, this.#parts.directory);
+    return true;
   }
 
   takeSoon(): void {

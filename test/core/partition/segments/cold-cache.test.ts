@@ -167,6 +167,30 @@ test('nothing stays of an earlier run, of a replica that stops, or of what nobod
   await expect.poll(() => bench.names, patience).toEqual([]);
 });
 
+test('a purge is done only when a power loss cannot bring back a file', async () => {
+  const parent = await temporaryDirectory();
+  const bench = await ColdBench.open({ cacheBytes: 8 * block }, parent);
+  const synced: [string, number][] = [];
+  bench.disk.syncDirectory = async (path) => void synced.push([path, bench.names.length]);
+  const purged = async (id: number) => {
+    await expect.poll(() => bench.cache.purge((_, each) => each > id), patience).toBe(true);
+    return synced.splice(0);
+  };
+  // The files of an earlier process went with the folder.
+  expect(await purged(0)).toEqual([[parent, 0]]);
+  for (const id of [1, 2, 3]) await stored(bench, bench.put(id, block));
+  expect(await purged(1)).toContainEqual([bench.directory, 2]);
+
+  bench.cache.dropWhere(({ key }) => key.startsWith('2-'));
+  await expect.poll(() => bench.names, patience).toHaveLength(1);
+  const syncDirectory = bench.disk.syncDirectory.bind(bench.disk);
+  bench.disk.syncDirectory = () => {
+    bench.disk.syncDirectory = syncDirectory;
+    return Promise.reject(new DiskError('EIO', bench.directory, 'the sync has failed'));
+  };
+  expect(await purged(2)).toContainEqual([bench.directory, 1]);
+});
+
 test.each([0, 2 ** 20])('after a mend the bytes are sound, with a cache of %i bytes', async (cacheBytes) => {
   const bench = await ColdBench.open({ cacheBytes });
   const segment = bench.put(1, 4 * block);

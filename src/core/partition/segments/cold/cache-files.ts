@@ -1,5 +1,6 @@
 /**
- * The files of the cold cache. Nothing is synced, because the folder is emptied at each start.
+ * The files of the cold cache. No file is synced, because the folder is emptied at each start. Deletions are synced for an erasure,
+ * because a power loss could undo them, and the node may never start again.
  *
  * Invariant: the files that it has written and not deleted take at most `bytesMax`. Changes run one at a time and in order, so a
  * write comes after the deletions that made room for it, and the cache takes one thread from the log's writes however busy it is.
@@ -18,6 +19,8 @@ export interface CacheFilesOptions {
 
 const blockBytes = 4096;
 const readsMax = 3;
+/** Bounds the memory of the names that wait for a sync. */
+const unsyncedMax = 10_000;
 
 /** A file takes whole blocks. */
 export const diskBytesOf = (length: number): number => Math.max(1, Math.ceil(length / blockBytes)) * blockBytes;
@@ -35,6 +38,10 @@ export class CacheFiles {
   #hasWarned = false;
   /** Until the folder has been deleted once, it may have the files of an earlier process. */
   #isCleared = false;
+  #isClearingSynced = false;
+  /** The names of the files that were deleted since the last sync. */
+  readonly #unsynced = new Set<string>();
+  #isSyncPlanned = false;
 
   constructor(environment: Pick<Environment, 'disk' | 'logger'>, options: CacheFilesOptions) {
     this.#environment = environment;
@@ -87,17 +94,20 @@ export class CacheFiles {
       this.#sizes.clear();
       this.bytes = 0;
       this.#isCleared = true;
+      this.#isClearingSynced = false;
     });
   }
 
-  /** Answers whether none of those files is left. If no change is waiting, their deletion has failed, and it is tried again. */
+  /** Answers whether those files are gone for good. If no change is waiting, their deletion has failed, and it is tried again. */
   lacks(isUnwanted: (name: string) => boolean): boolean {
     const left = [...this.#sizes.keys()].filter(isUnwanted);
     if (this.backlog === 0) {
       if (!this.#isCleared) void this.clear();
       for (const name of left) this.remove(name);
     }
-    return this.#isCleared && left.length === 0;
+    if (this.#isClearingSynced && left.length === 0 && ![...this.#unsynced].some(isUnwanted)) return true;
+    this.#syncSoon();
+    return false;
   }
 
   /**
@@ -118,8 +128,7 @@ export class CacheFiles {
   }
 
   async #spareBytes(): Promise<number> {
-    const { directory, freeBytesMin } = this.#options;
-    return (await this.#environment.disk.freeBytes(directory.slice(0, directory.lastIndexOf('/')))) - freeBytesMin;
+    return (await this.#environment.disk.freeBytes(this.#parent)) - this.#options.freeBytesMin;
   }
 
   async #write(name: string, bytes: Uint8Array): Promise<void> {
@@ -144,6 +153,27 @@ export class CacheFiles {
   #forget(name: string): void {
     this.bytes -= this.#sizes.get(name) ?? 0;
     this.#sizes.delete(name);
+    if (this.#unsynced.add(name).size >= unsyncedMax) this.#syncSoon();
+  }
+
+  /** The sync comes after the changes that wait now. */
+  #syncSoon(): void {
+    if (this.#isSyncPlanned) return;
+    this.#isSyncPlanned = true;
+    void this.#change(async () => {
+      const { disk } = this.#environment;
+      const { directory } = this.#options;
+      this.#isSyncPlanned = false;
+      if (await disk.exists(directory)) await disk.syncDirectory(directory);
+      if (!this.#isClearingSynced) await disk.syncDirectory(this.#parent);
+      this.#isClearingSynced = this.#isCleared;
+      this.#unsynced.clear();
+    });
+  }
+
+  get #parent(): string {
+    const { directory } = this.#options;
+    return directory.slice(0, directory.lastIndexOf('/'));
   }
 
   #change<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
