@@ -1,5 +1,6 @@
 /** A node removes from its own files what its partitions have hidden. */
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
 import { asPartitionId } from '../../src/lib/base/ids.js';
@@ -13,6 +14,12 @@ import { startTestNode } from '../support/test-node.js';
 const secret = 'hunter2-secret';
 const partition = asPartitionId(1);
 const namesIn = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
+
+function directorySyncs() {
+  const syncs = vi.spyOn(nodeDisk, 'syncDirectory');
+  onTestFinished(() => syncs.mockRestore());
+  return syncs;
+}
 
 async function start(directory: string) {
   const starts = vi.spyOn(NodeStorage.prototype, 'start');
@@ -74,8 +81,7 @@ test('a deleted topic leaves every file, also with a restart in between, and so 
   await writeFile(`${partitions}/1.staging/000005.ldb`, secret);
 
   const second = await start(directory);
-  const syncs = vi.spyOn(nodeDisk, 'syncDirectory');
-  onTestFinished(() => syncs.mockRestore());
+  const syncs = directorySyncs();
   await second.purgeNow().done();
   expect(syncs).toHaveBeenCalledWith(partitions);
   expect(await filesHolding(directory, secret)).toEqual([]);
@@ -119,6 +125,7 @@ test('the segments of a deleted topic go, and their pieces in the cache, while t
 test('a diverged state, the directory of a removed replica and any other part hold it open, by name', async () => {
   const directory = await temporaryDirectory();
   const node = await start(directory);
+  const syncs = directorySyncs();
   const ask = (id: number) => node.storage.purge(new Map([[id, 0]]));
   for (const [id, path] of [
     [1, `${directory}/data/diverged/1`],
@@ -126,8 +133,10 @@ test('a diverged state, the directory of a removed replica and any other part ho
   ] as const) {
     await mkdir(path, { recursive: true });
     await eventually(() => expect(ask(id).waitsFor).toContain(path));
+    syncs.mockClear();
     await rm(path, { recursive: true });
     await eventually(() => expect(ask(id).isDone).toBe(true));
+    expect(syncs).toHaveBeenCalledWith(dirname(path));
   }
   expect(node.storage.purge(new Map([[1, 1e6]])).waitsFor).toMatch(/has applied LSN \d+, and not yet 1000000/);
   node.storage.addPurgedPart(() => ({ isDone: false, waitsFor: 'the index is being rebuilt' }));

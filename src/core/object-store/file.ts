@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
-import { isDiskError, type Disk, type DiskFile } from '../../lib/base/ports/disk.js';
+import { isDiskError, syncIfThere, type Disk, type DiskFile } from '../../lib/base/ports/disk.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
@@ -126,11 +126,8 @@ export class FileObjectStore implements ObjectStore {
         await this.#delete(this.#pathOf(name));
       }
       // A power loss must not bring back what a purge has deleted, under its staging name neither.
-      for (const folder of new Set([...names.map((name) => parentOf(this.#pathOf(name))), this.#staging])) {
-        await this.#disk.syncDirectory(folder).catch((error: unknown) => {
-          if (!isDiskError(error, 'ENOENT')) throw error;
-        });
-      }
+      for (const folder of new Set([...names.map((name) => parentOf(this.#pathOf(name))), this.#staging]))
+        await syncIfThere(this.#disk, folder);
     });
   }
 
@@ -142,6 +139,8 @@ export class FileObjectStore implements ObjectStore {
       const names = (await this.#disk.list(this.#staging)).filter(
         (name) => name.startsWith(tag) || !name.includes('_'),
       );
+      // A purge takes for gone what it does not find, and an aborted upload or an interrupted deletion has not synced.
+      for (const each of [this.#staging, parentOf(this.#pathOf(folder))]) await syncIfThere(this.#disk, each);
       return names.map((name) => ({
         name: `${stagingName}/${name}`,
         discard: (discarding = {}) =>

@@ -141,6 +141,18 @@ describe('staging files', () => {
     });
   });
 
+  test('and objects that are not found any more stay away after a power loss', async () => {
+    await simulated(1, async ({ disk, open }) => {
+      const store = await open();
+      await store.putIfAbsent('a/whole', [content(1)]);
+      disk.putFile(`${directory}/.staging/aborted`, content(2));
+      for (const path of disk.paths()) await disk.mount().removeFile(path);
+      expect([...disk.everyContent()]).not.toEqual([]);
+      expect(await store.unfinished('a/')).toEqual([]);
+      expect([...disk.everyContent()]).toEqual([]);
+    });
+  });
+
   test('are gone after every put, also after one that failed or was aborted', async () => {
     await simulated(1, async ({ disk, open }) => {
       const store = await open();

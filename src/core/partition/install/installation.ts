@@ -18,7 +18,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asTerm, noReplica, type Lsn, type Term } from '../../../lib/base/ids.js';
-import { replaceFile, type Disk } from '../../../lib/base/ports/disk.js';
+import { replaceFile, syncIfThere, type Disk } from '../../../lib/base/ports/disk.js';
 import type { ConfState, HardState } from '../../raft/types.js';
 import { removeProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -113,9 +113,9 @@ export async function removeStaging(disk: Disk, directory: string): Promise<void
   await disk.removeTree(stagingDirectory(directory));
 }
 
-/** Until this has returned, a power loss can bring back an import that was deleted. */
-export async function syncStagingRemoval(disk: Disk, directory: string): Promise<void> {
-  await disk.syncDirectory(parentOf(directory));
+/** Until this has returned, a power loss can bring back a state or an import that was deleted. */
+export async function syncRemovals(disk: Disk, directory: string): Promise<void> {
+  await syncIfThere(disk, parentOf(directory));
 }
 
 async function resetLog(

@@ -7,7 +7,13 @@ import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
-import { finishInstallation, holdsState, removeState, stateDirectories } from '../install/installation.js';
+import {
+  finishInstallation,
+  holdsState,
+  removeState,
+  stateDirectories,
+  syncRemovals,
+} from '../install/installation.js';
 import { segmentsDirectory } from '../segments/segment-files.js';
 import { FencedReplicas } from './fenced-replicas.js';
 import type { ReplicaPlacement } from './partition-manager-options.js';
@@ -134,6 +140,8 @@ export class ReplicaStorage {
     const { disk } = this.#environment;
     for (const path of hasReplica ? [] : stateDirectories(this.directoryOf(partitionId)))
       if (await disk.exists(path)) return `${path} is still there, although this node runs no replica in it`;
+    // The removal of a replica may not have come to its own sync yet.
+    if (!hasReplica) await syncRemovals(disk, this.directoryOf(partitionId));
     const kept = `${this.directory}/diverged/${partitionId}`;
     for (const path of [kept, segmentsDirectory(kept)])
       if (await disk.exists(path)) return `${path} holds a diverged state that was kept for inspection: delete it`;

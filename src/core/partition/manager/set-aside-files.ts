@@ -1,6 +1,6 @@
 /** Finds the copies of a log or a state in the data directory that the node does not use. Only an operator may delete them. */
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { Disk } from '../../../lib/base/ports/disk.js';
+import { type Disk, syncIfThere } from '../../../lib/base/ports/disk.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { isWalFile } from '../../wal/index.js';
 
@@ -53,6 +53,9 @@ export class SetAsideFiles {
       (name) => /\.wal/.test(name) && !isWalFile(name),
     );
     const states = names.includes('diverged') ? await this.#disk.list(`${directory}/diverged`) : [];
+    // A power loss must not bring back what the operator has just deleted.
+    for (const folder of [`${directory}/diverged`, `${directory}/wal`, directory])
+      await syncIfThere(this.#disk, folder);
     return [
       ...logs.map((name) => ({ path: `${directory}/${name}` })),
       ...segments.map((name) => ({ path: `${directory}/wal/${name}` })),

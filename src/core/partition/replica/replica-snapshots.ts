@@ -31,7 +31,7 @@ import {
   prepareInstallation,
   removeStaging,
   stagingDirectory,
-  syncStagingRemoval,
+  syncRemovals,
   type ImportedStart,
 } from '../install/installation.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
@@ -289,7 +289,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   async discardImport(): Promise<boolean> {
     if (!(await this.#bootstrap.discardImport())) return false;
-    await syncStagingRemoval(this.#parts.environment.disk, this.#parts.directory);
+    await syncRemovals(this.#parts.environment.disk, this.#parts.directory);
     return true;
   }
 

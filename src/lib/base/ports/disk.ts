@@ -101,6 +101,15 @@ export function isDiskError(error: unknown, code?: DiskErrorCode): error is Disk
   return error instanceof DiskError && (code === undefined || error.code === code);
 }
 
+/** Makes durable that something is no longer in the directory, whoever deleted it. A directory that is gone is its parent's matter. */
+export async function syncIfThere(disk: Disk, directory: string): Promise<void> {
+  try {
+    await disk.syncDirectory(directory);
+  } catch (error) {
+    if (!isDiskError(error, 'ENOENT')) throw error;
+  }
+}
+
 /**
  * Replaces a small file so that a crash at any point leaves the old or the new content, never a mixture: write beside
  * it, sync, rename, sync the directory.

@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { isDiskError } from '../../../lib/base/ports/disk.js';
+import { isDiskError, syncIfThere } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { LogFields } from '../../../lib/base/ports/logger.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
@@ -358,7 +358,8 @@ export class Indexer implements SegmentIndex {
       this.#unsettled.add(followed);
       await followed.index.purge(stream);
     }
-    if (names.length > 0) await disk.syncDirectory(this.#root);
+    // A sweep may have deleted the last folder.
+    await syncIfThere(disk, this.#root);
   }
 
   #followReplica(replica: StreamsReplica): FollowedReplica {

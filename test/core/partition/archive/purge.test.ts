@@ -351,8 +351,10 @@ describe('a single node', () => {
       const copies = ['/data/wal.old', '/data/wal/000000000001.wal.bak', '/data/diverged/1'];
       for (const path of [...copies, '/data/diverged/2']) node.disk.putFile(path, Buffer.from(marker));
       expect((await purgeLog(group, node, asLsn(1))).waitsFor).toMatch(new RegExp(`delete ${copies.join(', ')}$`));
-      for (const path of copies) node.disk.removeNow(path);
+      for (const path of copies) await node.disk.mount().removeFile(path);
       expect(await purgeLog(group, node, asLsn(1))).toEqual(done);
+      // These include what a power loss would bring back.
+      expect([...node.disk.everyContent()].filter(({ path }) => copies.includes(path))).toEqual([]);
     }));
 });
 

@@ -177,7 +177,7 @@ test('a purge is done only when a power loss cannot bring back a file', async ()
     return synced.splice(0);
   };
   // The files of an earlier process went with the folder.
-  expect(await purged(0)).toEqual([[parent, 0]]);
+  expect(await purged(0)).toContainEqual([parent, 0]);
   for (const id of [1, 2, 3]) await stored(bench, bench.put(id, block));
   expect(await purged(1)).toContainEqual([bench.directory, 2]);
 
@@ -189,6 +189,20 @@ test('a purge is done only when a power loss cannot bring back a file', async ()
     return Promise.reject(new DiskError('EIO', bench.directory, 'the sync has failed'));
   };
   expect(await purged(2)).toContainEqual([bench.directory, 1]);
+});
+
+test('a piece that a purge drops just before its write gets no file', async () => {
+  const bench = await ColdBench.open({ cacheBytes: 8 * block });
+  let goOn: (() => void) | undefined;
+  bench.disk.freeBytes = () => new Promise((resolve) => (goOn = () => resolve(2 ** 30)));
+  const opened: string[] = [];
+  bench.disk.open = (path, mode) => (opened.push(path), nodeDisk.open(path, mode));
+  await bench.read(bench.put(1, block), 0, block);
+  await expect.poll(() => goOn, patience).toBeDefined();
+  bench.cache.purge(() => false);
+  goOn!();
+  await bench.cache.stop();
+  expect(opened).toEqual([]);
 });
 
 test.each([0, 2 ** 20])('after a mend the bytes are sound, with a cache of %i bytes', async (cacheBytes) => {

@@ -1,6 +1,7 @@
 /** The indexer from the mark of an erasure to its purge. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deleteStreamCommand } from '../../../../src/core/streams/index.js';
+import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { HitsSearch } from '../../../../src/services/query/common/shard-search.js';
 import { SealedBench } from '../index/sealed-bench.js';
@@ -120,5 +121,17 @@ describe('a purge', () => {
     expect(bench.derivedFiles).toHaveLength(1);
     await purged(bench);
     expect(bench.derivedFiles).toEqual([]);
+  });
+
+  it('syncs the deletion of the last folder, which the indexer has made by itself', async () => {
+    const bench = await benchWith(5);
+    await bench.pass();
+    bench.partition.run(deleteStreamCommand(bench.stream));
+    await bench.pass();
+    expect(bench.derivedFiles).toEqual([]);
+    const syncs = vi.spyOn(nodeDisk, 'syncDirectory');
+    onTestFinished(() => syncs.mockRestore());
+    await purged(bench);
+    expect(syncs).toHaveBeenCalledWith(expect.stringMatching(/\/search-index$/));
   });
 });

@@ -6,7 +6,7 @@
  * write comes after the deletions that made room for it, and the cache takes one thread from the log's writes however busy it is.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
-import { isDiskError } from '../../../../lib/base/ports/disk.js';
+import { isDiskError, syncIfThere } from '../../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 
@@ -57,6 +57,8 @@ export class CacheFiles {
     const size = diskBytesOf(bytes.length);
     const isWritten = await this.#change(async () => {
       if (!isWanted() || this.bytes + size > this.#options.bytesMax || (await this.#spareBytes()) < size) return false;
+      // A purge that came meanwhile could not know of this file.
+      if (!isWanted()) return false;
       this.#sizes.set(name, size);
       this.bytes += size;
       try {
@@ -105,7 +107,8 @@ export class CacheFiles {
       if (!this.#isCleared) void this.clear();
       for (const name of left) this.remove(name);
     }
-    if (this.#isClearingSynced && left.length === 0 && ![...this.#unsynced].some(isUnwanted)) return true;
+    if (!this.#isCleared || left.length > 0) return false;
+    if (this.#isClearingSynced && ![...this.#unsynced].some(isUnwanted)) return true;
     this.#syncSoon();
     return false;
   }
@@ -164,7 +167,7 @@ export class CacheFiles {
       const { disk } = this.#environment;
       const { directory } = this.#options;
       this.#isSyncPlanned = false;
-      if (await disk.exists(directory)) await disk.syncDirectory(directory);
+      await syncIfThere(disk, directory);
       if (!this.#isClearingSynced) await disk.syncDirectory(this.#parent);
       this.#isClearingSynced = this.#isCleared;
       this.#unsynced.clear();
