@@ -91,7 +91,7 @@ export const slow = [
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
   'services/query/{erasure/readers,in-repository,index/remote}',
   'services/query/{columns/against-rows,segment/segment-file}',
-  'services/sql/{against-duckdb,archive,container-memory,guard,limits,segments,tables}',
+  'services/sql/{against-duckdb,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
   'tooling/{layers,lint}',
   '{console,integration,kubernetes,released}/**',
 ];

@@ -1,5 +1,11 @@
-/** A DuckDB in memory for one statement, without access to anything outside. */
-import { DuckDBInstance, type DuckDBConnection, type DuckDBValue } from '@duckdb/node-api';
+/**
+ * A DuckDB in memory for one statement, without access to anything outside.
+ *
+ * Nothing of its connection is left to the garbage collector. A finalizer takes the connection's lock on this thread, while a
+ * running query holds that lock and waits for this thread to scan.
+ */
+import { DuckDBInstance } from '@duckdb/node-api';
+import type { DuckDBConnection, DuckDBPreparedStatement, DuckDBTableFunction, DuckDBValue } from '@duckdb/node-api';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { invalidStatement, notAllowed, outOfMemory } from '../common/errors.js';
 import type { ChildOptions } from '../common/messages.js';
@@ -26,12 +32,13 @@ interface DuckDbError {
 }
 
 export class Database {
-  readonly connection: DuckDBConnection;
+  readonly #connection: DuckDBConnection;
   readonly #instance: DuckDBInstance;
+  readonly #prepared: DuckDBPreparedStatement[] = [];
 
   private constructor(instance: DuckDBInstance, connection: DuckDBConnection) {
     this.#instance = instance;
-    this.connection = connection;
+    this.#connection = connection;
   }
 
   static async open({ memoryBytes, threads }: ChildOptions): Promise<Database> {
@@ -46,8 +53,8 @@ export class Database {
       memory_limit: `${Math.floor(0.9 * (memoryBytes - overheadBytes))}B`,
       threads: String(threads),
     });
-    const connection = await instance.connect();
-    await connection.run(`
+    const database = new Database(instance, await instance.connect());
+    await database.rows(`
       ATTACH ':memory:' AS ${databaseName};
       CREATE SCHEMA ${databaseName}.public;
       CREATE SCHEMA ${databaseName}.archive;
@@ -56,11 +63,27 @@ export class Database {
       SET errors_as_json = true;
       SET disabled_filesystems = 'LocalFileSystem';
       SET lock_configuration = true`);
-    return new Database(instance, connection);
+    return database;
   }
 
   async rows(text: string, values?: DuckDBValue[]): Promise<DuckDBValue[][]> {
-    return (await this.connection.runAndReadAll(text, values)).getRows();
+    const result = await this.#connection.run(text, values);
+    try {
+      return await result.getRows();
+    } finally {
+      result.closeSync();
+    }
+  }
+
+  /** It stays until it is destroyed, at the latest by `close`. */
+  async prepare(text: string): Promise<DuckDBPreparedStatement> {
+    const prepared = await this.#connection.prepare(text);
+    this.#prepared.push(prepared);
+    return prepared;
+  }
+
+  register(tableFunction: DuckDBTableFunction): void {
+    this.#connection.registerTableFunction(tableFunction);
   }
 
   /** @throws LogboomError SQL_INVALID, SQL_NOT_ALLOWED */
@@ -89,7 +112,8 @@ export class Database {
 
   /** Only when no query runs: this blocks the thread that a scan would need. */
   close(): void {
-    this.connection.closeSync();
+    for (const prepared of this.#prepared.splice(0)) prepared.destroySync();
+    this.#connection.closeSync();
     this.#instance.closeSync();
   }
 }

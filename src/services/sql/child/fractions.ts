@@ -20,11 +20,14 @@ export const isFraction = ({ value, type }: Parameter): boolean =>
 /** For each of its parameters whether DuckDB would round it; undefined where it does not tell. */
 async function roundingOf(database: Database, text: string): Promise<(boolean | undefined)[]> {
   // The statement itself reports what is wrong with it.
-  const prepared = await database.connection.prepare(text).catch(() => undefined);
-  return Array.from({ length: prepared?.parameterCount ?? 0 }, (_, index) => {
+  const prepared = await database.prepare(text).catch(() => undefined);
+  const answers = Array.from({ length: prepared?.parameterCount ?? 0 }, (_, index) => {
     const name = DuckDBTypeId[prepared?.parameterTypeId(index + 1) ?? DuckDBTypeId.INVALID];
     return name === 'INVALID' || name === 'ANY' ? undefined : rounding.test(name);
   });
+  // A statement with many parameters is prepared as many times, and each plan takes memory.
+  prepared?.destroySync();
+  return answers;
 }
 
 /**

@@ -102,14 +102,14 @@ class Run {
       (table) => this.#pushdowns[table],
       (error) => (this.scanFailure ??= error),
     );
-    database.connection.registerTableFunction(scan);
+    database.register(scan);
     const views = this.#uses.map(({ names }) => this.#viewOf(names));
-    await database.connection.run([...definitions, ...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
+    await database.rows([...definitions, ...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
     if (parameters.some(isFraction)) {
       await this.#replace(await withExactFractions(database, { text: this.text, parameters }, await this.#placed()));
       this.#uses = tablesOf(this.#root, isProvided);
       // An attempt that failed has ended the transaction.
-      await database.connection.run('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+      await database.rows('ROLLBACK; BEGIN TRANSACTION READ ONLY');
     }
   }
 
@@ -125,7 +125,7 @@ class Run {
   }
 
   async describe(): Promise<Description> {
-    const prepared = await this.#database.connection.prepare(this.text);
+    const prepared = await this.#database.prepare(this.text);
     const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
     const parameterTypes = Array.from({ length: prepared.parameterCount }, (_, index) =>
       isKnown(prepared.parameterTypeId(index + 1))
@@ -154,7 +154,7 @@ class Run {
   /** Answers the number of rows. */
   async execute({ encoding, noPushdown = false }: Execution): Promise<number> {
     if (!noPushdown && this.#uses.length > 0) await this.#pushDown();
-    const prepared = await this.#database.connection.prepare(this.text);
+    const prepared = await this.#database.prepare(this.text);
     this.#bind(prepared);
     const result = await prepared.stream();
     this.isStreaming = true;
@@ -239,7 +239,7 @@ class Run {
       });
     } catch {
       // The statement itself reports the error, if it ever computes that expression.
-      await database.connection.run('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+      await database.rows('ROLLBACK; BEGIN TRANSACTION READ ONLY');
     }
     return constants;
   }
