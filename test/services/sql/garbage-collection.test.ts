@@ -19,7 +19,9 @@ DuckDBResult.prototype.fetchChunk = function () {
 async function collectEagerlyInChildren(): Promise<void> {
   const directory = await temporaryDirectory();
   const { execPath } = process;
-  const flags = `--expose-gc --always-turbofan --turbo-filter=execute --require '${directory}/collect.cjs'`;
+  // Later versions of V8 lack the first flag.
+  const optimizing = Number.parseInt(process.versions.node, 10) <= 24 ? '--always-turbofan --turbo-filter=execute' : '';
+  const flags = `--expose-gc ${optimizing} --require '${directory}/collect.cjs'`;
   await writeFile(`${directory}/collect.cjs`, collectDuringFetches);
   await writeFile(`${directory}/node`, `#!/bin/sh\nexec '${execPath}' ${flags} "$@"\n`, { mode: 0o755 });
   process.execPath = `${directory}/node`;
