@@ -5,6 +5,7 @@ import { asLsn, asSeq } from '../../../../src/lib/base/ids.js';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { CompressionError } from '../../../../src/lib/base/ports/compressor.js';
 import { defaultStreamsLimits } from '../../../../src/core/streams/common/limits.js';
+import { verifyCheckpointChange } from '../../../../src/core/streams/checkpoint-admission.js';
 import { parseRecordBatch, verifyBatch } from '../../../../src/core/streams/format/record-batch.js';
 import type { Page, PageSlice, StreamView } from '../../../../src/core/streams/common/types.js';
 import {
@@ -58,6 +59,9 @@ const append = fc.record({
   fromKafka: optional(fc.boolean()),
   paced: optional(fc.boolean()),
 });
+const checkpointedAppend = fc
+  .tuple(append, fc.record({ version: uint53, remove: fc.array(text, { maxLength: 2 }) }))
+  .map(([{ batch, ...rest }, checkpoint]) => ({ ...rest, checkpointedBatch: batch, checkpoint }));
 const start = fc.oneof(
   fc.constant({}),
   fc.record({ fromSeq: uint53 }),
@@ -150,6 +154,7 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       expectedNextSeq: numberOrNone(message['expectedNextSeq']),
       fencingToken: message['fencingToken'],
       expectedEpoch: numberOrNone(message['expectedEpoch']),
+      hasCheckpoint: Boolean(message['checkpoint']),
       fromKafka: message['fromKafka'] ?? false,
       paced: message['paced'] ?? false,
     };
@@ -189,9 +194,12 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
 
 const startFields = ['fromSeq', 'sinceUnixMs', 'last', 'pageToken'];
 const refusals = /^(INVALID_ARGUMENT|BATCH_\w+|CODEC_NOT_SUPPORTED)$/;
-const withoutBatch = ({ batch: _batch, ...rest }: ReturnType<typeof decodeAppendRequest>): object => rest;
+const withoutBatch = ({ batch: _batch, checkpoint, ...rest }: ReturnType<typeof decodeAppendRequest>): object => ({
+  ...rest,
+  hasCheckpoint: checkpoint !== undefined,
+});
 
-/** Of an append, what is proposed: request and batch. Without a compressor, compressed batches are all refused. */
+/** Of an append, what is proposed: request, batch and checkpoint. Without a compressor, compressed batches are all refused. */
 async function verifiedAppend(bytes: Uint8Array): Promise<object> {
   const request = decodeAppendRequest(bytes);
   const compressor = {
@@ -200,11 +208,12 @@ async function verifiedAppend(bytes: Uint8Array): Promise<object> {
   };
   if (request.batch)
     await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits: defaultStreamsLimits });
+  if (request.checkpoint) verifyCheckpointChange(request.checkpoint, 0, { crc32, limits: defaultStreamsLimits });
   return withoutBatch(request);
 }
 
 const decoders: Readonly<Record<string, readonly [fc.Arbitrary<object>, (bytes: Uint8Array) => object]>> = {
-  Append: [append.map(compact), (bytes) => withoutBatch(decodeAppendRequest(bytes))],
+  Append: [fc.oneof(append, checkpointedAppend).map(compact), (bytes) => withoutBatch(decodeAppendRequest(bytes))],
   Read: [read, decodeReadRequest],
   Tail: [
     read.map((message) => ({ ...message, direction: undefined, limit: undefined })).map(compact),
