@@ -6,6 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { CompressionError } from '../base/ports/compressor.js';
 import { level, loaderSource } from './bindings.js';
 import type { Build } from './bindings.js';
+import { gateSource, ThreadGate } from './thread-gate.js';
 
 /** What is safe to call in a thread. */
 interface Operations {
@@ -16,7 +17,8 @@ interface Operations {
 /** Every result has an ArrayBuffer of its own, never Node's pool, so it can be transferred. */
 const workerSource = (build: Build): string => `
 const { parentPort } = require('node:worker_threads');
-${loaderSource(build)}.then((zstd) => {
+${gateSource}
+if (enter()) ${loaderSource(build)}.finally(leave).then((zstd) => {
   let stream;
   const operations = {
     compress: (bytes) => zstd.compress(bytes, ${level}),
@@ -32,12 +34,15 @@ ${loaderSource(build)}.then((zstd) => {
     },
   };
   parentPort.on('message', ({ operation, bytes }) => {
+    if (!enter()) return;
     try {
       const result = operations[operation](bytes);
       parentPort.postMessage({ result }, [result.buffer]);
     } catch (error) {
       stream = undefined;
       parentPort.postMessage({ problem: String(error?.message ?? error) });
+    } finally {
+      leave();
     }
   });
   parentPort.postMessage('loaded');
@@ -48,6 +53,7 @@ type Reply = 'loaded' | { readonly result?: Uint8Array; readonly problem?: strin
 
 interface Thread {
   readonly worker: Worker;
+  readonly gate: ThreadGate;
   /** A thread replies in the order of its jobs. */
   readonly jobs: { resolve(bytes: Uint8Array): void; reject(error: Error): void }[];
 }
@@ -98,6 +104,7 @@ export class ZstdThreads<Of extends Build> {
   async stop(): Promise<void> {
     this.#isStopped = true;
     const threads = [...this.#threads];
+    for (const { gate } of threads) gate.close();
     for (const thread of threads) this.#lose(thread, stopped());
     await Promise.all(threads.map(({ worker }) => worker.terminate()));
   }
@@ -108,8 +115,11 @@ export class ZstdThreads<Of extends Build> {
   }
 
   #start(): Thread {
-    const worker = new Worker(workerSource(this.#build), { eval: true, execArgv: [] });
-    const thread: Thread = { worker, jobs: [] };
+    const gate = new ThreadGate();
+    const worker = new Worker(workerSource(this.#build), { eval: true, execArgv: [], workerData: gate.state });
+    // WebAssembly can be ended anywhere.
+    if (this.#build === 'napi') gate.watch();
+    const thread: Thread = { worker, gate, jobs: [] };
     worker.on('message', (reply: Reply) => this.#receive(thread, reply));
     worker.on('error', (error) => this.#lose(thread, new Error(`a compressor thread failed: ${error.message}`)));
     worker.on('exit', (code) => this.#lose(thread, new Error(`a compressor thread ended with code ${code}`)));
@@ -131,6 +141,7 @@ export class ZstdThreads<Of extends Build> {
 
   #lose(thread: Thread, error: Error): void {
     this.#threads.delete(thread);
+    thread.gate.forget();
     for (const job of thread.jobs.splice(0)) job.reject(error);
   }
 }

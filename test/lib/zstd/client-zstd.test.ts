@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
@@ -11,6 +12,7 @@ import { declareContentBytes, zstdContentBytes } from '../../../src/lib/zstd/fra
 import { ZstdThreads } from '../../../src/lib/zstd/threads.js';
 import { patienceMs } from '../../support/patience.js';
 import { rounds } from '../../support/rounds.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 
 const seeded = new SeededRandom(testSeed());
@@ -139,21 +141,13 @@ test('a thread compresses shared, pooled and large input, and leaves it with the
   await threads.stop();
 });
 
-// A CommonJS bundle has no `import.meta`, so its worker cannot start.
-test.each([
-  ['esm', 'module'],
-  ['cjs', 'commonjs'],
-] as const)('a program bundled as %s compresses, and ends without closing', async (format, inputType) => {
+async function outputOf(program: string, format: 'esm' | 'cjs', env = process.env): Promise<string> {
   const file = fileURLToPath(new URL('../../../src/lib/zstd/client-zstd.ts', import.meta.url));
-  const contents = `
-    import { ClientZstd } from ${JSON.stringify(file)};
-    const zstd = new ClientZstd();
-    zstd.compress(1, new Uint8Array(200_000))
-      .then((frame) => zstd.decompress(1, frame, 200_000))
-      .then((content) => process.stdout.write(String(content.length)));
-  `;
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir: import.meta.dirname },
+    stdin: {
+      contents: `import { ClientZstd } from ${JSON.stringify(file)};${program}`,
+      resolveDir: import.meta.dirname,
+    },
     bundle: true,
     minify: true,
     packages: 'external',
@@ -162,7 +156,44 @@ test.each([
     write: false,
     logLevel: 'error',
   });
-  const args = [`--input-type=${inputType}`, '--eval', outputFiles[0]!.text];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: patienceMs });
-  expect(stdout).toBe('200000');
+  const args = [`--input-type=${format === 'esm' ? 'module' : 'commonjs'}`, '--eval', outputFiles[0]!.text];
+  return (await promisify(execFile)(process.execPath, args, { timeout: patienceMs, env })).stdout;
+}
+
+// A CommonJS bundle has no `import.meta`, so its worker cannot start.
+test.each(['esm', 'cjs'] as const)('a program bundled as %s compresses, and ends without closing', async (format) => {
+  const program = `
+    const zstd = new ClientZstd();
+    zstd.compress(1, new Uint8Array(200_000))
+      .then((frame) => zstd.decompress(1, frame, 200_000))
+      .then((content) => process.stdout.write(String(content.length)));
+  `;
+  expect(await outputOf(program, format)).toBe('200000');
 });
+
+/** It tells the main thread when a worker begins to load a native library, and draws that out. */
+const slowLoading = `
+  const { dlopen } = process;
+  if (!require('node:worker_threads').isMainThread) process.dlopen = (...call) => {
+    new BroadcastChannel('loading').unref().postMessage(0);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    dlopen(...call);
+    require('node:fs').writeSync(1, 'loaded');
+  };
+`;
+
+// A thread that is ended within the library's initialization aborts the process.
+test.each(['', 'zstd.close()', 'process.exit()'])(
+  'a program that ends with "%s" lets its thread finish loading the library',
+  async (ending) => {
+    const preload = `${await temporaryDirectory()}/slow-loading.cjs`;
+    await writeFile(preload, slowLoading);
+    const program = `
+      const zstd = new ClientZstd();
+      const channel = new BroadcastChannel('loading');
+      channel.onmessage = () => { channel.close(); ${ending} };
+      zstd.compress(1, new Uint8Array(200_000));
+    `;
+    expect(await outputOf(program, 'esm', { ...process.env, NODE_OPTIONS: `--require "${preload}"` })).toBe('loaded');
+  },
+);

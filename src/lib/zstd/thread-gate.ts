@@ -1,0 +1,46 @@
+/**
+ * Keeps a thread from being ended inside the native library. Node's API fails in a thread that is ending, and the library then
+ * aborts the whole process. The end of a program ends its threads too, so that closes every gate.
+ */
+const isInside = 1;
+const isClosed = 2;
+/** A thread that has died inside never leaves. */
+const waitMsMax = 5000;
+
+/** For a thread whose `workerData` is a gate's `state`. After an `enter` that answers true, it must `leave`. */
+export const gateSource = `
+const { workerData: gate } = require('node:worker_threads');
+const enter = () => Atomics.compareExchange(gate, 0, 0, ${isInside}) === 0;
+const leave = () => {
+  Atomics.and(gate, 0, ${isClosed});
+  Atomics.notify(gate, 0);
+};`;
+
+const watched = new Set<ThreadGate>();
+
+function closeAll(): void {
+  for (const gate of watched) gate.close();
+}
+
+export class ThreadGate {
+  readonly state = new Int32Array(new SharedArrayBuffer(4));
+
+  /** Has it closed when the program ends. */
+  watch(): void {
+    if (watched.size === 0) process.on('exit', closeAll);
+    watched.add(this);
+  }
+
+  /** For a thread that has ended. */
+  forget(): void {
+    if (watched.delete(this) && watched.size === 0) process.off('exit', closeAll);
+  }
+
+  /** Blocks until the thread is outside, which takes one load or one job. It does not enter again. */
+  close(): void {
+    if (!watched.has(this)) return;
+    Atomics.or(this.state, 0, isClosed);
+    Atomics.wait(this.state, 0, isInside | isClosed, waitMsMax);
+    this.forget();
+  }
+}
