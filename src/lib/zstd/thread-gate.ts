@@ -1,6 +1,7 @@
 /**
  * Keeps a thread from being ended inside the native library. Node's API fails in a thread that is ending, and the library then
- * aborts the whole process. The end of a program ends its threads too, so that closes every gate.
+ * aborts the whole process. The end of a program ends its threads too, so that closes every gate. A worker that is ended from outside
+ * gets no notice, so it has to close its client first.
  */
 const isInside = 1;
 const isClosed = 2;
@@ -27,7 +28,8 @@ export class ThreadGate {
 
   /** Has it closed when the program ends. */
   watch(): void {
-    if (watched.size === 0) process.on('exit', closeAll);
+    // A listener that calls `process.exit` skips those after it.
+    if (watched.size === 0) process.prependListener('exit', closeAll);
     watched.add(this);
   }
 
