@@ -18,6 +18,7 @@ export interface AlertOptions extends CommonOptions {
   readonly yaml?: boolean;
   readonly since?: number;
   readonly until?: number;
+  readonly testDeadlineMs?: number | undefined;
 }
 
 export type Action = (
@@ -78,7 +79,8 @@ export const show: Action = async ({ alerts }, context, [rule], { namespace, gro
   noteReceivers(context, found);
 };
 
-export const test: Action = async ({ alerts }, context, files, { since, until, rule: only }) => {
+export const test: Action = async ({ alerts }, context, files, options) => {
+  const { since, until, rule: only, testDeadlineMs: deadlineMs } = options;
   const endUnixMs = until ?? Date.now();
   const startUnixMs = since ?? endUnixMs - dayMs;
   if (startUnixMs >= endUnixMs) throw new UsageError('--since must be before --until, and in the past');
@@ -90,7 +92,7 @@ export const test: Action = async ({ alerts }, context, files, { since, until, r
   for (const { group, rule } of chosen) {
     const result = await alerts.test(
       { ...group, rules: [rule] },
-      { namespace: group.namespace, startUnixMs, endUnixMs: until, signal: context.signal },
+      { namespace: group.namespace, startUnixMs, endUnixMs: until, deadlineMs, signal: context.signal },
     );
     const names = { namespace: group.namespace, group: group.name, name: rule.alert };
     await print(context, { ...names, ...result }, testLines(rule.alert, result));

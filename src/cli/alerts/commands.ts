@@ -1,6 +1,13 @@
 /** `logboom alert`: the commands and their help. */
 import { Option, type Command } from 'commander';
-import { makeContext, timeArgument, withClient, withCommonOptions } from '../common/context.js';
+import {
+  describeDefaultDeadline,
+  givenDeadline,
+  makeContext,
+  timeArgument,
+  withClient,
+  withCommonOptions,
+} from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import type * as actions from './actions.js';
@@ -39,7 +46,7 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
     withCommonOptions(command, io, ['text', 'json'])
       .addHelpText('after', help)
       .action(async () => {
-        const options = command.opts<CommonOptions>();
+        const options = { ...command.opts<CommonOptions>(), testDeadlineMs: givenDeadline(command) };
         // Loaded late: a help text needs neither YAML nor LogQL.
         const action = (await import('./actions.js'))[name];
         await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
@@ -65,6 +72,7 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
     .option('--until <time>', 'up to this time (default: now)', timeArgument)
     .option('--rule <name>', 'only rules of this name');
   finish(testing, 'test', examples('test rules.yaml --since 7d', 'test rules.yaml --rule Panic -o json'));
+  describeDefaultDeadline(testing, 'none');
 
   const listing = filtered(parent.command('list').alias('ls').description('list rules with their state and health'));
   listing.option('--firing', 'only rules that fire');

@@ -3,7 +3,9 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import {
   countArgument,
+  describeDefaultDeadline,
   durationArgument,
+  givenDeadline,
   positiveArgument,
   timeArgument,
   withCommonOptions,
@@ -188,13 +190,9 @@ function addRunOptions(command: Command, io: CommandIo, formats: Parameters<type
     .option('--partial', 'skip unreachable records, and report which')
     .option('--explain', 'show the LogQL and query statistics')
     .addOption(new Option('--color [when]', 'use colours').choices(['auto', 'always', 'never']).preset('auto'));
-  const { options } = withCommonOptions(command, io, formats);
-  const deadline = options.find(({ long }) => long === '--deadline');
-  if (deadline) deadline.defaultValueDescription = 'none for a query, else 10s';
+  describeDefaultDeadline(withCommonOptions(command, io, formats), 'none for a query, else 10s');
 }
 
 function optionsOf<Options extends CommonOptions>(command: Command): Options {
-  const options = command.opts<Options>();
-  const isGiven = command.getOptionValueSource('deadline') !== 'default';
-  return { ...options, pageDeadlineMs: isGiven ? options.deadline : undefined };
+  return { ...command.opts<Options>(), pageDeadlineMs: givenDeadline(command) };
 }

@@ -63,6 +63,16 @@ export function withCommonOptions(command: Command, io: CommandIo, formats: read
   return withCredentialOptions(command.addOption(address).addOption(output).addOption(deadline), io);
 }
 
+/** For a call that may take long, and so has no deadline unless the user gives one. */
+export const givenDeadline = (command: Command): number | undefined =>
+  command.getOptionValueSource('deadline') === 'default' ? undefined : command.opts<CommonOptions>().deadline;
+
+/** The help of a command that uses {@link givenDeadline} must not promise the usual default. */
+export function describeDefaultDeadline(command: Command, description: string): void {
+  const deadline = command.options.find(({ long }) => long === '--deadline');
+  if (deadline) deadline.defaultValueDescription = description;
+}
+
 function withCredentialOptions(command: Command, { env }: CommandIo): Command {
   const fromVariable = (flags: string, description: string, variable: string): Option => {
     const option = new Option(flags, `${description}; also ${variable}`);

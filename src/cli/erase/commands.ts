@@ -1,6 +1,13 @@
 /** `logboom erase`: the commands and their help. */
 import { Option, type Command } from 'commander';
-import { makeContext, timeArgument, withClient, withCommonOptions } from '../common/context.js';
+import {
+  describeDefaultDeadline,
+  givenDeadline,
+  makeContext,
+  timeArgument,
+  withClient,
+  withCommonOptions,
+} from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import type * as actions from './actions.js';
 
@@ -35,9 +42,7 @@ export function addEraseCommands(program: Command, io: CommandIo): void {
     withCommonOptions(command, io, ['text', 'json'])
       .addHelpText('after', help)
       .action(async () => {
-        const given = command.opts<actions.EraseFlags>();
-        const isDeadlineGiven = command.getOptionValueSource('deadline') !== 'default';
-        const options = { ...given, searchDeadlineMs: isDeadlineGiven ? given.deadline : undefined };
+        const options = { ...command.opts<actions.EraseFlags>(), searchDeadlineMs: givenDeadline(command) };
         const action = (await import('./actions.js'))[name];
         await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
       });
@@ -54,7 +59,7 @@ export function addEraseCommands(program: Command, io: CommandIo): void {
     .option('-y, --yes', 'do not ask')
     .addOption(new Option('--dry-run', 'only show the count and samples').conflicts(['yes', 'wait']))
     .option('--wait', aboutWait);
-  finish(erasing, 'erase', overview);
+  describeDefaultDeadline(finish(erasing, 'erase', overview), 'none for the search, else 10s');
 
   const listing = erasing.command('list').alias('ls').description('list erasures, and what each waits for');
   finish(listing, 'list', '\nExamples:\n  logboom erase list\n  logboom erase list -o json\n');
@@ -64,5 +69,5 @@ export function addEraseCommands(program: Command, io: CommandIo): void {
     .description('remove the bytes of deleted topics and expired records')
     .argument('<topic...>', 'they need not exist any more')
     .option('--wait', aboutWait);
-  finish(purging, 'purge', purgeHelp);
+  describeDefaultDeadline(finish(purging, 'purge', purgeHelp), 'none for the request, else 10s');
 }

@@ -1,5 +1,7 @@
 /** `logboom alert` against a node. */
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../support/patience.js';
 import { ServedCommands } from '../served-commands.js';
 
@@ -104,4 +106,14 @@ test('apply and test warn of rules that would stay silent, and list of alerts th
   expect((await alert('apply -', fileOf(right))).errors).toBe('');
   expect((await alert('list')).errors).toContain('alerts are sent nowhere');
   await textOf('delete doubts');
+});
+
+test('a test ends at the deadline that is given', async () => {
+  const silent = createServer((socket) => socket.resume().on('error', () => undefined)).listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const { code, errors } = await alert(`test - --deadline 200ms --address ${address}`, rules('Shop'));
+  expect(code).not.toBe(0);
+  expect(errors).toContain('DEADLINE_EXCEEDED');
 });

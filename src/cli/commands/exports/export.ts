@@ -3,6 +3,8 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
 import {
   durationArgument,
+  describeDefaultDeadline,
+  givenDeadline,
   makeContext,
   sizeArgument,
   toJsonLine,
@@ -70,13 +72,8 @@ export function addExportCommands(program: Command, io: CommandIo): void {
   finish(named('describe', 'show an export: positions, lag, gaps and failures'), describe, describeHelp);
   finish(named('pause', 'pause an export: start no new files'), pause, pauseHelp);
   finish(named('resume', 'resume a paused export'), resume, '\nExamples:\n  logboom export resume lake\n');
-  const { options } = finish(
-    named('flush', 'export all pending records now, and wait until they are written'),
-    flush,
-    flushHelp,
-  );
-  const deadline = options.find(({ long }) => long === '--deadline');
-  if (deadline) deadline.defaultValueDescription = 'none';
+  const flushing = named('flush', 'export all pending records now, and wait until they are written');
+  describeDefaultDeadline(finish(flushing, flush, flushHelp), 'none');
   finish(named('delete', 'delete an export, but not its files'), remove, deleteHelp);
 }
 
@@ -195,8 +192,7 @@ Examples:
 `;
 
 const flush: Action = async (client, context, name, command) => {
-  const isLimited = command.getOptionValueSource('deadline') !== 'default';
-  const deadlineMs = isLimited ? command.opts<CommonOptions>().deadline : undefined;
+  const deadlineMs = givenDeadline(command);
   const flushed = await client.exports.flush(name, { signal: context.signal, deadlineMs }).catch((error: unknown) => {
     if (isLogboomError(error) || !context.io.interrupted.aborted) throw error;
     throw new CommandError('INTERRUPTED', 'interrupted: some records may not be exported yet');

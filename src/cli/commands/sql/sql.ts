@@ -1,6 +1,6 @@
 /** `sql`. What it does is loaded when it runs. */
 import type { Command } from 'commander';
-import { withCommonOptions } from '../../common/context.js';
+import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 import type { SqlCommandOptions } from '../../sql/run-statement.js';
 
@@ -38,11 +38,7 @@ export function addSqlCommand(program: Command, io: CommandIo): void {
     .action(async (statement: string | undefined) => {
       const { runSql } = await import('../../sql/run-sql.js');
       const options = command.opts<SqlCommandOptions>();
-      const isGiven = command.getOptionValueSource('deadline') !== 'default';
-      await runSql(io, statement, { ...options, statementDeadlineMs: isGiven ? options.deadline : undefined });
+      await runSql(io, statement, { ...options, statementDeadlineMs: givenDeadline(command) });
     });
-  const deadline = withCommonOptions(command, io, ['text', 'csv', 'json']).options.find(
-    ({ long }) => long === '--deadline',
-  );
-  if (deadline) deadline.defaultValueDescription = 'none for a statement, else 10s';
+  describeDefaultDeadline(withCommonOptions(command, io, ['text', 'csv', 'json']), 'none for a statement, else 10s');
 }
