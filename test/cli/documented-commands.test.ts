@@ -1,5 +1,5 @@
-/** docs/reference/cli.md and the help texts name the same commands. */
-import { readFileSync } from 'node:fs';
+/** docs/reference/cli.md, the help texts and the advice in messages name the same commands. */
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { runHere } from './command-runner.js';
@@ -43,4 +43,16 @@ test('every command is in docs/reference/cli.md, and every command there exists'
   expect(existing.filter((name) => !documented.includes(name))).toEqual([]);
   // Some have commands below them and do something themselves: `trim`, `cluster local`.
   expect(documented.filter((name) => !existing.some((one) => one === name || one.startsWith(`${name} `)))).toEqual([]);
+});
+
+test('every command that a message of the source names exists', async () => {
+  const source = path.resolve(import.meta.dirname, '../../src');
+  const named = readdirSync(source, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
+    .flatMap((file) => [...readFileSync(path.join(source, file), 'utf8').matchAll(/`logboom((?: [a-z][a-z-]*)+)/g)])
+    .map(([, words = '']) => `${words.trim()} `);
+  expect(named).toContain('cluster replace ');
+  const existing = (await commandsInHelp()).map((name) => `${name} `);
+  // A message can name a group of commands, or go on with arguments.
+  expect(named.filter((words) => !existing.some((one) => one.startsWith(words) || words.startsWith(one)))).toEqual([]);
 });

@@ -82,7 +82,7 @@ const hints: Readonly<Record<string, string>> = {
   QUEUE_FULL: 'The server is busy; try again.',
   DISK_FULL:
     'Use `logboom topic delete` or `logboom topic update --retention-bytes`, or enlarge the disk; appends then resume automatically. See `logboom status` first: if the Raft log is not trimmed, follow `logboom trim explain`. Deleting streams does not shrink the Raft log.',
-  DATA_CORRUPT: 'Run `logboom partition verify` to find the corrupt data, and see the server’s log.',
+  DATA_CORRUPT: 'Run `logboom partition verify --all` to find the corrupt data, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
   PIPELINE_NOT_FOUND: 'See `logboom pipeline list`, and `logboom pipeline show NAME --history`.',
   EXPORT_NOT_FOUND: 'See `logboom export list`.',

@@ -9,7 +9,8 @@ import { append, search } from '../alerts/support.js';
 import { callsOf } from '../groups/support.js';
 import { filesWith, untilDone } from './support.js';
 
-test('a node that is away holds an erasure open by name, and a new coordinator finishes it', async () => {
+/** Erases a secret while node 3, which has it on its disk, is stopped. */
+async function eraseWithoutThirdNode() {
   const first = await freePorts(9);
   const listed = [0, 1, 2].map((index) => `${index + 1}@127.0.0.1:${first + 3 * index + 2}`);
   // A cluster trims its log only to a snapshot.
@@ -39,6 +40,12 @@ test('a node that is away holds an erasure open by name, and a new coordinator f
   const { erasure } = await eventually(() =>
     nodes[0]!.node.api.call('Erase', request, { authorization: 'Bearer eraser' }),
   );
+  const startEmpty = (index: number) => startSecuredNode(tokens, flagsOf(index));
+  return { nodes, repository, restart, startEmpty, context, call, erasure };
+}
+
+test('a node that is away holds an erasure open by name, and a new coordinator finishes it', async () => {
+  const { nodes, repository, restart, context, call, erasure } = await eraseWithoutThirdNode();
   for (const { node } of nodes.slice(0, 2)) {
     for (const name of ['web', 'web#1', 'web#2']) {
       const { stream } = await node.api.call('GetStream', { name, bound: { stale: true } }, context);
@@ -65,6 +72,20 @@ test('a node that is away holds an erasure open by name, and a new coordinator f
   await nodes[coordinator]!.stop();
   await Promise.all([restart(coordinator), restart(2)]);
   await untilDone(call, erasure?.id);
+  for (const directory of [repository, ...nodes.map((node) => node.directory)])
+    expect(await filesWith(directory, 'hunter2')).toEqual([]);
+});
+
+test('an erasure that waits for a lost node says to replace it, and is then finished', async () => {
+  const { nodes, repository, startEmpty, call, erasure } = await eraseWithoutThirdNode();
+  await eventually(async () => {
+    const { erasures } = await call('ListErasures', { id: erasure?.id });
+    expect(erasures[0]?.waitsFor).toMatch(/start it with an empty one and run `logboom cluster replace 3`/);
+  });
+
+  [nodes[2]] = await Promise.all([startEmpty(2), eventually(() => call('ReplaceNode', { node: 3 }))]);
+  await untilDone(call, erasure?.id);
+  expect(await filesWith(nodes[0]!.directory, 'kept')).not.toEqual([]);
   for (const directory of [repository, ...nodes.map((node) => node.directory)])
     expect(await filesWith(directory, 'hunter2')).toEqual([]);
 });

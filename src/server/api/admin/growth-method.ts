@@ -75,7 +75,7 @@ export class GrowthMethod {
       request.encode({ topics, startUnixNanos, allowPartial: true, allowMissingTopics: true }),
     );
     const late = (waitedMs: number): LogboomError =>
-      new LogboomError('DEADLINE_EXCEEDED', `the search took over ${Math.round(waitedMs)} ms; try \`logboom sources\``);
+      new LogboomError('DEADLINE_EXCEEDED', `the search took over ${Math.round(waitedMs)} ms`);
     return withTimeout(clock, context, late, async (signal) => {
       const answer = await orAborted(queries().listSources(asked, { ...context, signal }), signal);
       return response.decode(Buffer.isBuffer(answer) ? answer : response.encode(answer));

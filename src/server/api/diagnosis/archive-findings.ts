@@ -46,7 +46,7 @@ function overdueFindings(partitions: readonly Partition[]): Finding[] {
       severity: 'degraded',
       what: `${partitionsText(late, partitions)}: a record from ${plural(Math.floor(ageMs / 60_000), 'minute')} ago is in no snapshot yet`,
       action:
-        'If snapshots fail, fix the cause. If they are slow, raise snapshots.concurrent, snapshots.bytesPerSecond or snapshots.maxAgeMs.',
+        'If snapshots fail, fix the cause. If they are slow, raise snapshots.concurrent, or snapshots.bytesPerSecond if you have set it.',
       partitions: idsOf(late),
       details: { unarchived_age_ms: `${ageMs}` },
     }),

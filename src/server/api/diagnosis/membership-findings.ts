@@ -25,7 +25,8 @@ const waits: readonly {
   {
     code: 'UNREACHABLE',
     what: 'the new replica does not answer',
-    action: 'Start its node, or wait if it is starting. If the node is permanently lost, drain and remove it.',
+    action:
+      'Start its node, or wait if it is starting. If it is permanently lost, see "A node is lost" in docs/operate/recovery.md.',
     isLong: true,
   },
   {
@@ -43,7 +44,7 @@ const waits: readonly {
   {
     code: 'REPLICA_SPENT',
     what: 'an assigned replica was removed from its Raft group earlier and cannot rejoin',
-    action: 'Move the partition to another node: `logboom partition move`.',
+    action: 'Nothing to do: the cluster rebuilds the replica under a new id.',
     isLong: true,
   },
 ];

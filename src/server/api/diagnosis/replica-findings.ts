@@ -42,7 +42,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       code: 'REPLICA_DIVERGED',
       severity: 'blocked',
       what: `: at LSN ${appliedLsn} its content differs from the leader's`,
-      action: 'Trust neither replica until `logboom partition verify` has checked both. Keep the data directories.',
+      action: `Trust neither replica until \`logboom partition verify ${partition.id}\` has checked both. Keep the data directories.`,
       details: { applied_lsn: `${appliedLsn}` },
     };
   }

@@ -108,7 +108,8 @@ export class Removal {
         if (!isDone) sentence = `${node}: ${waitsFor}`;
       });
       if (failure === undefined) return { id, isAbsent: false, sentence };
-      const advice = `Start it, or destroy its disk and run \`logboom cluster remove ${id}\`.`;
+      // A node can be removed only if the others can take its replicas, but it can always be replaced.
+      const advice = `Start it, or destroy its disk, start it with an empty one and run \`logboom cluster replace ${id}\`.`;
       return {
         id,
         isAbsent: true,
