@@ -183,17 +183,20 @@ const slowLoading = `
 `;
 
 // A thread that is ended within the library's initialization aborts the process.
-test.each(['', 'zstd.close()', 'process.exit()'])(
-  'a program that ends with "%s" lets its thread finish loading the library',
-  async (ending) => {
-    const preload = `${await temporaryDirectory()}/slow-loading.cjs`;
-    await writeFile(preload, slowLoading);
-    const program = `
+test.each([
+  ['', ''],
+  ['zstd.close()', ''],
+  ['process.exit()', ''],
+  ['process.exit(0)', 'process.on("exit", () => process.exit());'],
+])('a program that ends with "%s" lets its thread finish loading the library %s', async (ending, earlierListener) => {
+  const preload = `${await temporaryDirectory()}/slow-loading.cjs`;
+  await writeFile(preload, slowLoading);
+  const program = `
+      ${earlierListener}
       const zstd = new ClientZstd();
       const channel = new BroadcastChannel('loading');
       channel.onmessage = () => { channel.close(); ${ending} };
       zstd.compress(1, new Uint8Array(200_000));
     `;
-    expect(await outputOf(program, 'esm', { ...process.env, NODE_OPTIONS: `--require "${preload}"` })).toBe('loaded');
-  },
-);
+  expect(await outputOf(program, 'esm', { ...process.env, NODE_OPTIONS: `--require "${preload}"` })).toBe('loaded');
+});
