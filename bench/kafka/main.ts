@@ -19,9 +19,9 @@ import { measureTranscoding } from './transcoding.js';
 import type { System } from '../peers/systems/system.js';
 
 const usage = `usage: npm run bench:kafka -- [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
-         [--system logboom|kafka]... [--no-index] [--transcoding] [--directory DIR] [--profile DIR]
-Needs Java 17 and Maven. With --no-index Logboom builds no search index, as Kafka builds none. --transcoding measures only that,
-in this process. Data goes under DIR; Logboom's profiles to --profile.`;
+         [--system logboom|kafka]... [--transcoding] [--directory DIR] [--profile DIR]
+Needs Java 17 and Maven. --transcoding measures only that, in this process.
+Data goes under DIR; Logboom's profiles to --profile.`;
 
 const { values } = parseArgs({
   options: {
@@ -30,7 +30,6 @@ const { values } = parseArgs({
     codec: { type: 'string', multiple: true, default: ['none', 'lz4'] },
     'batch-bytes': { type: 'string', default: String(256 * 1024) },
     system: { type: 'string', multiple: true, default: ['logboom', 'kafka'] },
-    'no-index': { type: 'boolean' },
     transcoding: { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
@@ -47,13 +46,11 @@ const logboomForKafka: System = {
     const { nodes } = await logboom.layOut(settings);
     const profile =
       values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${path.resolve(values.profile)}`];
-    // The indexer's first round then comes after the run.
-    const index = values['no-index'] ? ['--query-index-interval-ms=24h'] : [];
     return {
       endpoints: nodes.map((_, index) => `127.0.0.1:${firstPort + index}`),
       nodes: nodes.map((node, at) => ({
         ...node,
-        args: [...profile, ...node.args, '--kafka-enabled', `--kafka-port=${firstPort + at}`, ...index],
+        args: [...profile, ...node.args, '--kafka-enabled', `--kafka-port=${firstPort + at}`],
       })),
     };
   },
