@@ -22,7 +22,7 @@ export interface TopicInfo {
   readonly retentionAgeMs: number;
   /** The limit for each shard; 0 is no limit. */
   readonly retentionBytes: number;
-  /** Search builds no index of it, and reads all its records. */
+  /** Search builds no index of it, and scans the records that were not sealed with one. */
   readonly indexDisabled: boolean;
   /** How event times are found in lines that come without one: `auto`, `dmy`, `mdy` or `ymd`. */
   readonly time?: string;

@@ -9,8 +9,9 @@
  * DIR/lock            held by the process that uses the directory
  * DIR/holder.json     which process that is, for messages only; may be stale
  * DIR/wal/            write-ahead log
- * DIR/partitions/     state stores
- * DIR/search-index/   derived from the state stores; may be deleted at any time (query/index)
+ * DIR/partitions/     state stores and sealed segments
+ * DIR/search-index/   derived from those; may be deleted at any time (query/index)
+ * DIR/cold-cache/     pieces of segments that only the repository has
  * ```
  *
  * Invariant: all data in the directory was written by the node that node.json identifies. The first start writes that
