@@ -472,7 +472,8 @@ export class Indexer implements SegmentIndex {
     let givesWay = false as boolean;
     const build = await this.#attempt(followed, stream, async () => {
       const forecast = await followed.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
-      followed.leftOnStandby = forecast.isSealedInTime ? followed.standby.leftOf(stream) : [];
+      const mayStandBy = forecast.isSealedInTime || forecast.isIncompressible === true;
+      followed.leftOnStandby = mayStandBy ? followed.standby.leftOf(stream) : [];
       const left = [...forecast.left, ...followed.leftOnStandby];
       const next = await index.nextBuild(stream, followed.mayIndexEnd, { ...forecast, left });
       givesWay = forecast.isBacklog;

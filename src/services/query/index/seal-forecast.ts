@@ -27,6 +27,14 @@ export interface Forecast {
   readonly isSealedInTime: boolean;
   /** The sealer is at work on a tail that is too long to wait for. The indexer builds its newest records, but gives way. */
   readonly isBacklog: boolean;
+  /** The tail is of large batches that do not compress. They hold next to no text, so their index hardly helps a search. */
+  readonly isIncompressible?: true;
+}
+
+interface MeasuredTail {
+  readonly fromSeq: number;
+  readonly records: number;
+  readonly segments: number;
 }
 
 const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false };
@@ -89,9 +97,10 @@ export class SealForecast {
     const last = machine.segments.of(stream.id).at(-1);
     const isAsFound = this.#isAsFound(stream, last);
     const tail = await this.#tailOf(stream, last);
-    if (tail === undefined || tail.segments < 1 || last?.id !== this.#lastSealedId) this.#dueSinceMs = undefined;
+    if (typeof tail === 'string' || tail.segments < 1 || last?.id !== this.#lastSealedId) this.#dueSinceMs = undefined;
     this.#lastSealedId = last?.id;
-    if (tail === undefined) return noForecast;
+    if (tail === 'incompressible') return { ...noForecast, isIncompressible: true };
+    if (tail === 'skipped') return noForecast;
     const { fromSeq, records, segments } = tail;
     if (segments <= reachSegments) this.#hasKeptUp = true;
     const inTime = { left: [{ fromSeq, toSeq: stream.nextSeq }], isSealedInTime: true, isBacklog: false };
@@ -116,19 +125,20 @@ export class SealForecast {
     return found.nextSeq === nextSeq && found.lastId === last?.id;
   }
 
-  /** Undefined if the sealer skips the stream, or has nothing of it to seal. */
+  /** A word says why the sealer is not waited for. An empty tail counts as skipped. */
   async #tailOf(
     stream: StreamView,
     last: SealedSegment | undefined,
-  ): Promise<{ readonly fromSeq: number; readonly records: number; readonly segments: number } | undefined> {
+  ): Promise<MeasuredTail | 'incompressible' | 'skipped'> {
     const { options, compressor } = this.#parts;
     const tail = tailOf(stream, last);
-    if (tail === undefined) return undefined;
+    if (tail === undefined) return 'skipped';
     if (worthMeasuring([tail], options).length === 0) return { ...tail, segments: 0 };
     const sizes = (this.#sizes ??= new TailSizes(compressor));
     const size = sizes.known(tail) ?? (await sizes.measure(this.#replica.reader, tail).catch(unlessCorrupt));
-    if (size === undefined || size.gainsLittle) return undefined;
-    if (isShortLived(stream, size, tail, options) && !isTiered(stream.config)) return undefined;
+    if (size === undefined) return 'skipped';
+    if (size.gainsLittle) return 'incompressible';
+    if (isShortLived(stream, size, tail, options) && !isTiered(stream.config)) return 'skipped';
     const segments = segmentsIn(size, options);
     this.#segmentsPerRecord = segments / tail.records;
     return { ...tail, segments };

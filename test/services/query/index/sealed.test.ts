@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { rmSync, symlinkSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -234,6 +235,17 @@ describe('beside the sealer, the indexer', () => {
     bench.isLeader = true;
     await bench.pass();
     expect(bench.builds).toEqual([[0, 40]]);
+  });
+
+  it('builds large batches that do not compress only as the leader, though they are not sealed', async () => {
+    const bench = await benchWith(0);
+    bench.isLeader = false;
+    for (let batch = 0; batch < 4; batch += 1) await bench.partition.mustAppend('web', [randomBytes(40_000)]);
+    await bench.pass(40);
+    expect([bench.builds, bench.gauges.get('unindexed_records')]).toEqual([[], 0]);
+    bench.isLeader = true;
+    await bench.pass();
+    expect(bench.builds.reduce((sum, [from, to]) => sum + to - from, 0)).toBe(4);
   });
 
   it('builds on a follower the sealed records that cannot be searched, and no others', async () => {
