@@ -1,7 +1,7 @@
 /**
  * Whether a replica leaves the tails of its streams to the sealer. Searches go to the leader, so a follower that indexed them would
  * build every record for nothing. When it comes to lead, it has about a segment of each stream to make up, and the
- * incompressible tails, which are never sealed.
+ * incompressible tails, which the sealer usually skips.
  */
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { tailOf } from '../../../core/sealing/seal-choice.js';
