@@ -91,7 +91,7 @@ export class LogFile {
 
   /**
    * A cheap `refresh` for a file to which a little was appended. False, and nothing is changed, when anything else has happened.
-   * Until `dropGrowth` the new bytes are read from memory.
+   * The new bytes are read from memory until `dropGrowth`, or until other bytes are needed.
    */
   async grow(): Promise<boolean> {
     const { seen } = this;
@@ -318,6 +318,8 @@ export class LogFile {
     if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
       return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
     if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
+    // The file may have been truncated and written again since `grow`, so memory cannot vouch for these bytes.
+    this.#growth = undefined;
     const buffer = memory ?? Buffer.allocUnsafe(length);
     if (this.#options.isLocal && length <= directBytesMax)
       return buffer.subarray(0, readSync(this.#handle.fd, buffer, 0, length, offset));
