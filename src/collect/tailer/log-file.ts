@@ -161,6 +161,11 @@ export class LogFile {
     return fits(await this.edgesAt(fingerprint.offset), fingerprint);
   }
 
+  /** Whether it still has what was seen. Reads count only if this holds after them, since it may be truncated at any time. */
+  async hasSeen(): Promise<boolean> {
+    return this.isCompressed || this.has(this.seen);
+  }
+
   /** The same as `has`, without hashing. */
   async hasEdges({ offset, head, tail }: Edges): Promise<boolean> {
     const edges = await this.edgesAt(offset);
@@ -189,7 +194,7 @@ export class LogFile {
     const memory = Buffer.allocUnsafe(Math.min(offset, chunkBytes));
     let sum = 0;
     for (let at = 0; at < offset;) {
-      const chunk = await this.#read(at, Math.min(memory.length, offset - at), memory);
+      const chunk = await this.#readDisk(at, Math.min(memory.length, offset - at), memory);
       if (chunk.length === 0) return undefined;
       sum = crc32(chunk, sum);
       at += chunk.length;
@@ -320,6 +325,10 @@ export class LogFile {
     if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
     // The file may have been truncated and written again since `grow`, so memory cannot vouch for these bytes.
     this.#growth = undefined;
+    return this.#readDisk(offset, length, memory);
+  }
+
+  async #readDisk(offset: number, length: number, memory?: Buffer): Promise<Buffer> {
     const buffer = memory ?? Buffer.allocUnsafe(length);
     if (this.#options.isLocal && length <= directBytesMax)
       return buffer.subarray(0, readSync(this.#handle.fd, buffer, 0, length, offset));

@@ -178,6 +178,6 @@ export class GenerationReader {
 
   async #isUnchanged(): Promise<boolean> {
     const { file } = this;
-    return file.isCompressed || ((await file.has(file.seen)) && file.hasEdges(this.#behind));
+    return file.isCompressed || ((await file.hasSeen()) && file.hasEdges(this.#behind));
   }
 }

@@ -232,7 +232,11 @@ export class Tracker {
     const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
     for (const file of [...this.#files.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
     for (const file of this.#files.values()) if (isLive(file) && !(await file.confirmReads())) return false;
-    if (namesOf(await this.#access.list(this.#sourceOfPath)) !== namesOf(listing)) return false;
+    const later = await this.#access.list(this.#sourceOfPath);
+    if (namesOf(later) !== namesOf(listing)) return false;
+    // A copy that overwrites a finished file keeps its name and inode.
+    const stamps = new Set(later.entries.map(({ stamp }) => stamp));
+    if ([...restingEntries].some(({ stamp }) => !stamps.has(stamp))) return false;
 
     const restingInodes = new Set([...restingEntries].map(({ inode }) => inode));
     const archives = await this.#archivesOfHeld(entries);
@@ -257,7 +261,7 @@ export class Tracker {
     for (const [{ record }, { file, entry }] of placed)
       if (entry?.isLive && isOwn(record)) positions.set(record, await withSum(record.position, file));
     // After a truncation in the middle of this scan, the copy would have been taken for a new generation.
-    for (const { file } of places) if (!file.isCompressed && !(await file.has(file.seen))) return false;
+    for (const { file } of places) if (!(await file.hasSeen())) return false;
 
     const repeated = added.filter(({ record }) => record.repeatsUntil !== undefined);
     const unclear = repeated.find(({ file }) => file && doubts.get(file)?.isMismatch);

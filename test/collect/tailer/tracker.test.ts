@@ -41,50 +41,98 @@ test('an archive that rotations hid from both listings of a scan was taken for a
   expect(first?.entry?.path).toBe(`${live}.3.gz`);
 });
 
+/** A log of numbered lines, its tracker, and what was read of it. */
+async function numberedLog() {
+  const live = path.join(fs.realpathSync(await temporaryDirectory()), 'x.log');
+  const losses: TailerEvent[] = [];
+  const taken: number[] = [];
+  const afterListing: (() => void)[] = [];
+  const tracker = new Tracker({
+    paths: [live],
+    history: undefined,
+    decompress: true,
+    lingerMs: 0,
+    onEvent: (event) => event.type === 'loss' && losses.push(event),
+    access: {
+      list: (sources) => listFiles(sources).finally(afterListing.shift()),
+      open: async (at, mayDecompress) => LogFile.of(await hostFiles.open(at), { mayDecompress }),
+      findByInode,
+    },
+  });
+  onTestFinished(() => tracker.close());
+  const reading = new Reading({
+    lineBytesMax: 1024,
+    halfLineMs: 1000,
+    isComplete: () => false,
+    onDamage: (loss) => losses.push(loss),
+  });
+  const write = (first: number, end: number): void => {
+    for (let number = first; number < end; number += 1) fs.appendFileSync(live, `${`${number} `.padEnd(99, '.')}\n`);
+  };
+  const copyAndTruncate = (): void => {
+    fs.copyFileSync(live, `${live}.1`);
+    fs.truncateSync(live);
+  };
+  const read = (count = Infinity): Promise<unknown> =>
+    reading.readAll(tracker, {
+      get isFull() {
+        return taken.length >= count;
+      },
+      take: ({ buffer, start, end }) => void taken.push(Number.parseInt(buffer.toString('utf8', start, end))),
+    });
+  const scanAndRead = async (count?: number): Promise<void> => {
+    while (!(await tracker.scan()));
+    await read(count);
+  };
+  const expectLines = (count: number): void => {
+    expect(taken.join()).toBe(Array.from({ length: count }, (_, number) => number).join());
+    expect(losses).toEqual([]);
+  };
+  return { tracker, reading, afterListing, write, copyAndTruncate, read, scanAndRead, expectLines };
+}
+
 test.each([0, 10, 100, 200])(
   'lines written after `copytruncate` do not continue a file that had grown, of which %i lines were read',
   async (readCount) => {
-    const live = path.join(fs.realpathSync(await temporaryDirectory()), 'x.log');
-    const lines = Array.from({ length: 600 }, (_, number) => `line ${number} `.padEnd(99, '.'));
-    const write = (first: number, end: number): void =>
-      fs.appendFileSync(live, `${lines.slice(first, end).join('\n')}\n`);
-    const losses: TailerEvent[] = [];
-    const tracker = new Tracker({
-      paths: [live],
-      history: undefined,
-      decompress: true,
-      lingerMs: 0,
-      onEvent: (event) => event.type === 'loss' && losses.push(event),
-    });
-    onTestFinished(() => tracker.close());
-    const reading = new Reading({
-      lineBytesMax: 1024,
-      halfLineMs: 1000,
-      isComplete: () => false,
-      onDamage: (loss) => losses.push(loss),
-    });
-    const taken: string[] = [];
-    const readUpTo = (count: number): Promise<unknown> =>
-      reading.readAll(tracker, {
-        get isFull() {
-          return taken.length >= count;
-        },
-        take: ({ buffer, start, end }) => void taken.push(buffer.toString('utf8', start, end)),
-      });
+    const { tracker, reading, write, copyAndTruncate, read, scanAndRead, expectLines } = await numberedLog();
     write(0, 200);
-    await tracker.scan();
-    await readUpTo(readCount);
+    await scanAndRead(readCount);
     reading.forget(tracker.generations[0]!);
     write(200, 300);
     expect(await tracker.scanGrowth()).toBe(true);
-
-    fs.copyFileSync(live, `${live}.1`);
-    fs.truncateSync(live);
+    copyAndTruncate();
     write(300, 600);
-    await readUpTo(Infinity);
-    await tracker.scan();
-    await readUpTo(Infinity);
-    expect(taken.map((line) => line.split(' ')[1]).join()).toBe(lines.map((_, number) => number).join());
-    expect(losses).toEqual([]);
+    await read();
+    await scanAndRead();
+    expectLines(600);
   },
 );
+
+test('the growth of a file that was read to its end comes from memory, also after its sum was compared', async () => {
+  const { tracker, write, copyAndTruncate, read, scanAndRead, expectLines } = await numberedLog();
+  write(0, 200);
+  await scanAndRead();
+  write(200, 210);
+  expect(await tracker.scanGrowth()).toBe(true);
+  copyAndTruncate();
+  await read();
+  expectLines(210);
+});
+
+test('a copy that overwrites a finished rotation during a scan is found', async () => {
+  const { afterListing, write, copyAndTruncate, scanAndRead, expectLines } = await numberedLog();
+  write(0, 100);
+  await scanAndRead();
+  copyAndTruncate();
+  write(100, 200);
+  await scanAndRead();
+  await scanAndRead();
+  afterListing.push(() => {
+    write(200, 210);
+    copyAndTruncate();
+    write(210, 250);
+  });
+  await scanAndRead();
+  await scanAndRead();
+  expectLines(250);
+});

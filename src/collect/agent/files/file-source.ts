@@ -63,7 +63,8 @@ interface Run extends Processing {
   readonly writer: CheckpointWriter;
   /** Until the tracker has been given them. */
   saved: TrackedFiles | undefined;
-  mayNeedHeader: boolean;
+  /** `doubted`: the file was truncated while its header was read, so the processor may have another. */
+  header: 'unchecked' | 'doubted' | 'checked';
 }
 
 /** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to go on. */
@@ -194,7 +195,7 @@ export class FileSource implements AgentSource {
         reading,
         writer,
         saved: filesOf(saved, path),
-        mayNeedHeader: true,
+        header: 'unchecked',
       };
       this.stored(saved);
       this.#hasEnded = this.#hasBacklog = false;
@@ -269,7 +270,11 @@ export class FileSource implements AgentSource {
     if (isOver || (isFlushDue && !this.#hasBacklog)) follower.doubt();
     if (!(await follower.look(this.#hasBacklog))) return 'idle';
     this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
-    if (run.mayNeedHeader) await this.#readHeader(run);
+    if (run.header !== 'checked') run.header = await this.#readHeader(run);
+    if (run.header === 'doubted') {
+      follower.notice();
+      return 'idle';
+    }
 
     const consumer = new ProcessorFeed(run, out, labels, this.#turnBytes);
     consumer.catchUp();
@@ -337,11 +342,12 @@ export class FileSource implements AgentSource {
   }
 
   /** When reading begins in the middle of a file. */
-  async #readHeader(run: Run): Promise<void> {
-    run.mayNeedHeader = false;
+  async #readHeader({ processor, header }: Run): Promise<Run['header']> {
     const [first] = this.#follower.tracker.readable();
-    if (!run.processor.needsHeader || !first?.file || first.record.position.offset === 0) return;
-    await run.processor.readHeader(linesAbove(first.file, this.#options.encoding, first.record.position.offset));
+    const isNeeded = processor.needsHeader || header === 'doubted';
+    if (!isNeeded || !first?.file || first.record.position.offset === 0) return 'checked';
+    await processor.readHeader(linesAbove(first.file, this.#options.encoding, first.record.position.offset));
+    return (await first.file.hasSeen()) ? 'checked' : 'doubted';
   }
 
   async #reportAbandoned(): Promise<void> {

@@ -16,7 +16,7 @@ import type { FileLoss } from './losses.js';
 import { OwnerUndecided } from './owners.js';
 import type { Owners } from './owners.js';
 import type { FileResources, Polled } from './resources.js';
-import { atEnd } from './start.js';
+import { recordsAtEnd } from './start.js';
 import type { Watch } from './watcher.js';
 
 export interface FollowerOptions {
@@ -283,12 +283,12 @@ export class Follower implements Holder, Polled {
     } finally {
       owners?.withdraw(source);
     }
+    if (notesEnd && !(this.endRecords ??= await recordsAtEnd(tracker.generations, encoding))) return false;
     this.#scannedAtMs = performance.now();
     this.#isReleased = false;
     this.#failure = undefined;
     this.#failedLooks = 0;
     this.#firstRotated ??= this.#listing.entries.filter(({ isLive }) => !isLive);
-    if (notesEnd) this.endRecords ??= await Promise.all(tracker.generations.map((each) => atEnd(each, encoding)));
     const isKnown = (entry: Entry): boolean => tracker.generations.some(({ record }) => record.inode === entry.inode);
     this.losses.noteUnreadable(tracker.obstacles, this.#listing, (entry) => isKnown(entry) || this.#isHistory(entry));
     return true;

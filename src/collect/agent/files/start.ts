@@ -12,8 +12,17 @@ const headerBytesMax = 64 * 1024;
 const searchedBytesMax = 16 * 1024 * 1024;
 const utf8Mark = Buffer.from('\ufeff');
 
-/** The record of a generation whose complete lines are passed over. */
-export async function atEnd({ record, file }: Generation, encoding: string | undefined): Promise<GenerationRecord> {
+/** The records of generations whose complete lines are passed over. Undefined when a file was truncated since its scan. */
+export async function recordsAtEnd(
+  generations: readonly Generation[],
+  encoding: string | undefined,
+): Promise<GenerationRecord[] | undefined> {
+  const records = await Promise.all(generations.map((generation) => atEnd(generation, encoding)));
+  for (const { file } of generations) if (file && !(await file.hasSeen())) return undefined;
+  return records;
+}
+
+async function atEnd({ record, file }: Generation, encoding: string | undefined): Promise<GenerationRecord> {
   if (!file) return { ...record };
   if (record.state !== 'live' || file.isCompressed) {
     const position = file.isCompressed ? record.position : file.seen;
