@@ -93,7 +93,12 @@ test.for<[string, Case]>([
     const atLarge = cluster.node(1).client({ retry: { attemptsMax: 1 } });
     await eventually(() => expect(atLarge.append('wild', ['x'])).rejects.toThrow(/no majority with free space/));
   }
-  if (given.isFilledUp) fillUp(path.join(cluster.node(1).dataDirectory, '..', 'filler'));
+  if (given.isFilledUp) {
+    // On a busy machine the filler may stall, and then take the spare segments that the node has deleted meanwhile.
+    cluster.node(1).process.signal('SIGSTOP');
+    fillUp(path.join(cluster.node(1).dataDirectory, '..', 'filler'));
+    cluster.node(1).process.signal('SIGCONT');
+  }
 
   // Leaders move on full disks, and an interrupted change is finished by asking again.
   const remedy = (): Promise<unknown> =>

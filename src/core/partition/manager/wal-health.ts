@@ -18,6 +18,8 @@ export class WalHealth {
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #wasOutOfSpace = false;
+  /** `disk` at the last call of `checkReserve`. */
+  #formerDisk: WalHealth['disk'];
   /** Of the entries taken since the last tick. The WAL may not have been given them yet. */
   #takenBytes = 0;
   /** A leader has sent entries that are too large for the last segment. */
@@ -53,6 +55,15 @@ export class WalHealth {
     if (this.disk === undefined) return false;
     const { freeBytes, lowWaterMarkBytes } = this.disk;
     return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
+  }
+
+  /** `taken`: most of the low-water mark is gone, and a new measurement shows no further loss since the last call. */
+  checkReserve(): 'kept' | 'falling' | 'taken' {
+    const { disk } = this;
+    const former = this.#formerDisk;
+    this.#formerDisk = disk;
+    if (disk === undefined || disk.freeBytes >= disk.lowWaterMarkBytes / 4) return 'kept';
+    return former === undefined || former === disk || disk.freeBytes < former.freeBytes ? 'falling' : 'taken';
   }
 
   /**

@@ -32,7 +32,8 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const isLong = bytes > targetBytes;
   flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isOutOfSpace;
   // Something else has taken the reserve, and the state stores need a little space to carry out a deletion.
-  if (walHealth.disk && walHealth.disk.freeBytes < walHealth.disk.lowWaterMarkBytes / 4) wal.deleteSpares();
+  // A program that is still filling the disk would take the space of the spares too.
+  if (walHealth.checkReserve() === 'taken') wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
   replica?.trimPersisted();

@@ -1,7 +1,7 @@
 /** Snapshots and trims that are brought forward because a node's disk is running out. */
 import { expect, it } from 'vitest';
 import { appendMany, archived, three } from '../support/archived-groups.js';
-import { sharedObjects, type TestNode } from '../support/nodes.js';
+import { dataDirectory, sharedObjects, type TestNode } from '../support/nodes.js';
 
 const hourMs = 3_600_000;
 const patient = { automatic: true, ageMs: hourMs, trimDelayMs: hourMs, trimMarginEntries: 1000 };
@@ -36,6 +36,23 @@ it.each(['leader', 'follower'])('frees the WAL of a %s that still accepts append
     expect(leader.replica.status.groupTrimPoint).toBe(groupTrimPoint);
   }),
 );
+
+it('keeps its spare segments from a program that is still filling the disk, and deletes them when that has stopped', () =>
+  three(1, archived(sharedObjects(), patient), async (group, leader) => {
+    const spares = async (): Promise<string[]> =>
+      (await leader.disk.mount().list(`${dataDirectory}/wal`)).filter((name) => name.startsWith('spare'));
+    const measure = async (marks: number): Promise<void> => {
+      setFree(leader, marks);
+      await group.world.sleep(2000);
+    };
+    await appendMany(group, 40, 8000);
+    setFree(leader, 1.9);
+    await group.until(() => leader.running.walStats.oldestSegmentHeldBy === undefined, 20_000);
+    for (const marks of [1, 1, 0.2, 0.1, 0]) await measure(marks);
+    expect(await spares()).toHaveLength(2);
+    await measure(0);
+    expect(await spares()).toEqual([]);
+  }));
 
 it('trims nothing while a voter cannot see the repository', () =>
   three(2, archived(sharedObjects(), patient), async (group, leader) => {
