@@ -2,6 +2,7 @@
  * Connections between processes, as the kernels of their machines keep them: what is sent arrives once and in order, or the
  * connection breaks. Beneath them is the simulated network, which loses, repeats and reorders.
  */
+import type { Timer } from '../../src/lib/base/ports/clock.js';
 import type { World } from '../engine/world.js';
 import type { Network } from './network.js';
 
@@ -21,6 +22,14 @@ export interface Endpoint {
 interface Packet {
   readonly bytes: number;
   readonly arrive: () => void;
+}
+
+/** Answers what to call when a packet is lost. A kernel has one timer for it, however many copies of it the network has made. */
+function retransmission(world: World, afterMs: number, transmit: (nextAfterMs: number) => void): () => void {
+  let timer: Timer | undefined;
+  return () => {
+    timer ??= world.after(afterMs, () => transmit(Math.min(againMsMax, 2 * afterMs)));
+  };
 }
 
 /** Packets of one direction. */
@@ -46,8 +55,7 @@ class Flow {
     const { sockets } = this.#connection;
     const { peer } = this.#from;
     if (this.#from.isOver) return;
-    const again = (): void =>
-      void sockets.world.after(againMs, () => this.#transmit(number, packet, Math.min(againMsMax, 2 * againMs)));
+    const again = retransmission(sockets.world, againMs, (nextMs) => this.#transmit(number, packet, nextMs));
     const deliver = (): void => {
       // Nobody answers for a machine that is off.
       if (!sockets.hasPower(peer.machine)) return again();
@@ -193,7 +201,7 @@ export class Sockets {
     };
     const attempt = (againMs: number): void => {
       if (isAnswered) return;
-      const again = (): void => void this.world.after(againMs, () => attempt(Math.min(againMsMax, 2 * againMs)));
+      const again = retransmission(this.world, againMs, attempt);
       const arrive = (): void => {
         if (!this.hasPower(to)) return again();
         const listener = this.#listeners.get(to);

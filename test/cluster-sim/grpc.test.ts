@@ -123,6 +123,20 @@ it('a machine without power says nothing: its calls end by their deadline, or wh
     expect(world.nowMs - startedMs).toBeLessThan(16_000);
   }));
 
+it('what a machine without power leaves unanswered does not multiply on a network that repeats packets', () =>
+  within(async () => {
+    const endpoint = { machine: 101, inProcess: (callback) => callback() };
+    sockets.listen({ ...endpoint, machine: server }, () => {});
+    const end = await new Promise((resolve) => sockets.connect(endpoint, server, resolve));
+    hasPower = false;
+    network.weather = { ...fairWeather, duplicate: 0.3, replayOld: 0.3 };
+    const eventsBefore = world.pendingEvents;
+    end.send(10, 'a');
+    sockets.connect(endpoint, server, () => {});
+    await world.sleep(60_000);
+    expect(world.pendingEvents - eventsBefore).toBe(2);
+  }));
+
 it('a server sends no further ahead than its reader has room for', () =>
   within(async () => {
     start();
