@@ -18,7 +18,7 @@ export class WalHealth {
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #wasOutOfSpace = false;
-  /** `disk` at the last call of `checkReserve`. */
+  /** `disk` at the last call of `checkReserveTaken`. */
   #formerDisk: WalHealth['disk'];
   /** Of the entries taken since the last tick. The WAL may not have been given them yet. */
   #takenBytes = 0;
@@ -57,13 +57,13 @@ export class WalHealth {
     return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
   }
 
-  /** `taken`: most of the low-water mark is gone, and a new measurement shows no further loss since the last call. */
-  checkReserve(): 'kept' | 'falling' | 'taken' {
+  /** Whether most of the low-water mark is gone, and a new measurement shows no further loss since the last call. */
+  checkReserveTaken(): boolean {
     const { disk } = this;
     const former = this.#formerDisk;
     this.#formerDisk = disk;
-    if (disk === undefined || disk.freeBytes >= disk.lowWaterMarkBytes / 4) return 'kept';
-    return former === undefined || former === disk || disk.freeBytes < former.freeBytes ? 'falling' : 'taken';
+    if (disk === undefined || former === undefined || disk === former) return false;
+    return disk.freeBytes < disk.lowWaterMarkBytes / 4 && disk.freeBytes >= former.freeBytes;
   }
 
   /**

@@ -33,7 +33,7 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isOutOfSpace;
   // Something else has taken the reserve, and the state stores need a little space to carry out a deletion.
   // A program that is still filling the disk would take the space of the spares too.
-  if (walHealth.checkReserve() === 'taken') wal.deleteSpares();
+  if (walHealth.checkReserveTaken()) wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
   replica?.trimPersisted();
