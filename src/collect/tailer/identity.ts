@@ -51,11 +51,14 @@ export async function placeGenerations(
 ): Promise<Map<Generation, Placement>> {
   const placed = new Map<Generation, Placement>();
   const free = new Set(places);
-  const tryPlace = async ({ generation, fingerprint }: Claim, place: Place | undefined): Promise<void> => {
+  /** @param unlikely collects the places that fit, but are to be taken only when no other does */
+  const tryPlace = async (claim: Claim, place: Place | undefined, unlikely?: Place[]): Promise<void> => {
+    const { generation, fingerprint } = claim;
     if (!place || placed.has(generation) || !free.has(place)) return;
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
+    if (unlikely && (await isArchiveOfAnother(place, claim, placed))) return void unlikely.push(place);
     const isLive = place.entry?.isLive === true;
     const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, isLive, generation));
     if (isRewritten && record.position.offset <= repeatedBytesMax) return;
@@ -104,9 +107,30 @@ export async function placeGenerations(
   for (const rank of [...new Set(open.map(rankOf))].sort((a, b) => b - a)) {
     const group = open.filter((claim) => rankOf(claim) === rank);
     for (const claim of group) await tryPlace(claim, byInode.get(claim.generation.record.inode));
-    for (const claim of group) for (const place of free) await tryPlace(claim, place);
+    for (const claim of group) {
+      const unlikely: Place[] = [];
+      for (const place of free) await tryPlace(claim, place, unlikely);
+      for (const place of unlikely) await tryPlace(claim, place);
+    }
   }
   return placed;
+}
+
+/**
+ * A generation stays in its open file when a compressor deletes that, so no claim is made on its archive. A short generation that
+ * begins alike fits that archive too.
+ */
+async function isArchiveOfAnother(
+  { file }: Place,
+  { fingerprint }: Claim,
+  placed: ReadonlyMap<Generation, Place>,
+): Promise<boolean> {
+  if (!file.isCompressed) return false;
+  for (const other of placed.values()) {
+    if (other.entry && !other.file.facts.isDeleted) continue;
+    if (((await copiedPart(file, other))?.offset ?? 0) > fingerprint.offset) return true;
+  }
+  return false;
 }
 
 /**

@@ -50,3 +50,34 @@ test('a deleted file took the archive of a later one with the same lines', async
   expect((await once()).events).toEqual([]);
   await stored('ok', 'ok', 'new');
 });
+
+/** A log of which `head` was read, beside the still open copy of its earlier lines. */
+async function afterCopyAndTruncate() {
+  const { log, follow, stored } = await scene('head\none\n');
+  const run = follow({ lingerMs: 60_000 });
+  await stored('head', 'one');
+  fs.copyFileSync(log, `${log}.1`);
+  fs.writeFileSync(log, 'head\n');
+  await stored('head', 'one', 'head');
+  await run.looked();
+  return { log, run, stored };
+}
+
+test('a file with only its header does not take the archive of a deleted one that is still open', async () => {
+  const { log, run, stored } = await afterCopyAndTruncate();
+  fs.writeFileSync(`${log}.2.gz`, gzipSync('head\none\n'));
+  fs.rmSync(`${log}.1`);
+  fs.writeFileSync(`${log}.1`, 'head\ntwo\n');
+  fs.writeFileSync(log, 'three\n');
+  await run.looked();
+  await stored('head', 'one', 'head', 'two', 'three');
+});
+
+test('it takes an archive with the lines of that deleted file when no other file fits', async () => {
+  const { log, run, stored } = await afterCopyAndTruncate();
+  fs.rmSync(`${log}.1`);
+  fs.writeFileSync(`${log}.1.gz`, gzipSync('head\none\n'));
+  fs.writeFileSync(log, 'three\n');
+  await run.looked();
+  await stored('head', 'one', 'head', 'one', 'three');
+});
