@@ -51,14 +51,12 @@ export async function placeGenerations(
 ): Promise<Map<Generation, Placement>> {
   const placed = new Map<Generation, Placement>();
   const free = new Set(places);
-  /** @param unlikely collects the places that fit, but are to be taken only when no other does */
-  const tryPlace = async (claim: Claim, place: Place | undefined, unlikely?: Place[]): Promise<void> => {
-    const { generation, fingerprint } = claim;
+  const tryPlace = async ({ generation, fingerprint }: Claim, place: Place | undefined): Promise<void> => {
     if (!place || placed.has(generation) || !free.has(place)) return;
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
-    if (unlikely && (await isArchiveOfAnother(place, claim, placed))) return void unlikely.push(place);
+    if (place.file.facts.inode !== record.inode && (await isArchiveOfPlaced(place.file, placed))) return;
     const isLive = place.entry?.isLive === true;
     const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, isLive, generation));
     if (isRewritten && record.position.offset <= repeatedBytesMax) return;
@@ -107,28 +105,22 @@ export async function placeGenerations(
   for (const rank of [...new Set(open.map(rankOf))].sort((a, b) => b - a)) {
     const group = open.filter((claim) => rankOf(claim) === rank);
     for (const claim of group) await tryPlace(claim, byInode.get(claim.generation.record.inode));
-    for (const claim of group) {
-      const unlikely: Place[] = [];
-      for (const place of free) await tryPlace(claim, place, unlikely);
-      for (const place of unlikely) await tryPlace(claim, place);
-    }
+    for (const claim of group) for (const place of free) await tryPlace(claim, place);
   }
   return placed;
 }
 
 /**
- * A generation stays in its open file when a compressor deletes that, so no claim is made on its archive. A short generation that
- * begins alike fits that archive too.
+ * A generation stays in its open file when a compressor deletes that, so nothing claims the archive, and a later generation that begins
+ * alike fits it. The lines alone prove nothing, as a job may repeat them. But compressors keep the time of the last write.
  */
-async function isArchiveOfAnother(
-  { file }: Place,
-  { fingerprint }: Claim,
-  placed: ReadonlyMap<Generation, Place>,
-): Promise<boolean> {
-  if (!file.isCompressed) return false;
-  for (const other of placed.values()) {
-    if (other.entry && !other.file.facts.isDeleted) continue;
-    if (((await copiedPart(file, other))?.offset ?? 0) > fingerprint.offset) return true;
+async function isArchiveOfPlaced(archive: LogFile, placed: ReadonlyMap<Generation, Place>): Promise<boolean> {
+  if (!archive.isCompressed) return false;
+  for (const original of placed.values()) {
+    const { facts } = original.file;
+    if (original.entry && !facts.isDeleted) continue;
+    if (archive.facts.modifiedNs > latestWriteNs(facts) || facts.modifiedNs > latestWriteNs(archive.facts)) continue;
+    if (await copiedPart(archive, original)) return true;
   }
   return false;
 }

@@ -51,7 +51,7 @@ test('a deleted file took the archive of a later one with the same lines', async
   await stored('ok', 'ok', 'new');
 });
 
-/** A log of which `head` was read, beside the still open copy of its earlier lines. */
+/** Follows a log that has only its header since `copytruncate`. The copy is still open. */
 async function afterCopyAndTruncate() {
   const { log, follow, stored } = await scene('head\none\n');
   const run = follow({ lingerMs: 60_000 });
@@ -60,24 +60,26 @@ async function afterCopyAndTruncate() {
   fs.writeFileSync(log, 'head\n');
   await stored('head', 'one', 'head');
   await run.looked();
-  return { log, run, stored };
+  const replaceCopy = (archivedMs: number): Promise<void> => {
+    fs.writeFileSync(`${log}.2.gz`, gzipSync('head\none\n'));
+    fs.utimesSync(`${log}.2.gz`, archivedMs / 1000, archivedMs / 1000);
+    fs.rmSync(`${log}.1`);
+    nextTick();
+    fs.writeFileSync(`${log}.1`, 'head\ntwo\n');
+    fs.writeFileSync(log, 'three\n');
+    return run.looked();
+  };
+  return { copiedMs: fs.statSync(`${log}.1`).mtimeMs, replaceCopy, stored };
 }
 
 test('a file with only its header does not take the archive of a deleted one that is still open', async () => {
-  const { log, run, stored } = await afterCopyAndTruncate();
-  fs.writeFileSync(`${log}.2.gz`, gzipSync('head\none\n'));
-  fs.rmSync(`${log}.1`);
-  fs.writeFileSync(`${log}.1`, 'head\ntwo\n');
-  fs.writeFileSync(log, 'three\n');
-  await run.looked();
+  const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate();
+  await replaceCopy(copiedMs);
   await stored('head', 'one', 'head', 'two', 'three');
 });
 
-test('it takes an archive with the lines of that deleted file when no other file fits', async () => {
-  const { log, run, stored } = await afterCopyAndTruncate();
-  fs.rmSync(`${log}.1`);
-  fs.writeFileSync(`${log}.1.gz`, gzipSync('head\none\n'));
-  fs.writeFileSync(log, 'three\n');
-  await run.looked();
-  await stored('head', 'one', 'head', 'one', 'three');
+test('a file with only its header takes a later archive, although that has the lines of a deleted one', async () => {
+  const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate();
+  await replaceCopy(copiedMs + 3);
+  await stored('head', 'one', 'head', 'one', 'head', 'two', 'three');
 });
