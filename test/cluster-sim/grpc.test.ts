@@ -8,6 +8,7 @@ import { clientAddressOf, grpcClientsOf } from '../../cluster-sim/network/grpc.j
 import { SimulatedGrpcServer } from '../../cluster-sim/network/grpc-server.js';
 import { fairWeather, Network } from '../../cluster-sim/network/network.js';
 import { Sockets } from '../../cluster-sim/network/sockets.js';
+import type { SocketEnd } from '../../cluster-sim/network/sockets.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
@@ -125,13 +126,13 @@ it('a machine without power says nothing: its calls end by their deadline, or wh
 
 it('what a machine without power leaves unanswered does not multiply on a network that repeats packets', () =>
   within(async () => {
-    const endpoint = { machine: 101, inProcess: (callback) => callback() };
+    const endpoint = { machine: 101, inProcess: new NodeClock(world, 0, 0).inProcess };
     sockets.listen({ ...endpoint, machine: server }, () => {});
-    const end = await new Promise((resolve) => sockets.connect(endpoint, server, resolve));
+    const end = await new Promise<SocketEnd | undefined>((resolve) => sockets.connect(endpoint, server, resolve));
     hasPower = false;
     network.weather = { ...fairWeather, duplicate: 0.3, replayOld: 0.3 };
     const eventsBefore = world.pendingEvents;
-    end.send(10, 'a');
+    end!.send(10, 'a');
     sockets.connect(endpoint, server, () => {});
     await world.sleep(60_000);
     expect(world.pendingEvents - eventsBefore).toBe(2);

@@ -117,12 +117,17 @@ export async function placeGenerations(
 async function isArchiveOfPlaced(archive: LogFile, placed: ReadonlyMap<Generation, Place>): Promise<boolean> {
   if (!archive.isCompressed) return false;
   for (const original of placed.values()) {
-    const { facts } = original.file;
-    if (original.entry && !facts.isDeleted) continue;
-    if (archive.facts.modifiedNs > latestWriteNs(facts) || facts.modifiedNs > latestWriteNs(archive.facts)) continue;
-    if (await copiedPart(archive, original)) return true;
+    const { facts, seen } = original.file;
+    if ((original.entry && !facts.isDeleted) || !hasTimeOf(archive.facts, facts)) continue;
+    if ((await copiedPart(archive, original))?.offset === seen.offset) return true;
   }
   return false;
+}
+
+/** A file system that keeps only seconds gives the same time to several runs of a job. */
+function hasTimeOf(archive: FileFacts, original: FileFacts): boolean {
+  if (original.modifiedNs % 1_000_000_000n === 0n) return false;
+  return archive.modifiedNs < latestWriteNs(original) && original.modifiedNs < latestWriteNs(archive);
 }
 
 /**

@@ -52,11 +52,13 @@ test('a deleted file took the archive of a later one with the same lines', async
 });
 
 /** Follows a log that has only its header since `copytruncate`. The copy is still open. */
-async function afterCopyAndTruncate() {
+async function afterCopyAndTruncate(hasOnlySeconds = false) {
   const { log, follow, stored } = await scene('head\none\n');
   const run = follow({ lingerMs: 60_000 });
   await stored('head', 'one');
   fs.copyFileSync(log, `${log}.1`);
+  const second = Math.floor(Date.now() / 1000);
+  if (hasOnlySeconds) fs.utimesSync(`${log}.1`, second, second);
   fs.writeFileSync(log, 'head\n');
   await stored('head', 'one', 'head');
   await run.looked();
@@ -78,8 +80,11 @@ test('a file with only its header does not take the archive of a deleted one tha
   await stored('head', 'one', 'head', 'two', 'three');
 });
 
-test('a file with only its header takes a later archive, although that has the lines of a deleted one', async () => {
-  const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate();
-  await replaceCopy(copiedMs + 3);
+test.each([
+  ['is later', false, 3],
+  ['may be later within the second', true, 0],
+])('it takes an archive that has the lines of a deleted one, and %s', async (_, hasOnlySeconds, laterMs) => {
+  const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate(hasOnlySeconds);
+  await replaceCopy(copiedMs + laterMs);
   await stored('head', 'one', 'head', 'one', 'head', 'two', 'three');
 });
