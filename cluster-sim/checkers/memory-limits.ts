@@ -12,6 +12,8 @@ import type { Verdict } from './verdict.js';
 const entryOverheadBytes = 1024;
 /** What one change of a consumer group stores for a shard: its checkpoint, its lease and a generation. */
 const groupShardBytes = 512;
+/** What one evaluation stores at most: each of the profile's eight or so alerts takes about a kibibyte with its samples. */
+const alertStateBytes = 8 * 1024;
 const pieceBytes = 64 * 1024;
 /** An append of one short record, as an entry. */
 const smallEntryBytes = 90;
@@ -49,13 +51,14 @@ export class MemoryLimits {
   readonly #onFullReads: () => void;
 
   /** @param onFullReads told of a replica that takes no further reads */
-  constructor(verdict: Verdict, { clients, membership, group }: Plan, onFullReads: () => void = () => {}) {
+  constructor(verdict: Verdict, { clients, membership, group, alerts }: Plan, onFullReads: () => void = () => {}) {
     this.#verdict = verdict;
     this.#onFullReads = onFullReads;
     const contentBytes = Math.max(
       clients.recordsMax * (clients.recordBytesMax + 100),
       (membership?.applicationStreams ?? 0) > 0 ? largeCheckpointBytes : 0,
       (group?.shardsMax ?? 0) * groupShardBytes,
+      alerts ? alertStateBytes : 0,
     );
     this.#commandBytes = contentBytes + entryOverheadBytes;
   }
