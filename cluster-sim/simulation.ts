@@ -162,10 +162,9 @@ class Simulation {
     const nemesis = new Nemesis(cluster);
     nemesis.run();
     const clients = this.#clients();
-    // One that waits for an election that never comes has no call under way.
-    const working: { readonly name: string; run(): Promise<void> }[] = clients.filter(
-      (client) => !(client instanceof ElectionProbe),
-    );
+    // A probe may wait for an election that never comes, so the end waits only for its append.
+    const probe = clients.find((client) => client instanceof ElectionProbe);
+    const working: { readonly name: string; run(): Promise<void> }[] = clients.filter((client) => client !== probe);
     // Where the whole server runs, so does the client that its users have.
     if ((membership?.applicationStreams ?? 0) > 0)
       working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
@@ -174,7 +173,7 @@ class Simulation {
     working.push(...this.#operatorsOfServices());
     const left = new Set(working);
     const done = Promise.all(working.map((client) => client.run().then(() => left.delete(client))));
-    for (const client of clients) if (client instanceof ElectionProbe) void client.run();
+    void probe?.run();
     this.#world.run(this.#plan.durationMs);
     let failed = failure();
     if (failed !== undefined) return failed;
@@ -186,6 +185,7 @@ class Simulation {
       stopClients: async () => {
         this.#clientsRun = false;
         await done;
+        await probe?.appended;
       },
       clientsLeft: () => [...left].map(({ name }) => name).join(', '),
     });

@@ -10,14 +10,18 @@ const rounds = 6;
  * newest, or not at all.
  */
 export class ElectionProbe extends Client {
+  /** Settles when its latest append has. The read-back at the end of a run takes the streams to stand still. */
+  appended: Promise<void> = Promise.resolve();
   #issued = 0;
 
   protected async work(): Promise<void> {
     const { partition, node } = await this.cluster.nextElection();
+    if (!this.isRunning) return;
     const reads = this.#readAtLeaders(partition);
-    await this.#appendAt(node, partition).catch((error: unknown) => {
+    this.appended = this.#appendAt(node, partition).catch((error: unknown) => {
       if (!this.isExpected(error)) throw error;
     });
+    await this.appended;
     await reads;
   }
 
