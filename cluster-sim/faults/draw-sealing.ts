@@ -64,6 +64,19 @@ export function withStruckInstalls(plan: Plan): Plan {
   };
 }
 
+/** A single node can lose a file only after a snapshot has its segment, which other faults seldom allow. So it has fewer of them. */
+export function withRepairsFromRepository(plan: Plan): Plan {
+  const { sealing, snapshots } = plan;
+  if (sealing === undefined || snapshots === undefined || plan.nodes > 1) return plan;
+  const random = new RandomStream(plan.seed, 'repairs from the repository');
+  return {
+    ...withQuickFlushes(plan),
+    snapshots: { ...snapshots, ...quickSnapshots },
+    actions: plan.actions.filter(() => random.chance(0.25)),
+    sealing: { ...sealing, fileDamageEveryMs: 3000 },
+  };
+}
+
 const withQuickFlushes = (plan: Plan): Plan => ({
   ...plan,
   flushAgeMs: 500,

@@ -8,7 +8,14 @@ import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
 import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
-import { withCloseRetention, withRareStrikes, withSealing, withStruckInstalls, withTiering } from './draw-sealing.js';
+import {
+  withCloseRetention,
+  withRareStrikes,
+  withRepairsFromRepository,
+  withSealing,
+  withStruckInstalls,
+  withTiering,
+} from './draw-sealing.js';
 import { calmSnapshots, drawSnapshots } from './draw-snapshots.js';
 import {
   drawBandwidth,
@@ -49,7 +56,10 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
     case 'swarm':
       return withSealing(swarmPlan(seed, durationMs, profile));
     case 'sealing':
-      return withStruckInstalls(withRareStrikes(withCloseRetention(withSealing(swarmPlan(seed, durationMs, profile)))));
+      return [withSealing, withCloseRetention, withRareStrikes, withStruckInstalls, withRepairsFromRepository].reduce(
+        (plan, change) => change(plan),
+        swarmPlan(seed, durationMs, profile),
+      );
     case 'tiering':
       return withTiering(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'erasure':
