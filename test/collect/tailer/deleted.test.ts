@@ -62,8 +62,8 @@ async function afterCopyAndTruncate(hasOnlySeconds = false) {
   fs.writeFileSync(log, 'head\n');
   await stored('head', 'one', 'head');
   await run.looked();
-  const replaceCopy = (archivedMs: number): Promise<void> => {
-    fs.writeFileSync(`${log}.2.gz`, gzipSync('head\none\n'));
+  const replaceCopy = (archivedMs: number, archived = 'head\none\n'): Promise<void> => {
+    fs.writeFileSync(`${log}.2.gz`, gzipSync(archived));
     fs.utimesSync(`${log}.2.gz`, archivedMs / 1000, archivedMs / 1000);
     fs.rmSync(`${log}.1`);
     nextTick();
@@ -87,4 +87,10 @@ test.each([
   const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate(hasOnlySeconds);
   await replaceCopy(copiedMs + laterMs);
   await stored('head', 'one', 'head', 'one', 'head', 'two', 'three');
+});
+
+test('it takes an archive that has the time of a deleted one, and only the first of its lines', async () => {
+  const { copiedMs, replaceCopy, stored } = await afterCopyAndTruncate();
+  await replaceCopy(copiedMs, 'head\n');
+  await stored('head', 'one', 'head', 'head', 'two', 'three');
 });
