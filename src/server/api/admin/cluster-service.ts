@@ -1,7 +1,7 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
 import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
 import { userStreamCount } from '../streams/list-streams.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
@@ -266,8 +266,13 @@ export class ClusterMethods {
     { signal }: CallContext,
   ): Promise<void> {
     const id = asPartitionId(partition);
-    const { partitions, router } = this.#parts;
-    const replica = (id === metadataPartition ? partitions.metadata : undefined) ?? router.replica(id);
+    const { partitions } = this.#parts;
+    const replica = id === metadataPartition ? partitions.metadata : partitions.replicaOf(id);
+    if (replica === undefined) {
+      throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id} on this node`, {
+        facts: { partition },
+      });
+    }
     const totalBytes = await replica.storeBytes();
     // Progress is a courtesy: while one message is on its way, the next ones are left out.
     let writing: Promise<void> | undefined;

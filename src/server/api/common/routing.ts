@@ -26,7 +26,7 @@ export class Router {
    * The replica that holds a stream, whether the stream exists or not. Every call on a stream comes through here, whatever its
    * protocol and token, so this is where system streams are hidden.
    *
-   * @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND; STREAM_NOT_FOUND for the name of a system stream
+   * @throws LogboomError PARTITION_STOPPED, NOT_LEADER; STREAM_NOT_FOUND for the name of a system stream
    */
   replicaOfStream(stream: string): StreamsReplica {
     if (isSystemStream(stream)) {
@@ -36,11 +36,15 @@ export class Router {
     return this.replica(this.partitionOf(stream));
   }
 
-  /** @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND */
+  /**
+   * A replica may move to another node while a call waits, so its absence sends the call on, and does not end it.
+   *
+   * @throws LogboomError PARTITION_STOPPED, NOT_LEADER
+   */
   replica(partitionId: PartitionId): StreamsReplica {
     const replica = this.#partitions.replicaOf(partitionId);
     if (!replica) {
-      throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partitionId} on this node`, {
+      throw new LogboomError('NOT_LEADER', `this node has no replica of partition ${partitionId}`, {
         facts: { partition: partitionId },
       });
     }

@@ -210,7 +210,7 @@ async function afterFirstStep<Result>(topic: string, rest: () => Promise<Result>
     return await rest();
   } catch (error) {
     if (!isLogboomError(error) || error.reason === 'STREAM_NOT_FOUND' || error.facts['topic'] === topic) throw error;
-    // A partition is not found where its replica has moved away while a step waited for another node.
+    // A node of release 0.2.0 does not find a partition whose replica has moved away while a step waited.
     const mayPass = error.retryable || ['FEATURE_LEVEL_UNSUPPORTED', 'PARTITION_NOT_FOUND'].includes(error.reason);
     const message = `The change of topic ${JSON.stringify(topic)} is not finished; repeat it to finish it. Cause: ${error.message}`;
     const facts = mayPass ? { topic, cause: error.reason } : { ...error.facts, topic };

@@ -5,6 +5,7 @@ import { asNodeId, asPartitionId, asReplicaId } from '../../../../src/lib/base/i
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import { initialCommand } from '../../../../src/server/cluster/formation/cluster-start.js';
+import { Router } from '../../../../src/server/api/common/routing.js';
 import { ArrivedAppends } from '../../../../src/server/api/forwarding/arrived-appends.js';
 import { Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
 import { RoutedAppends, type RoutedAppendsParts } from '../../../../src/server/api/forwarding/routed-appends.js';
@@ -12,6 +13,7 @@ import { streamNameOf } from '../../../../src/server/api/wire/stream-name.js';
 import { decodeErrorInfo, encodeStatus } from '../../../../src/lib/proto/status.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import type { PartitionId } from '../../../../src/lib/base/ids.js';
+import type { Partitions } from '../../../../src/server/cluster/common/partitions.js';
 import type { RoutingView } from '../../../../src/server/cluster/leadership/leaders.js';
 
 const partition = asPartitionId(4);
@@ -89,6 +91,21 @@ describe('requests', () => {
     await expect(leaders.run(partition, call, { ...carriers, remote: lost })).rejects.toMatchObject({
       reason: 'LEADERSHIP_LOST',
     });
+  });
+
+  test('go on at the new leader when the replica here is removed while they wait', async () => {
+    const view = new View();
+    const leaders = new Leaders(view, new ManualClock());
+    view.leader = 1;
+    const partitions = { slotPartitions: [partition], replicaOf: () => (view.leader === 1 ? {} : undefined) };
+    const router = new Router(partitions as unknown as Partitions, () => 0);
+    const local = async (): Promise<string> => {
+      router.replicaOfStream('web');
+      view.elect(2);
+      router.replicaOfStream('web');
+      return 'here';
+    };
+    expect(await leaders.run(partition, call, { ...carriers, local })).toBe('n2:7400');
   });
 
   test('do not wait for a change that came while their refusal was on its way', async () => {
