@@ -105,7 +105,7 @@ export function partitionManagerOptions(
     importReserveBytes: (partitionId) =>
       partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
     // The cache gives way well before a full disk refuses appends.
-    cold: { ...configuration.coldReads, freeBytesMin: 2 * resumeMarkBytes(configuration.disk.lowWaterMarkBytes) },
+    cold: { ...configuration.coldReads, freeBytesMin: 2 * appendsNeedBytes(configuration) },
     tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
     storeProvider,
     createMachine,
@@ -156,4 +156,14 @@ export function partitionManagerOptions(
  */
 export function resumeMarkBytes(lowWaterMarkBytes: number): number {
   return Math.ceil(lowWaterMarkBytes * 1.25);
+}
+
+export interface SpaceSettings {
+  readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
+  readonly wal: Pick<Configuration['wal'], 'segmentBytes'>;
+}
+
+/** Free space that indexes and caches leave to appends. With a low mark, a new WAL segment needs more than the mark does. */
+export function appendsNeedBytes({ disk, wal }: SpaceSettings): number {
+  return Math.max(resumeMarkBytes(disk.lowWaterMarkBytes), wal.segmentBytes + defaultWalOptions.minFreeBytes);
 }

@@ -10,7 +10,7 @@ import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { Rounds } from '../../../lib/async/rounds.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import { resumeMarkBytes } from '../../../server/cluster/common/partition-options.js';
+import { appendsNeedBytes, type SpaceSettings } from '../../../server/cluster/common/partition-options.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
@@ -30,9 +30,8 @@ import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.
 
 export interface IndexerParts {
   readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger' | 'metrics' | 'compressor'>;
-  readonly configuration: {
+  readonly configuration: SpaceSettings & {
     readonly query: Pick<Configuration['query'], 'blockBytes' | 'indexIntervalMs' | 'threads'>;
-    readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
   };
   readonly workers: Workers;
   readonly router: { replicas(): Iterable<StreamsReplica>; replicaOfStream(name: string): StreamsReplica };
@@ -529,9 +528,7 @@ export class Indexer implements SegmentIndex {
   async #requireSpace(): Promise<void> {
     const { environment, configuration, dataDirectory } = this.#parts;
     const freeBytes = await environment.disk.freeBytes(dataDirectory);
-    // The mark at which appends are taken again: the index does not use up the space that they wait for.
-    const markBytes = resumeMarkBytes(configuration.disk.lowWaterMarkBytes);
-    const leftFreeBytes = Math.ceil(markBytes + leftFreeShare * this.#metrics.bytes);
+    const leftFreeBytes = Math.ceil(appendsNeedBytes(configuration) + leftFreeShare * this.#metrics.bytes);
     if (freeBytes >= leftFreeBytes) return;
     throw new Error(
       `the disk has ${freeBytes} bytes free, and the index leaves ${leftFreeBytes} to appends; enlarge the disk, or switch the index of a topic off`,

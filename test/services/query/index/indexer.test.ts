@@ -53,6 +53,7 @@ class Bench {
   indexer: Indexer;
   hasReplica = true;
   freeBytes = 1e9;
+  lowWaterMarkBytes = 400e6;
   threads = 1;
   blockBytes = 1024;
   /** Runs while a task is under way. */
@@ -115,7 +116,8 @@ class Bench {
       },
       configuration: {
         query: { blockBytes: this.blockBytes, indexIntervalMs: 1000, threads: this.threads },
-        disk: { lowWaterMarkBytes: 1000 },
+        disk: { lowWaterMarkBytes: this.lowWaterMarkBytes },
+        wal: { segmentBytes: 64 * 2 ** 20 },
       },
       workers,
       router: { replicas: () => (this.hasReplica ? [this.#replica] : []), replicaOfStream: () => this.#replica },
@@ -574,7 +576,7 @@ describe('an index is not taken for that of other records:', () => {
 describe('trouble costs only speed:', () => {
   it('nothing is written near the low-water mark, and it is said once', async () => {
     const bench = new Bench(await temporaryDirectory());
-    bench.freeBytes = 1100;
+    bench.freeBytes = 440e6;
     for (const name of ['one', 'two', 'three']) await bench.append(name, 2);
     await bench.indexer.catchUp();
     expect([bench.tasks, bench.warnings.length]).toEqual([[], 1]);
@@ -584,14 +586,27 @@ describe('trouble costs only speed:', () => {
     expect(await bench.indexed('three')).toBe(4);
   });
 
+  it('with a low mark, the space for a new WAL segment is left to appends', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    bench.lowWaterMarkBytes = 16 * 2 ** 20;
+    bench.restart();
+    bench.freeBytes = 191 * 2 ** 20;
+    await bench.append('web', 2);
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(0);
+    bench.freeBytes = 192 * 2 ** 20;
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(4);
+  });
+
   it('a large index leaves more of the disk to appends than a small one', async () => {
     const bench = await indexedBench(70);
     const indexBytes = bench.gauges.get('logboom_index_bytes')!;
     await bench.append('web', 2);
-    bench.freeBytes = 1250 + indexBytes / 9;
+    bench.freeBytes = 500e6 + indexBytes / 9;
     await bench.settle();
     expect(await bench.indexed('web')).toBe(140);
-    bench.freeBytes = 1250 + indexBytes / 7;
+    bench.freeBytes = 500e6 + indexBytes / 7;
     await bench.settle();
     expect(await bench.indexed('web')).toBe(144);
   });

@@ -145,7 +145,11 @@ export class SealedBench {
           counter: (name) => ({ add: (added) => void count(name, added) }),
         },
       },
-      configuration: { query: { blockBytes, indexIntervalMs: 1000, threads: 2 }, disk: { lowWaterMarkBytes: 1000 } },
+      configuration: {
+        query: { blockBytes, indexIntervalMs: 1000, threads: 2 },
+        disk: { lowWaterMarkBytes: 1000 },
+        wal: { segmentBytes: 1000 },
+      },
       workers: { run },
       router: { replicas: () => [this.#replica], replicaOfStream: () => this.#replica },
       dataDirectory: this.#directory,
