@@ -415,7 +415,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     const { files, remote } = this.segments;
     const isRemote = (sealLsn: number): boolean => remote.holds({ sealLsn });
     const parts = { store: this.#processor.store, machine: this.#machine, files, isRemote };
-    return verifyReplica(parts, onProgress, signal);
+    const verification = await verifyReplica(parts, onProgress, signal);
+    // The files of a replica that was removed meanwhile are gone, which is no damage.
+    if (isLogboomError(this.#fault, 'SHUTTING_DOWN')) this.#throwIfStopped();
+    return verification;
   }
 
   /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */

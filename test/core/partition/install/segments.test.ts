@@ -314,6 +314,18 @@ test('a single node names its damaged and missing files when it is verified, and
       expect(Buffer.from(await node.replica.segments.fetch(segment, signal))).toEqual(fileOf(segment.id));
   }));
 
+test('a replica that is removed while it is verified reports no damage', () =>
+  singleNode(7, archived(sharedObjects()), async (node, group) => {
+    await seal(group, 3);
+    const { replica } = node;
+    const { files } = replica.segments;
+    vi.spyOn(files, 'readChecked').mockImplementationOnce(async (segment) => {
+      await node.running.removeReplica(partitionId, replica.replicaId);
+      return files.readChecked(segment);
+    });
+    await expect(replica.verify()).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
+  }));
+
 describe('a new replica', () => {
   test('gets the files from the repository, several at a time, and installs nothing before it has all', () =>
     joining(10, async (group, { objects, leader, join }) => {
