@@ -70,7 +70,9 @@ export async function erase(
     records,
   } as const;
   await coordinator.begin(erasure, chunks, () => parts.audit.record(event, context));
-  const stored = erasureOf((await table.readApplied()).entries, erasure.id) ?? erasure;
+  // A failure would make the caller erase again, so a replica that has stopped or moved away only costs the newest state.
+  const newest = await table.readApplied().catch(() => undefined);
+  const stored = (newest && erasureOf(newest.entries, erasure.id)) ?? erasure;
   return { ...counts, erasure: { ...messageOf(coordinator, caller, stored), records: counts.records } };
 }
 

@@ -71,9 +71,9 @@ export class VerifyMethod {
     const partitionId = asPartitionId(request.partition);
     const here = async (): Promise<void> => local(request, sink, context);
     // Nobody would ever lead a partition that the cluster does not have.
-    if (context.isForwarded || !nodes.partitions.some(({ id }) => id === partitionId)) return here();
+    if (!nodes.partitions.some(({ id }) => id === partitionId)) return here();
     const remote = (node: RemoteNode): Promise<void> => this.#send(node, request, sink, context);
-    return leaders.run(partitionId, { signal: context.signal, isForwarded: false }, { local: here, remote });
+    return leaders.run(partitionId, context, { local: here, remote });
   }
 
   #send(
