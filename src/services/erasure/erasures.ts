@@ -51,7 +51,7 @@ export class Erasures {
     );
     this.#parts = { ...parts, table, steps: serveSteps(parts) };
     const methodParts: MethodParts = {
-      ...{ environment, table, search },
+      ...{ environment, table, search, clusterId: parts.clusterId },
       coordinator: () => this.#requireCoordinator(),
       audit: services.audit,
     };

@@ -12,7 +12,7 @@ import type { ErasureSearch, ShardPositions } from './common/ports.js';
 import { erasureOf, erasuresOf, inChunks, isOpen, type StoredErasure, type TopicCount } from './common/table.js';
 import type { Coordinator, CoordinatorParts } from './removal/coordinator.js';
 
-export interface MethodParts extends Pick<CoordinatorParts, 'environment' | 'table'> {
+export interface MethodParts extends Pick<CoordinatorParts, 'environment' | 'table' | 'clusterId'> {
   readonly search: ErasureSearch | undefined;
   /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
   readonly coordinator: () => Coordinator;
@@ -72,7 +72,7 @@ export async function erase(
   await coordinator.begin(erasure, chunks, () => parts.audit.record(event, context));
   // A failure would make the caller erase again, so a replica that has stopped or moved away only costs the newest state.
   const newest = await table.readApplied().catch(() => undefined);
-  const stored = (newest && erasureOf(newest.entries, erasure.id)) ?? erasure;
+  const stored = (newest && erasureOf(newest.entries, erasure.id)) ?? { ...erasure, hiddenIn: parts.clusterId() };
   return { ...counts, erasure: { ...messageOf(coordinator, caller, stored), records: counts.records } };
 }
 

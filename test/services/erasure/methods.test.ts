@@ -9,7 +9,7 @@ test('an erasure that is stored is answered, though the replica of the table mov
   const begun: string[] = [];
   const coordinator = {
     begin: async ({ id }: { id: string }) => void begun.push(id),
-    isHidden: () => true,
+    isHidden: ({ hiddenIn }: { hiddenIn?: string }) => hiddenIn === 'cluster',
     waitsFor: () => '',
   };
   const parts = {
@@ -17,9 +17,11 @@ test('an erasure that is stored is answered, though the replica of the table mov
     search: { topicsNamed: async () => ['web'], find: async () => ({ shards: [] }) },
     table: { readApplied: () => Promise.reject(new LogboomError('NOT_LEADER', 'this node has no replica')) },
     coordinator: () => coordinator,
+    clusterId: () => 'cluster',
   } as unknown as MethodParts;
   const caller = { require: () => {}, mayOn: () => true, mayOnCluster: () => true };
   const context = { caller, signal: new AbortController().signal } as unknown as CallContext;
   const { erasure } = await erase(parts, { query: 'secret', topics: ['web'] } as EraseRequest, context);
   expect(begun).toEqual([erasure?.id]);
+  expect(erasure?.state).toBe('removing');
 });
