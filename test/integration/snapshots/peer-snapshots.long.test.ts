@@ -19,6 +19,8 @@ const importedOne = 'state imported from another replica';
 
 /** Slow enough for somebody to die in the middle. */
 const slow = { bytesPerSecond: '1MiB' };
+/** For a node that is to be killed while it fetches. At the other rate, a small state is there before the kill. */
+const crawling = { bytesPerSecond: '1KiB' };
 /** The state is read twice at that rate, and it is the larger the longer a busy machine has taken to get here. */
 const fetchMs = 5 * patienceMs;
 
@@ -36,7 +38,7 @@ async function wipe(running: WrittenCluster, id: number, repository: string): Pr
   expect((await client.cluster.createSnapshot(0)).archivedLsn).toBeGreaterThan(0);
   renameSync(repository, `${repository}.gone`);
   const host = cluster.node(id);
-  host.settings = { ...host.settings, ...settingsWith('', slow) };
+  host.settings = { ...host.settings, ...settingsWith('', crawling) };
   return running.during(cluster.beginAnew(id, client));
 }
 
@@ -59,6 +61,7 @@ test(
       await host.process.logged(needsOne);
       await pause(random.below(1500));
       await host.process.kill();
+      if (times === 1) host.settings = { ...host.settings, ...settingsWith('', slow) };
       host.spawn();
     }
     // Who offers dies, and another one leads by the time it is back.
