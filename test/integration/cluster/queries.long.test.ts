@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { shardName } from '../../../src/lib/base/shards.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { isSoak, rounds } from '../../support/rounds.js';
-import { RawClient, authorizationOf } from '../../support/secured-node.js';
+import { RawClient, authorizationOf, reasonOfError } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
@@ -126,6 +126,20 @@ test('a shard whose only node is dead fails the query, or is a gap when partial 
   const query = '{} |= "999"';
   const { hits, nextPageToken: pageToken } = await asked.page(query, { limit: 1, reverse: true });
   expect(hits).toMatchObject([{ shard: 2, seq: 999 }]);
+
+  // SearchShard is not sent on, and a node without the replica refuses it as release 0.2.0 does.
+  const { epoch } = await client.streams.get('web');
+  const reasonsFor = (stream: string): Promise<string[]> =>
+    Promise.all(
+      leaders.map(async (id) => {
+        const request = { stream, epoch, toSeq: 1000, query, hits: { limit: 1 } };
+        const call = new RawClient(cluster.node(id).address).open('SearchShard', request, authorizationOf(undefined));
+        const error = await call.ended;
+        return error === undefined ? 'OK' : reasonOfError(error);
+      }),
+    );
+  expect(await reasonsFor('web')).toEqual(['OK', 'PARTITION_NOT_FOUND', 'PARTITION_NOT_FOUND']);
+  expect(await reasonsFor('@groups')).toEqual(leaders.map(() => 'STREAM_NOT_FOUND'));
 
   // The first shard is the one that knows how many there are.
   await cluster.node(leaders[0]!).process.kill();

@@ -1,7 +1,9 @@
 /** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
 import { orAborted } from '../../../lib/async/abort.js';
+import { LogboomError } from '../../../lib/base/errors.js';
 import type { Gauge } from '../../../lib/base/ports/metrics.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
 import type { SearchShardRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
@@ -93,6 +95,7 @@ export class LocalSearches {
           () =>
             turn.attempt(async (attempt) => {
               await this.#check(search, turn, attempt);
+              this.#requireReplica(shard);
               const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, turn });
               if (search.type !== 'samples' || request.samples?.binary === true) return found;
               const input = { ...search, limits: configuration.query, partials: [found.partial], asJson: true };
@@ -112,5 +115,16 @@ export class LocalSearches {
         ? search.type === 'hits' || search.type === 'shapes' || (search.type === 'sources' && query.stages.length === 0)
         : search.type === 'samples' && search.leaf < leavesOf(query).length;
     if (!fits) throw invalidField('query', `does not fit a search for ${search.type}`);
+  }
+
+  /** SearchShard is never sent on to a leader, and keeps the reason that release 0.2.0 gives. */
+  #requireReplica({ stream }: PinnedShard): void {
+    const { router, hasReplica } = this.#parts.services;
+    const partition = router.partitionOf(stream);
+    // The router hides system streams, on every node alike.
+    if (hasReplica(partition) || isSystemStream(stream)) return;
+    throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partition} on this node`, {
+      facts: { partition },
+    });
   }
 }

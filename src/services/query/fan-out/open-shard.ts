@@ -13,7 +13,7 @@ type Parts = Pick<QueryParts, 'environment' | 'services'>;
 /** Whether a replica here has applied the shard's range and its erasures. Nothing else changes records, so it need not lead. */
 export const holdsShard = (parts: Parts, shard: PinnedShard): boolean => streamOf(parts, shard) !== undefined;
 
-/** @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, REPLICA_LAGGING, INVALID_ARGUMENT */
+/** @throws LogboomError NOT_LEADER, STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, REPLICA_LAGGING, INVALID_ARGUMENT */
 export async function openShard(parts: Parts, shard: PinnedShard, signal: AbortSignal): Promise<LocalShard> {
   const stream = streamOf(parts, shard) ?? (await confirmedStreamOf(parts, shard, signal));
   return localShard(parts.services.router.replicaOfStream(shard.stream), stream.id);

@@ -3,7 +3,7 @@ import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorCodeOf, Refusal } from '../wire/error-codes.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 
-/** The shard or the producer changed during the request, or a node of release 0.2.0 has lost its replica. A retry finds them as they are. */
+/** The shard or the producer changed during the request, or the shard has no replica here. A retry finds them as they are. */
 const outdated: readonly Reason[] = ['STREAM_EPOCH_MISMATCH', 'CHECKPOINT_MISMATCH', 'PARTITION_NOT_FOUND'];
 
 export function codeOf(error: unknown): ErrorCode {
