@@ -47,11 +47,9 @@ export class Gauges implements Workload {
       bounds.childMemory,
       () => (usageOfTree(pid).anonymousBytes - anonymousBytesOf(pid)) / mebibyte,
     );
-    for (const node of [survivor, ...nodeIds.filter((id) => id !== survivor)]) {
+    for (const node of nodeIds) {
       const { dataDirectory } = site.cluster.node(node);
-      // Each bootstrap gives a killed node fresh stores, so its own middle third is low or high by chance.
-      const baseline = this.#levels.get(`disk of node ${survivor}`);
-      this.#watch(`disk of node ${node}`, bounds.disk, () => diskBytesOf(dataDirectory) / mebibyte, baseline);
+      this.#watch(`disk of node ${node}`, bounds.disk, () => diskBytesOf(dataDirectory) / mebibyte);
       this.#watch(`WAL of node ${node}`, bounds.wal, () => diskBytesOf(path.join(dataDirectory, 'wal')) / mebibyte);
     }
     this.#watch('repository', bounds.repository, () => diskBytesOf(site.repositoryDirectory) / mebibyte);
@@ -115,14 +113,14 @@ export class Gauges implements Workload {
     for (const [name, count] of added) if (name !== 'snapshotSeconds') this.#run.count(name, count);
   }
 
-  #level(name: string, bound: Bound, baseline?: Level): Level {
-    const level = new Level(bound, this.#run.plan.lengthMs, baseline);
+  #level(name: string, bound: Bound): Level {
+    const level = new Level(bound, this.#run.plan.lengthMs);
     this.#levels.set(name, level);
     return level;
   }
 
-  #watch(name: string, bound: Bound, measure: () => number, baseline?: Level): void {
-    const level = this.#level(name, bound, baseline);
+  #watch(name: string, bound: Bound, measure: () => number): void {
+    const level = this.#level(name, bound);
     this.#probes.push(() => {
       try {
         level.add(this.#run.elapsedMs, measure());

@@ -3,19 +3,15 @@ import { SeededRandom, testSeed } from '../integration/support/random.js';
 import { bounds, Level, type Bound } from './levels.js';
 import { optionVariables, planOf } from './plan.js';
 
-type ValueAt = (minutes: number) => number | undefined;
-
 /** It takes a sample every five seconds. */
-function sampled(bound: Bound, valueAt: ValueAt, lengthMs = 30 * 60_000, baseline?: Level): Level {
-  const level = new Level(bound, lengthMs, baseline);
+function isLevel(bound: Bound, valueAt: (minutes: number) => number | undefined, lengthMs = 30 * 60_000): boolean {
+  const level = new Level(bound, lengthMs);
   for (let atMs = 0; atMs < lengthMs; atMs += 5000) {
     const value = valueAt(atMs / 60_000);
     if (value !== undefined) level.add(atMs, value);
   }
-  return level;
+  return level.verdict.isLevel;
 }
-
-const isLevel = (...series: Parameters<typeof sampled>): boolean => sampled(...series).verdict.isLevel;
 
 test('a warm-up, a sawtooth and a peak are level', () => {
   expect(isLevel(bounds.memory, (minutes) => Math.min(200, 50 + 20 * minutes))).toBe(true);
@@ -47,15 +43,6 @@ test('a disk that is replaced and fills again is level, unless it goes on fillin
   const refilling = (most: number) => (minutes: number) => Math.min(most, 10 * (minutes < 12 ? minutes : minutes - 12));
   expect(isLevel(bounds.disk, refilling(20))).toBe(true);
   expect(isLevel(bounds.disk, refilling(Infinity))).toBe(false);
-});
-
-test('a disk that bootstraps empty by chance is held to the level of one that none empties', () => {
-  const steady = sampled(bounds.disk, () => 8);
-  const isAsLevel = (valueAt: ValueAt): boolean => isLevel(bounds.disk, valueAt, undefined, steady);
-  expect(isAsLevel((minutes) => (minutes < 20 ? 4 : 8))).toBe(true);
-  // What every kill leaves behind is found, and so is what stays from an early one.
-  expect(isAsLevel((minutes) => 8 + 0.2 * minutes)).toBe(false);
-  expect(isAsLevel((minutes) => (minutes < 5 ? 8 : 13))).toBe(false);
 });
 
 test('a WAL that moves by files is level, and one that is never trimmed is not', () => {

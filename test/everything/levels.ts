@@ -20,14 +20,11 @@ const rounded = (value: number): string => (Number.isNaN(value) ? '-' : value.to
 export class Level {
   readonly #bound: Bound;
   readonly #lengthMs: number;
-  readonly #baseline: Level;
   readonly #samples: { readonly atMs: number; readonly value: number }[] = [];
 
-  /** @param baseline the series whose middle third counts, if this one has no steady level of its own */
-  constructor(bound: Bound, lengthMs: number, baseline?: Level) {
+  constructor(bound: Bound, lengthMs: number) {
     this.#bound = bound;
     this.#lengthMs = lengthMs;
-    this.#baseline = baseline ?? this;
   }
 
   add(atMs: number, value: number): void {
@@ -48,12 +45,12 @@ export class Level {
   /** A median ignores the peaks of a compaction or a catch-up. What grows evenly from nothing is 67 % higher in the last third. */
   get verdict(): Verdict {
     const { unit, share, amount } = this.#bound;
-    const [middle, last] = [this.#baseline.#median(1, 3, samplesMin), this.#median(2, 3, samplesMin)];
+    const [middle, last] = [this.#median(1, 3, samplesMin), this.#median(2, 3, samplesMin)];
     if (Number.isNaN(middle + last)) return { isLevel: false, text: 'too few samples' };
     const most = middle * (1 + share) + amount;
     return {
       isLevel: last <= most,
-      text: `${rounded(middle)}${this.#baseline === this ? '' : ' in the baseline'}, then ${rounded(last)} ${unit}; at most ${rounded(most)}`,
+      text: `${rounded(middle)}, then ${rounded(last)} ${unit}; at most ${rounded(most)}`,
     };
   }
 
