@@ -14,7 +14,7 @@ import type { AppliedResult, ClusterState, MetadataResult } from './common/types
 export const tableTopic = 0;
 
 export interface MetadataMachineOptions {
-  /** The highest feature level that this build supports; for tests of upgrades. */
+  /** The highest feature level that this build supports. Tests of upgrades override it. */
   readonly supportedFeatureLevel?: number;
 }
 
@@ -82,7 +82,10 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
     return Promise.resolve(indexOnlyView);
   }
 
-  /** As of the last `publish`; undefined before the cluster is initialized. Immutable: a change gives a new object. */
+  /**
+   * Returns the state as of the last `publish`, or undefined until the cluster is initialized. The state is immutable,
+   * so a change produces a new object.
+   */
   get state(): ClusterState | undefined {
     return this.#table.published;
   }
@@ -97,7 +100,7 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
 }
 
 /**
- * The result of a proposal.
+ * Unwraps the result of a proposal.
  *
  * @throws LogboomError with the reason of a refusal
  */

@@ -1,14 +1,14 @@
 /**
- * Reconciles a group's Raft configuration with the placement in the metadata. Pure. The leader takes one step at a time
- * and derives each from applied state, so any new leader can continue at any point.
+ * Reconciles a group's Raft configuration with the placement in the metadata. The functions are pure. The leader takes
+ * one step at a time and derives each from applied state, so any new leader can continue at any point.
  */
 import type { NodeId, ReplicaId } from '../../lib/base/ids.js';
 import type { PartitionView, ReplicaView } from './common/types.js';
 
-/** A group's configuration, as of what the leader has applied. */
+/** A group's configuration, as of the leader's applied LSN. */
 export interface ActualConfiguration {
   readonly voters: readonly ReplicaId[];
-  /** Not empty: the configuration is a joint one. */
+  /** The configuration is joint if this list is not empty. */
   readonly votersOutgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
   readonly learnersNext: readonly ReplicaId[];
@@ -48,7 +48,7 @@ export type WaitReason =
   | 'table-outdated'
   /** The new replica has not caught up with the log yet. */
   | 'catching-up'
-  /** The new replica does not answer. */
+  /** The new replica does not respond. */
   | 'unreachable'
   /** The next removal would leave no majority of healthy voters. A voter that stores nothing is not healthy. */
   | 'quorum-at-risk'
@@ -66,7 +66,7 @@ export type ReconcileStep =
   | { readonly type: 'transfer-leadership'; readonly to: ReplicaId };
 
 /**
- * The leader's next step.
+ * Returns the leader's next step.
  *
  * Why it is safe:
  * - A replica id that has left the configuration never returns, because only ids above `highestReplicaId` are added. A
@@ -95,8 +95,8 @@ export interface PlacementReport {
 }
 
 /**
- * The reports that the leader must send to the metadata. There are none while the configuration may change: once the
- * metadata drops a replica, its node deletes the data, so the replica must certainly not be a voter.
+ * Returns the reports that the leader must send to the metadata. There are none while the configuration may change:
+ * once the metadata drops a replica, its node deletes the data, so the replica must certainly not be a voter.
  */
 export function placementReports(
   desired: PartitionView,
@@ -227,7 +227,7 @@ class Plan {
       : { type: 'transfer-leadership', to: successor };
   }
 
-  /** In the order of preference of the table. */
+  /** Returns the first voter that is ready to lead, in the table's order of preference. */
   #successor(): ReplicaId | undefined {
     return this.#wanted
       .map(({ replicaId }) => replicaId)
@@ -242,7 +242,7 @@ class Plan {
       );
   }
 
-  /** Voters that are not desired as voters: unhealthy ones first, the leader last. */
+  /** Returns the voters that are not desired as voters: unhealthy ones first, the leader last. */
   #surplusVoters(): readonly ReplicaId[] {
     const rank = (id: ReplicaId): number => (id === this.#facts.leader ? 2 : this.#facts.healthy.has(id) ? 1 : 0);
     return ascending(this.#actual.voters.filter((id) => !this.#isWantedVoter(id))).toSorted(
@@ -250,7 +250,7 @@ class Plan {
     );
   }
 
-  /** Wanted and not a member, ascending. */
+  /** Returns the desired replicas that are not members, in id order. */
   #missing(): readonly ReplicaId[] {
     const { voters, learners } = this.#actual;
     return ascending(

@@ -30,7 +30,6 @@ export interface Route {
   readonly replicas: readonly ReplicaView[];
 }
 
-/** The partition of a stream. */
 export function routeOf(table: PartitionTable, streamName: string, crc32: Crc32): Route {
   const slot = slotOf(streamName, table.slots.length, crc32);
   const partitionId = table.slots[slot] as PartitionId;

@@ -38,7 +38,10 @@ export function partitionNotFound(partitionId: number): RefusedResult {
   return refused('PARTITION_NOT_FOUND', `The cluster has no partition ${partitionId}.`, { partition: partitionId });
 }
 
-/** Compare-and-set check: a rejection if the version differs, undefined if it matches or none is expected. */
+/**
+ * Checks a compare-and-set. Returns a rejection if the version differs, and undefined if it matches or none is
+ * expected.
+ */
 export function versionRefusal(
   what: string,
   version: number,
@@ -54,12 +57,12 @@ export function versionRefusal(
 
 /** How one command is encoded, decoded and applied. Each command has its own file. */
 export interface CommandDefinition<Command> {
-  /** The type number in the entry envelope. Never reused for another command. */
+  /** The type number in the entry envelope. A number is never reused for another command. */
   readonly type: number;
   readonly version: number;
-  /** Must not be proposed below this cluster feature level, because older builds could not decode it. */
+  /** The command must not be proposed below this cluster feature level, because older builds could not decode it. */
   readonly sinceFeatureLevel: number;
-  /** The header fields that follow the version and the time. */
+  /** Returns the header fields that follow the version and the time. */
   encode(command: Command): readonly HeaderField[];
   /** @throws InvariantViolation */
   decode(header: HeaderReader): Command;

@@ -4,14 +4,14 @@ import type { NodeDescription, ReplicaRole } from '../common/types.js';
 /** Creates the cluster's metadata. Repeating it with the same cluster id changes nothing. */
 export interface InitializeClusterCommand {
   readonly type: 'initialize-cluster';
-  /** Random, chosen by the proposer; 14 hexadecimal digits. */
+  /** The cluster's id: 14 random hexadecimal digits, chosen by the proposer. */
   readonly clusterId: string;
   readonly featureLevel: number;
   readonly replicationFactor: number;
   /** Slot s belongs to the partition `slotPattern[s % slotPattern.length]`. */
   readonly slotPattern: readonly number[];
   readonly nodes: readonly NodeDescription[];
-  /** Includes partition 0. */
+  /** All partitions, including partition 0. */
   readonly partitions: readonly InitialPartition[];
 }
 export interface InitialPartition {
@@ -31,7 +31,7 @@ export interface RegisterNodeCommand {
 export interface UpdateNodeCommand {
   readonly type: 'update-node';
   readonly nodeId: number;
-  /** Table version of the node when it was read; undefined: unconditional. */
+  /** The node's table version when the proposer read it. Undefined makes the update unconditional. */
   readonly expectedVersion: number | undefined;
   readonly name: string | undefined;
   readonly zone: string | undefined;
@@ -65,11 +65,14 @@ export interface ReplaceNodeCommand {
 export interface SetPlacementCommand {
   readonly type: 'set-placement';
   readonly partitionId: number;
-  /** Random and not 0, chosen by the proposer. A retry sends the same id. */
+  /** A random nonzero id, chosen by the proposer. A retry sends the same id. */
   readonly requestId: number;
-  /** Table version of the partition when it was read. */
+  /** The partition's table version when the proposer read it. */
   readonly expectedVersion: number;
-  /** In order of preference as leader. Nodes that hold a replica keep it; the others get one under a new id. */
+  /**
+   * The desired replicas, in order of preference as leader. Nodes that hold a replica keep it; the others get one under
+   * a new id.
+   */
   readonly desired: readonly { readonly nodeId: number; readonly role: ReplicaRole }[];
 }
 
@@ -80,14 +83,14 @@ export interface ReplaceReplicaCommand {
   readonly replicaId: number;
 }
 
-/** Reported by the partition's leader: the Raft configuration now has the replica in its desired role. */
+/** A partition leader's report that the Raft configuration now has the replica in its desired role. */
 export interface ReplicaJoinedCommand {
   readonly type: 'replica-joined';
   readonly partitionId: number;
   readonly replicaId: number;
 }
 
-/** Reported by the partition's leader: the Raft configuration is not joint and no longer has the replica. */
+/** A partition leader's report that the Raft configuration is not joint and no longer has the replica. */
 export interface ReplicaRemovedCommand {
   readonly type: 'replica-removed';
   readonly partitionId: number;
@@ -97,9 +100,9 @@ export interface ReplicaRemovedCommand {
 export interface SetSettingCommand {
   readonly type: 'set-setting';
   readonly name: string;
-  /** Undefined: back to the default. */
+  /** Undefined resets the setting to its default. */
   readonly value: string | undefined;
-  /** Table version of the setting when it was read, or 0 if it was not set; undefined: unconditional. */
+  /** The setting's table version when the proposer read it, or 0 if it was not set. Undefined skips the check. */
   readonly expectedVersion: number | undefined;
 }
 
@@ -110,7 +113,7 @@ export interface RaiseFeatureLevelCommand {
 
 export interface SetRepositoryCommand {
   readonly type: 'set-repository';
-  /** Empty: none. */
+  /** An empty id means that the cluster has no repository. */
   readonly repositoryId: string;
   /** The repository id that this command expects to replace. */
   readonly expectedRepositoryId: string;

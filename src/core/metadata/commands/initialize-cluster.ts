@@ -44,7 +44,7 @@ export const initializeCluster: CommandDefinition<InitializeClusterCommand> = {
     partitions: header.list(decodeInitialPartition),
   }),
 
-  /** Idempotent by cluster id: a proposer that lost the response proposes the same command again. */
+  /** The command is idempotent by cluster id: a proposer that lost the response proposes the same command again. */
   apply(command, context) {
     const { draft } = context;
     if (draft.cluster?.clusterId === command.clusterId) return accepted;

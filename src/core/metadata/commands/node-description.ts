@@ -84,7 +84,7 @@ export function featureLevelRefusal(node: NodeDescription, cluster: ClusterRecor
   );
 }
 
-/** The table entry for a new node, or for a new incarnation of a known node. */
+/** Returns the table entry for a new node, or for a new incarnation of a known node. */
 export function newNode(
   node: NodeDescription,
   retiredIncarnations: readonly string[],
@@ -100,7 +100,7 @@ export function newNode(
   };
 }
 
-/** Nodes that can hold replicas, without `except`. */
+/** Returns the nodes that can hold replicas, without `except`. */
 export function activeNodes({ draft }: ApplyContext, except?: number): readonly NodeView[] {
   return draft.nodes().filter((node) => node.state === 'active' && node.id !== except);
 }

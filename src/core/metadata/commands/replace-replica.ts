@@ -12,7 +12,7 @@ export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
 
   decode: (header) => ({ type: 'replace-replica', partitionId: header.integer(), replicaId: header.integer() }),
 
-  /** Idempotent by replica id: a repeated command finds the replica already lost or gone. */
+  /** The command is idempotent by replica id: a repeated command finds the replica already lost or gone. */
   apply(command, { draft }) {
     const partition = draft.partition(command.partitionId);
     if (partition === undefined) return partitionNotFound(command.partitionId);

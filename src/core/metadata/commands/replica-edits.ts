@@ -7,7 +7,7 @@ import { refused } from './apply-context.js';
 /** Whether the replica is part of the target placement. */
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
 
-/** As far as the table knows, the group counts its vote. */
+/** Whether the group counts the replica's vote, as far as the table knows. */
 const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
 
 /** Whether the group would lose its quorum without the replicas that match `isGone`. */
@@ -66,7 +66,7 @@ export function withState(partition: PartitionView, replica: ReplicaView, state:
   };
 }
 
-/** Finds a replica by id. `gone`: the id was allocated, but the replica was removed. `never`: it was not allocated. */
+/** Finds a replica by id. Returns `gone` if the replica was removed, and `never` if the id was never allocated. */
 export function findReplica(partition: PartitionView, replicaId: number): ReplicaView | 'gone' | 'never' {
   const found = partition.replicas.find((replica) => replica.replicaId === replicaId);
   if (found !== undefined) return found;

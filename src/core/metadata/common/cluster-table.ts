@@ -53,7 +53,7 @@ export class ClusterTable {
     return isNew;
   }
 
-  /** Writes what a command has changed, under the next table version. */
+  /** Writes a command's changes under the next table version. */
   commit(draft: Draft, timeMs: number, transaction: StateTransaction): void {
     const { cluster, nodes, partitions, settings, slots } = draft.changes;
     assert(cluster !== undefined, () => 'a change of a cluster that was not initialized');
@@ -103,7 +103,7 @@ export class ClusterTable {
  * rejected command changes nothing, however far it got. Putting an identical value does not count as a change.
  */
 export class Draft {
-  /** Table version of everything that this command changes. */
+  /** The table version of everything that this command changes. */
   readonly nextVersion: number;
   readonly #contents: TableContents;
   readonly #changes: TableChanges;
@@ -129,7 +129,7 @@ export class Draft {
     return this.#hasChanged;
   }
 
-  /** Undefined before the cluster was initialized. */
+  /** Returns undefined until the cluster is initialized. */
   get cluster(): ClusterRecord | undefined {
     return this.#changes.cluster;
   }
@@ -142,12 +142,12 @@ export class Draft {
     return this.#changes.partitions.get(id as PartitionId) ?? this.#contents.partitions.get(id as PartitionId);
   }
 
-  /** Ascending by id, because apply must iterate in the same order after a restart. */
+  /** Returns the nodes in id order, because apply must iterate in the same order after a restart. */
   nodes(): readonly NodeView[] {
     return [...sortedMap(new Map([...this.#contents.nodes, ...this.#changes.nodes])).values()];
   }
 
-  /** Ascending by id. */
+  /** Returns the partitions in id order. */
   partitions(): readonly PartitionView[] {
     return [...sortedMap(new Map([...this.#contents.partitions, ...this.#changes.partitions])).values()];
   }
@@ -184,7 +184,7 @@ export class Draft {
     this.#hasChanged = true;
   }
 
-  /** `value` undefined: back to the default. */
+  /** An undefined `value` resets the setting to its default. */
   putSetting(name: string, value: string | undefined): void {
     if (this.settings.get(name)?.value === value) return;
     this.#changes.settings.set(name, value === undefined ? undefined : { name, value, version: this.nextVersion });
@@ -205,7 +205,7 @@ interface TableChanges {
   slots: Uint16Array | undefined;
 }
 
-/** Numbers ascending, texts by UTF-16 code units. */
+/** Sorts numeric keys in ascending order, and string keys by UTF-16 code units. */
 function sortedMap<Key extends number | string, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> {
   return new Map([...map].sort(([one], [other]) => (one < other ? -1 : one > other ? 1 : 0)));
 }

@@ -29,7 +29,10 @@ interface SettingRule {
   readonly sinceFeatureLevel: number;
 }
 
-/** Part of the format, because replicas of different builds must validate alike. A change needs a new feature level. */
+/**
+ * These rules are part of the format, because replicas of different builds must validate alike. A change needs a new
+ * feature level.
+ */
 export const settingRules: readonly SettingRule[] = [
   rule('replication-factor', 'replicationFactor', 3, 1, metadataLimits.replicationFactorMax),
   rule('dead-node-delay-ms', 'deadNodeDelayMs', 300_000, 1_000, 30 * 86_400_000),
@@ -44,7 +47,7 @@ function rule(name: string, field: keyof ClusterSettings, standard: number, min:
   return { name, field, default: standard, min, max, sinceFeatureLevel: 1 };
 }
 
-/** Why a value cannot be set; undefined when it can. */
+/** Returns the reason why the value cannot be set, or undefined if it can. */
 export function settingProblem(name: string, value: string, featureLevel: number): string | undefined {
   const found = settingRules.find((one) => one.name === name && one.sinceFeatureLevel <= featureLevel);
   if (found === undefined) {
@@ -56,7 +59,7 @@ export function settingProblem(name: string, value: string, featureLevel: number
   return `${name} is ${JSON.stringify(value)}; it must be an integer from ${found.min} to ${found.max}.`;
 }
 
-/** The effective settings, with defaults for those that were not set. */
+/** Returns the effective settings, with defaults for those that were not set. */
 export function clusterSettings(settings: ReadonlyMap<string, SettingView>): ClusterSettings {
   const values = settingRules.map(({ name, field, default: standard }) => {
     const set = settings.get(name);

@@ -12,8 +12,8 @@ export function slotsOfPattern(pattern: readonly number[]): Uint16Array {
 }
 
 /**
- * The shortest pattern that repeats to give these slots, which is the form that is stored and sent. It is short while
- * slots are assigned round-robin, and can list every slot after a partition was split in some other way.
+ * Returns the shortest pattern that repeats to give these slots, which is the form that is stored and sent. It is short
+ * while slots are assigned round-robin, and can list every slot after a partition was split in some other way.
  */
 export function patternOfSlots(slots: Uint16Array): readonly number[] {
   // The failure function of Knuth, Morris and Pratt: its last value is how far the sequence overlaps itself.
@@ -26,7 +26,7 @@ export function patternOfSlots(slots: Uint16Array): readonly number[] {
   return [...slots.subarray(0, slots.length - (overlap[slots.length - 1] ?? 0))];
 }
 
-/** The partition of each slot. Loops by index, because an iterator would allocate an object per slot. */
+/** Returns the partition of each slot. Loops by index, because an iterator would allocate an object per slot. */
 export function partitionsOfSlots(slots: Uint16Array): readonly PartitionId[] {
   const partitions = new Array<PartitionId>(slots.length);
   for (let slot = 0; slot < slots.length; slot++) partitions[slot] = slots[slot] as PartitionId;

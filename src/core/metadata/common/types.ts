@@ -3,8 +3,8 @@ import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 
 /**
- * `draining`: the node gets no new replicas, and its replicas move away. `removed`: the entry is kept so that the
- * node's data directory cannot rejoin.
+ * A `draining` node gets no new replicas, and its replicas move away. The entry of a `removed` node is kept so that its
+ * data directory cannot rejoin.
  */
 export type NodeState = 'active' | 'draining' | 'removed';
 
@@ -12,29 +12,29 @@ export type NodeState = 'active' | 'draining' | 'removed';
 export interface NodeDescription {
   readonly id: NodeId;
   readonly name: string;
-  /** Failure domain; nodes without a label share the empty one. */
+  /** The node's failure domain. Nodes without a label share the empty zone. */
   readonly zone: string;
-  /** Identifies the data directory: new for every fresh one, and stored in node.json. */
+  /** The identity of the data directory. Every fresh directory gets a new one, which is stored in node.json. */
   readonly incarnation: string;
   /** The addresses that clients connect to, as `host:port`. */
   readonly advertisedAddresses: readonly string[];
   /** The address that other nodes connect to, as `host:port`. */
   readonly linkAddress: string;
   readonly softwareVersion: string;
-  /** The highest feature level that its build supports. */
+  /** The highest feature level that the node's build supports. */
   readonly featureLevel: number;
-  /** The snapshot repository to which the node has verified its access; empty: none. */
+  /** The snapshot repository to which the node has verified its access, or empty if there is none. */
   readonly repositoryId: string;
 }
 
 export interface NodeView extends NodeDescription {
   readonly state: NodeState;
-  /** LSN, in partition 0, and entry time of the command that brought the node into its state. */
+  /** The LSN, in partition 0, and entry time of the command that brought the node into its state. */
   readonly stateLsn: number;
   readonly stateSinceMs: number;
   /** Earlier incarnations of this node id, oldest first. They can never join again. */
   readonly retiredIncarnations: readonly string[];
-  /** Table version of the last change. */
+  /** The table version of the last change. */
   readonly version: number;
 }
 
@@ -59,7 +59,7 @@ export type ReplicaRole = 'voter' | 'learner';
 export type ReplicaState = 'joining' | 'settled' | 'leaving' | 'lost';
 
 export interface ReplicaView {
-  /** Never used twice in its partition. */
+  /** A replica id is never used twice in its partition. */
   readonly replicaId: ReplicaId;
   readonly nodeId: NodeId;
   readonly role: ReplicaRole;
@@ -68,38 +68,38 @@ export interface ReplicaView {
 
 export interface PartitionView {
   readonly id: PartitionId;
-  /** Desired replicas first, in order of preference as leader; then leaving and lost ones. */
+  /** The desired replicas in order of preference as leader, followed by the leaving and lost ones. */
   readonly replicas: readonly ReplicaView[];
   /**
    * The voters of the group's configuration before its first entry. A replica that replays the log from the first entry
    * starts with these, regardless of the current members. The log contains all later changes.
    */
   readonly initialVoters: readonly ReplicaId[];
-  /** All replica ids below it have been allocated. */
+  /** All replica ids below this one have been allocated. */
   readonly nextReplicaId: number;
-  /** Identity of the last request that changed the placement; 0: none. */
+  /** The id of the last request that changed the placement, or 0 if there was none. */
   readonly lastRequestId: number;
-  /** Table version of the last change. */
+  /** The table version of the last change. */
   readonly version: number;
 }
 
 export interface SettingView {
   readonly name: string;
   readonly value: string;
-  /** Table version of the last change. */
+  /** The table version of the last change. */
   readonly version: number;
 }
 
 export interface ClusterRecord {
-  /** 14 hexadecimal digits. */
+  /** The cluster's id, as 14 hexadecimal digits. */
   readonly clusterId: string;
-  /** Commands and formats in use: no higher than what every node supports. */
+  /** The level that decides which commands and formats are in use. Every node supports at least this level. */
   readonly featureLevel: number;
-  /** The snapshot repository; empty: none. */
+  /** The id of the snapshot repository, or empty if there is none. */
   readonly repositoryId: string;
-  /** Entry time of the last change; never decreases. */
+  /** The entry time of the last change, which never decreases. */
   readonly entryTimeMs: number;
-  /** Increases with every change to the metadata. Clients and nodes use it to validate their caches. */
+  /** This version increases with every change to the metadata. Clients and nodes use it to validate their caches. */
   readonly tableVersion: number;
 }
 
@@ -107,9 +107,9 @@ export interface ClusterRecord {
 export interface ClusterState extends ClusterRecord {
   readonly nodes: ReadonlyMap<NodeId, NodeView>;
   readonly partitions: ReadonlyMap<PartitionId, PartitionView>;
-  /** Only those that were set; `clusterSettings` adds the defaults. */
+  /** The settings that were set explicitly. `clusterSettings` adds the defaults. */
   readonly settings: ReadonlyMap<string, SettingView>;
-  /** Partition of each hash slot. */
+  /** The partition of each hash slot. */
   readonly slots: Uint16Array;
 }
 

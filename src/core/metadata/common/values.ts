@@ -34,7 +34,7 @@ export function encodeClusterRecord(record: ClusterRecord): Uint8Array {
     .finish();
 }
 
-/** @throws LogboomError DATA_CORRUPT, as every decoder here */
+/** @throws LogboomError DATA_CORRUPT, like every decoder in this file */
 export function decodeClusterRecord(bytes: Uint8Array): ClusterRecord {
   const reader = new LayoutReader('cluster record', bytes, version);
   const record = {

@@ -1,4 +1,4 @@
-/** Places the replicas of new partitions. Pure and deterministic: the order of the nodes does not matter. */
+/** Places the replicas of new partitions. The result is deterministic, and does not depend on the order of the nodes. */
 import { assert } from '../../../lib/base/assert.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { leaderFirst } from './leader-balance.js';
@@ -40,7 +40,6 @@ export function initialPlacement(
 
 /** The number of replicas assigned to each node and zone so far. */
 class Loads {
-  /** Ascending by id. */
   readonly #nodes: readonly PlacementNode[];
   readonly #zoneSizes: ReadonlyMap<string, number>;
   readonly #ofZone = new Map<string, number>();
@@ -70,7 +69,7 @@ class Loads {
   }
 }
 
-/** Lexicographic order. */
+/** Compares in lexicographic order. */
 function compare(one: readonly number[], other: readonly number[]): number {
   const at = one.findIndex((value, index) => value !== other[index]);
   return at < 0 ? 0 : (one[at] ?? 0) - (other[at] ?? 0);

@@ -38,7 +38,7 @@ export function nextLeaderSwap(preferences: Preferences, candidates: ReadonlySet
   return best?.swap;
 }
 
-/** Last swap and length of the shortest path from a node to one that is a goal. */
+/** Returns the last swap and the length of the shortest path from `from` to a node that satisfies `isGoal`. */
 function shortestPath(
   from: NodeId,
   isGoal: (nodeId: NodeId) => boolean,
@@ -72,7 +72,7 @@ export function leaderFirst(placement: Preferences): Map<PartitionId, readonly N
   }
 }
 
-/** The same nodes, this one first. */
+/** Returns the nodes with `first` moved to the front. */
 export function preferring(nodes: readonly NodeId[], first: NodeId): readonly NodeId[] {
   return [first, ...nodes.filter((nodeId) => nodeId !== first)];
 }

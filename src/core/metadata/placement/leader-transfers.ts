@@ -1,4 +1,4 @@
-/** Decides which leaderships should move. Pure. */
+/** Pure functions that decide which leaderships should move. */
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -8,8 +8,8 @@ import type { Liveness } from './liveness.js';
 
 export interface LeaderTransfer {
   /**
-   * `leaving-node`: the leader's node is draining, or its replica is leaving. `preferred`: back to the preferred
-   * leader.
+   * `leaving-node` means that the leader's node is draining or its replica is leaving. `preferred` means that
+   * leadership returns to the preferred leader.
    */
   readonly reason: 'leaving-node' | 'preferred';
   readonly partitionId: PartitionId;

@@ -6,9 +6,12 @@ import type { NodeView } from '../common/types.js';
 export interface NodeLiveness {
   /** Monotonic time at which the node was last seen alive. */
   readonly lastSeenMs: number;
-  /** Since when the node has been continuously up and allowed to lead. While it is not, the time of the last check. */
+  /**
+   * The time since which the node has been continuously up and allowed to lead. While it is not, this is the time of
+   * the last check.
+   */
   readonly upSinceMs: number;
-  /** False: the node is short of disk space, or about to stop. */
+  /** False means that the node is short of disk space, or about to stop. */
   readonly mayLead?: boolean;
 }
 
@@ -53,7 +56,7 @@ export function verdictOn(
   return isDead(nodeId, liveness, settings) ? 'dead' : 'silent';
 }
 
-/** True for an unknown node. */
+/** Returns true for an unknown node. */
 export function mayLead(nodeId: NodeId, liveness: Liveness): boolean {
   return liveness.nodes.get(nodeId)?.mayLead !== false;
 }

@@ -1,5 +1,5 @@
 /**
- * Places the replicas of the metadata group. Pure.
+ * Places the replicas of the metadata group. The planner is pure.
  *
  * Every node needs the table, so every node has a replica. Only a few are voters: five survive the loss of two, and
  * more would only slow down each change. The others are learners. One is promoted when a voter's node dies or drains.
@@ -16,8 +16,8 @@ import type { Move, MoveReason } from './move.js';
 import { zonePenalty } from './zones.js';
 
 /**
- * The desired number of metadata voters. It is odd, because an even number survives no more failures than the odd
- * number below it, and two voters stop when either fails.
+ * Returns the desired number of metadata voters. It is odd, because an even number survives no more failures than the
+ * odd number below it, and two voters stop when either fails.
  */
 export function metadataVoters(nodes: number): number {
   if (nodes >= 5) return 5;
@@ -27,7 +27,7 @@ export function metadataVoters(nodes: number): number {
 const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
 const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
 
-/** The next change to the metadata group's placement; undefined if none is needed or possible now. */
+/** Returns the next change to the metadata group's placement, or undefined if none is needed or possible now. */
 export function nextMetadataMove(state: ClusterState, liveness: Liveness): Move | undefined {
   const partition = state.partitions.get(metadataPartitionId as PartitionView['id']);
   return partition && new MetadataPlanner(state, partition, liveness).next();
@@ -89,7 +89,7 @@ class MetadataPlanner {
   #makeRoom(): Move | undefined {
     const { replicas } = this.#partition;
     if (replicas.length < metadataLimits.replicasPerPartitionMax) return undefined;
-    // Includes a learner that is still joining: its node may have lost its disk a second time.
+    // This includes a learner that is still joining: its node may have lost its disk a second time.
     const dead = replicas.find((one) => !isVoter(one) && isDesired(one) && this.#isDead(one));
     return dead && this.#move('dead-node', { removed: dead });
   }
@@ -119,7 +119,7 @@ class MetadataPlanner {
     );
   }
 
-  /** Settled learners on live, active nodes. The one that gives the best zone spread comes first. */
+  /** Returns the settled learners on live, active nodes. The one that gives the best zone spread comes first. */
   #readyLearners(): readonly ReplicaView[] {
     const { replicas } = this.#partition;
     const votersOn = replicas

@@ -3,8 +3,8 @@ import { clusterSettings } from '../common/settings.js';
 import type { ClusterState } from '../common/types.js';
 
 /**
- * The level to propose; undefined if the current one stays. A node that is down counts with the level that it last
- * registered. If it returns with a build that is too old, it is rejected and told why.
+ * Returns the level to propose, or undefined if the current one stays. A node that is down counts with the level that
+ * it last registered. If it returns with a build that is too old, it is rejected and told why.
  */
 export function nextFeatureLevel({ nodes, settings, featureLevel: present }: ClusterState): number | undefined {
   const members = [...nodes.values()].filter(({ state }) => state !== 'removed');

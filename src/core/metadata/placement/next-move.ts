@@ -1,4 +1,7 @@
-/** Plans the next change of replica placement. Pure; the leader of partition 0 calls it and proposes the result. */
+/**
+ * Plans the next change of replica placement. The leader of partition 0 calls this pure function and proposes the
+ * result.
+ */
 import type { NodeId } from '../../../lib/base/ids.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -49,7 +52,7 @@ const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || st
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 class Planner {
-  /** Stream partitions only: the metadata is on every node. */
+  /** The stream partitions. The metadata partition is left out, because every node has a replica of it. */
   readonly partitions: readonly PartitionView[];
   readonly settings: ClusterSettings;
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
@@ -83,7 +86,7 @@ class Planner {
     return !isAtRest(partition) && !isStuck && this.#hasMajority(partition);
   }
 
-  /** In the order of partition ids. */
+  /** Returns the first move that `find` yields, trying the partitions in id order. */
   firstMove(find: (partition: PartitionView) => Move | undefined): Move | undefined {
     for (const partition of this.partitions) {
       const move = find(partition);
@@ -221,7 +224,7 @@ class Planner {
     return to && this.#moveIfSafe(reason, partition, replica, to);
   }
 
-  /** Among the nodes without a replica of the partition: the best for zone spread, and then the least loaded. */
+  /** Picks a node without a replica of the partition, preferring the best zone spread and then the lowest load. */
   #bestTarget(
     partition: PartitionView,
     replaced: ReplicaView | undefined,
@@ -292,7 +295,7 @@ class Planner {
     return this.#nodes.get(nodeId)?.state !== 'active' || isDead(nodeId, this.#liveness, this.settings);
   }
 
-  /** Nodes of the desired replicas, without one of them. */
+  /** Returns the nodes of the desired replicas, except that of `without`. */
   #nodesOf(partition: PartitionView, without?: ReplicaView): NodeView[] {
     return partition.replicas
       .filter((replica) => isDesired(replica) && replica !== without)
