@@ -1,4 +1,4 @@
-/** Trying again, within a time: for stores behind a network. */
+/** Retries requests to a remote store, with backoff and within a deadline. */
 import { linkAbort, orAborted } from '../../lib/async/abort.js';
 import { backoffMs, jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { sleep, type Clock } from '../../lib/base/ports/clock.js';
@@ -6,17 +6,20 @@ import { nextInteger, type Random } from '../../lib/base/ports/random.js';
 import { ObjectStoreError } from './types.js';
 
 export interface AttemptLimits {
-  /** One attempt, its answer included, without the time that its content may take. */
+  /** The timeout of one attempt, including its response. The time allowed for transferring content is added to it. */
   readonly attemptTimeoutMs: number;
-  /** All attempts of an operation of the port together, with the waits between them; also without that. */
+  /** The timeout of all attempts of one operation, including the waits between them. Transfer time is added to it too. */
   readonly overallTimeoutMs: number;
-  /** Content that comes more slowly is given up. */
+  /** The slowest transfer rate that the timeouts allow for. */
   readonly bytesPerSecondMin: number;
   readonly attemptsMax: number;
-  /** The longest wait before the second attempt; it doubles from there. Every wait is drawn from 0 up to the longest. */
+  /**
+   * The upper bound of the wait before the second attempt. The bound then doubles, and each wait is random from 0 up to
+   * it.
+   */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
-  /** Attempts that the store answers with a demand to slow down are counted apart, and are further apart. */
+  /** Attempts that the store throttles are counted separately, and have a longer backoff. */
   readonly throttled: { readonly attemptsMax: number; readonly minMs: number; readonly maxMs: number };
 }
 
@@ -27,7 +30,8 @@ export const defaultAttemptLimits: AttemptLimits = {
   attemptsMax: 5,
   backoffMsMin: 100,
   backoffMsMax: 5_000,
-  // 44 to 89 s in all. The first wait is a second or more: R2 and Google take one write a second to a name.
+  // The waits total 44 to 89 s. The first is at least a second, because R2 and Google accept one write per second to a
+  // name.
   throttled: { attemptsMax: 9, minMs: 2_000, maxMs: 15_000 },
 };
 
@@ -35,19 +39,22 @@ export interface Failure {
   readonly error: ObjectStoreError;
   /** Whether the same request may succeed when it is sent again. */
   readonly passes: boolean;
-  /** The store asks for fewer requests. */
+  /** Whether the store asked the client to slow down. */
   readonly isThrottled?: boolean;
-  /** What may help where it does not pass: it is done once, and the request sent again. */
+  /**
+   * An action that may cure the failure, such as refreshing credentials. It runs at most once, and the request is then
+   * retried.
+   */
   readonly remedy?: () => Promise<unknown>;
 }
 
 /**
- * One attempt: told which one (from 1), and a signal for when nobody waits for it any more. It has more time as soon as it tells
- * `transfers` how many bytes of content are to go up or down.
+ * Makes one attempt. `attempt` counts from 1, and `signal` aborts on timeout or cancellation. Calling `transfers` with
+ * the size of an upload or download extends the timeout.
  */
 type Send<Result> = (signal: AbortSignal, transfers: (bytes: number) => void, attempt: number) => Promise<Result>;
 
-/** The attempts of one operation: however many requests it takes, they share one time. */
+/** The attempts of one operation. All requests of the operation share one deadline. */
 export class Attempts {
   readonly #clock: Clock;
   readonly #random: Random;
@@ -69,8 +76,8 @@ export class Attempts {
   }
 
   /**
-   * @param judge what an error of `send` means
-   * @throws ObjectStoreError the last failure; the reason of the caller's signal once that aborts
+   * @param judge classifies an error of `send`
+   * @throws ObjectStoreError the last failure, or the reason of the caller's signal if that aborts
    */
   async run<Result>(send: Send<Result>, judge: (error: unknown) => Failure): Promise<Result> {
     let isRemedied = false;
@@ -81,7 +88,7 @@ export class Attempts {
       if ('result' in failure) return failure.result;
       if (failure.remedy !== undefined && !isRemedied) {
         isRemedied = true;
-        // When it fails, the next attempt says what is wrong.
+        // A failure of the remedy is ignored, because the next attempt reports the problem.
         await this.#attempt(failure.remedy, judge, attempt);
         continue;
       }
@@ -93,7 +100,7 @@ export class Attempts {
     }
   }
 
-  /** Undefined: there is no further attempt. */
+  /** Returns undefined if no attempts are left. */
   #waitMs(failures: number): number | undefined {
     const { attemptsMax, backoffMsMin, backoffMsMax } = this.#limits;
     if (failures >= attemptsMax) return undefined;
@@ -101,7 +108,7 @@ export class Attempts {
     return nextInteger(this.#random, Math.max(1, Math.ceil(longestMs)));
   }
 
-  /** Never near zero, unlike the other waits: a store that throttles would refuse that attempt too. */
+  /** Unlike the other waits, this one is never near zero, because a throttling store would refuse that attempt too. */
   #throttledWaitMs(throttles: number): number | undefined {
     const { throttled } = this.#limits;
     return throttles >= throttled.attemptsMax ? undefined : jitteredBackoffMs(throttled, throttles, this.#random);

@@ -1,12 +1,12 @@
 /**
- * {@link ObjectStore} in a directory: one file an object, under the object's name. Any number of processes and nodes may
- * share the directory.
+ * An {@link ObjectStore} in a directory, with one file per object, under the object's name. Any number of processes and
+ * nodes may share the directory.
  *
- * An object is written to a file of a random name in `.staging`, synced, and only then given its name by a hard link,
- * which is the one operation of a file system that names a whole file and fails when the name is taken (a rename replaces
- * it). So whoever sees a name sees all bytes of the object, a crash leaves nothing but a staging file, and of several that
- * race for a name the file system picks one. `exists` is answered only after the directory was synced here too: the one who
- * made the name may not have come that far.
+ * An object is written to a randomly named file in `.staging`, synced, and only then given its name by a hard link. A
+ * link is the only file system operation that names a complete file and fails if the name is taken (a rename would
+ * replace it). So a visible name always has all of the object's bytes, a crash leaves only a staging file, and the file
+ * system picks the winner of a race for a name. A put syncs the directory before it returns `exists`, because the
+ * writer that created the name may not have synced it yet.
  */
 import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
@@ -26,42 +26,45 @@ import {
   type UnfinishedUpload,
 } from './types.js';
 
-/** Not a name of an object: its first part begins with a dot. */
+/** This name cannot collide with an object, because object names never begin with a dot. */
 const stagingName = '.staging';
-/** By the clock of the file system. An upload that takes longer is cut off by whoever cleans up; it fails with UNAVAILABLE and can be tried again. */
+/**
+ * The age, by the file system's clock, at which any process may delete a staging file. An upload that takes longer
+ * fails with UNAVAILABLE and can be retried.
+ */
 const staleStagingMs = 60 * 60 * 1000;
 const writeBytesMax = 4 * 1024 * 1024;
 const knownDirectoriesMax = 10_000;
 /**
- * A call to a file server that hangs keeps its thread, whoever has given up on it. The log and the state stores use the same
- * threads, sixteen of them, and must find some free.
+ * A call to a hung file server blocks its thread even after the caller has given up. The WAL and the state stores share
+ * the same sixteen threads, so some must stay free.
  */
 const operationsMax = 4;
 
 export interface FileObjectStoreOptions {
-  /** Absolute. It is made when it is not there. */
+  /** The absolute path of the directory, which is created if it is missing. */
   readonly directory: string;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
-  /** Nothing is made in it, and it need not be writable. */
+  /** Opens the directory without creating anything in it, so it need not be writable. */
   readonly onlyRead?: boolean;
 }
 
 export class FileObjectStore implements ObjectStore {
   readonly description: string;
-  /** Each list reads whole directories: pages of a thousand would read one of 100,000 chunks a hundred times. */
+  /** Each listing reads whole directories, so pages of 1,000 would read a directory of 100,000 chunks a hundred times. */
   readonly pageObjects = 1_000_000;
   readonly #root: string;
   readonly #staging: string;
-  /** What is there as long as the file system is mounted. */
+  /** A path that exists as long as the file system is mounted. */
   readonly #mark: string;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #random: Random;
   /** Directories whose own names are known to be durable. */
   readonly #durable = new Set<string>();
-  /** Each operation makes one call after another. */
+  /** An operation makes its disk calls one after another, so limiting operations also limits threads. */
   readonly #operations = new Semaphore(operationsMax);
   #cleanedMs = Number.NEGATIVE_INFINITY;
 
@@ -125,13 +128,13 @@ export class FileObjectStore implements ObjectStore {
         options.signal?.throwIfAborted();
         await this.#delete(this.#pathOf(name));
       }
-      // A power loss must not bring back what a purge has deleted, under its staging name neither.
+      // A power loss must not bring back a purged object, not even under its staging name.
       for (const folder of new Set([...names.map((name) => parentOf(this.#pathOf(name))), this.#staging]))
         await syncIfThere(this.#disk, folder);
     });
   }
 
-  /** Earlier releases did not say in a staging file's name what it is for, so those count for every folder. */
+  /** Earlier releases did not tag staging files with their folder, so untagged files count for every folder. */
   unfinished(folder: string, options: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
     return this.#run(options, async () => {
       await this.#checkPresent();
@@ -139,7 +142,8 @@ export class FileObjectStore implements ObjectStore {
       const names = (await this.#disk.list(this.#staging)).filter(
         (name) => name.startsWith(tag) || !name.includes('_'),
       );
-      // A purge takes for gone what it does not find, and an aborted upload or an interrupted deletion has not synced.
+      // A purge treats a file that it does not find as deleted. An aborted upload or an interrupted deletion has not
+      // synced its directory, so the directories are synced here.
       for (const each of [this.#staging, parentOf(this.#pathOf(folder))]) await syncIfThere(this.#disk, each);
       return names.map((name) => ({
         name: `${stagingName}/${name}`,
@@ -186,7 +190,7 @@ export class FileObjectStore implements ObjectStore {
     return 'created';
   }
 
-  /** Answers the path of a synced file that has no other name yet. */
+  /** Returns the path of a synced file that has no other name yet. */
   async #stage(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<string> {
     const file = await this.#createStagingFile(name);
     try {
@@ -206,7 +210,10 @@ export class FileObjectStore implements ObjectStore {
     return file.path;
   }
 
-  /** The directory is not made again when it is gone: a file system that was unmounted would be continued below its mount point. */
+  /**
+   * A missing staging directory is not re-created, because after an unmount the store would write below the mount
+   * point.
+   */
   async #createStagingFile(name = ''): Promise<DiskFile> {
     const identity = (): string => nextIdentity(this.#random).toString(36);
     try {
@@ -233,7 +240,8 @@ export class FileObjectStore implements ObjectStore {
           await this.#makeDurable(path);
           return 'exists';
         }
-        // A directory that someone took away, or a staging file that someone took for a leftover.
+        // ENOENT means that a parent directory was removed, or that the staging file was deleted as stale. Only the
+        // first case can be retried.
         if (isDiskError(error, 'ENOENT') && attempt === 1 && (await this.#disk.exists(staging))) {
           this.#durable.clear();
           continue;
@@ -308,7 +316,7 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** Undefined when it has just been deleted. */
+  /** Returns undefined if the file has just been deleted. */
   async #entry(name: string): Promise<ObjectEntry | undefined> {
     try {
       const { sizeBytes, modifiedUnixMs } = await this.#disk.status(this.#pathOf(name));
@@ -323,7 +331,7 @@ export class FileObjectStore implements ObjectStore {
     try {
       await this.#disk.removeFile(path);
     } catch (error) {
-      // A directory is no object; what the system says of removing one differs.
+      // A directory is not an object, and operating systems return different errors for unlinking one.
       if (!isDiskError(error, 'ENOENT') && (await this.#isFile(path))) throw error;
     }
   }
@@ -337,7 +345,7 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** @throws ObjectStoreError INVALID when the name is a folder of others */
+  /** @throws ObjectStoreError INVALID if the name is a folder of other objects */
   async #isThere(path: string, name: string): Promise<boolean> {
     try {
       if ((await this.#disk.status(path)).kind === 'file') return true;
@@ -373,7 +381,7 @@ export class FileObjectStore implements ObjectStore {
     for (const directory of this.#foldersOf(path)) this.#durable.add(directory);
   }
 
-  /** The directories between the root and a path, the highest first. */
+  /** Returns the directories between the root and a path, the highest first. */
   #foldersOf(path: string): string[] {
     const folders: string[] = [];
     for (let at = path.indexOf('/', this.#root.length + 1); at !== -1; at = path.indexOf('/', at + 1))
@@ -381,7 +389,10 @@ export class FileObjectStore implements ObjectStore {
     return folders;
   }
 
-  /** Who may not read a directory has not made anything in it. */
+  /**
+   * Syncs the root and its ancestors. An unreadable directory is skipped, because this process has created nothing in
+   * it.
+   */
   async #syncUpwards(): Promise<void> {
     for (let directory = this.#root || '/'; ; directory = parentOf(directory)) {
       try {
@@ -393,12 +404,15 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** What crashes left. Errors are let pass: nothing depends on it, and whoever writes next meets them. */
+  /**
+   * Deletes the staging files that crashes left. Errors are ignored: nothing depends on the cleanup, and the next write
+   * reports them.
+   */
   async #cleanStaging(): Promise<void> {
     this.#cleanedMs = this.#clock.monotonicMs();
     const names = await this.#disk.list(this.#staging).catch(() => []);
     if (names.length === 0) return;
-    // Where nothing can be made any more, what is stale may be why.
+    // If no file can be created, stale files may have filled the disk, so the cleanup goes on by the local clock.
     const nowUnixMs = await this.#timeOfStore().catch(() => this.#clock.wallMs());
     for (const name of names) {
       const path = `${this.#staging}/${name}`;
@@ -408,7 +422,7 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** What the file system says of a file that is made now: one of a server has a clock of its own, and it may be hours off. */
+  /** Returns the modification time of a new file, because a file server has its own clock, which may be hours off. */
   async #timeOfStore(): Promise<number> {
     const file = await this.#createStagingFile();
     try {
@@ -419,7 +433,7 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** One that stays is cleaned up later. */
+  /** Ignores errors, because `#cleanStaging` deletes leftover files later. */
   async #discard(staging: string): Promise<void> {
     await this.#disk.removeFile(staging).catch(() => {});
   }
@@ -474,7 +488,7 @@ interface WalkRequest {
   readonly found: ObjectEntry[];
 }
 
-/** How the name of a staging file begins. It stands for the folder of the object. */
+/** Returns the prefix of a staging file's name, which identifies the object's folder. */
 function tagOf(name: string): string {
   const folder = name.slice(0, name.lastIndexOf('/') + 1);
   return `${createHash('sha256').update(folder).digest('hex').slice(0, 16)}_`;

@@ -1,4 +1,4 @@
-/** What the refusals of Google Cloud Storage mean to a caller of the port. */
+/** Maps the errors of Google Cloud Storage to the error codes of the object store port. */
 import { documentOf, type HttpAnswer } from './gcs-http.js';
 import type { ObjectStoreErrorCode } from './types.js';
 
@@ -20,7 +20,7 @@ export class GcsRefusal extends Error {
 
   constructor(answer: HttpAnswer) {
     const { error } = documentOf<{ error: { message?: string; errors?: { reason?: string }[] } }>(answer);
-    // A download is refused in plain text.
+    // The error response to a download is plain text, not JSON.
     const said = error?.message ?? new TextDecoder().decode(answer.body?.subarray(0, 300)).trim();
     super(`${said} (HTTP ${answer.status})`.trim());
     this.status = answer.status;
@@ -34,7 +34,7 @@ function meaningOf(status: number, reason: string, said: string): GcsErrorMeanin
   if (status === 404) return { code: 'NOT_FOUND', passes: false };
   if (status === 429 || status === 503 || /rateLimitExceeded/i.test(reason))
     return { code: 'UNAVAILABLE', passes: true, isThrottled: true };
-  // The last is an upload that was damaged on its way.
+  // A 400 that mentions CRC32C means that the upload was damaged in transit.
   if (status >= 500 || status === 408 || status === 409 || (status === 400 && /CRC32C/i.test(said)))
     return { code: 'UNAVAILABLE', passes: true };
   if (status === 401) return { code: 'DENIED', passes: false };

@@ -1,4 +1,4 @@
-/** Requests to Google's servers: Cloud Storage, and those that hand out tokens for it. */
+/** The HTTP client for Google Cloud Storage and for the servers that issue its access tokens. */
 import http from 'node:http';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import https from 'node:https';
@@ -9,16 +9,16 @@ export interface HttpRequest {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: readonly Uint8Array[];
-  /** Of a successful answer. */
+  /** The size limit for the body of a successful response. */
   readonly bytesMax?: number;
-  /** Told how long a successful answer is, before it is read. */
+  /** Receives the length of a successful response before its body is read. */
   readonly onLength?: (bytes: number) => void;
 }
 
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** Undefined: it is longer than allowed. */
+  /** The body is undefined if it exceeds the size limit. */
   readonly body: Uint8Array | undefined;
 }
 
@@ -68,7 +68,8 @@ export class HttpClient {
     };
     return new Promise((resolve, reject) => {
       const request = (isSecure ? https : http).request(url, options, (response) => {
-        // An answer may come before the whole body has gone, and the caller then takes its bytes back.
+        // A response may arrive before the whole request body is sent. The upload must then stop, because the caller
+        // may reuse its buffers.
         response.on('close', () => request.writableFinished || request.destroy());
         resolve(response);
       });
@@ -79,7 +80,7 @@ export class HttpClient {
   }
 }
 
-/** Empty for an answer that is no JSON object, such as a proxy's page. */
+/** Parses the body as JSON. Returns an empty object for any other body, such as a proxy's error page. */
 export function documentOf<Document extends object>({ body }: HttpAnswer): Partial<Document> {
   try {
     return { ...(JSON.parse(new TextDecoder().decode(body)) as Document) };

@@ -1,4 +1,7 @@
-/** Access tokens for Google Cloud: for the file that GOOGLE_APPLICATION_CREDENTIALS names, or else from the metadata server. */
+/**
+ * Gets access tokens for Google Cloud, with the key file in GOOGLE_APPLICATION_CREDENTIALS or else from the metadata
+ * server.
+ */
 import { sign } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../lib/base/ports/clock.js';
@@ -11,7 +14,7 @@ const fileVariable = 'GOOGLE_APPLICATION_CREDENTIALS';
 const scope = 'https://www.googleapis.com/auth/devstorage.read_write';
 const usualTokenUrl = 'https://oauth2.googleapis.com/token';
 const metadataPath = '/computeMetadata/v1/instance/service-accounts/default/token';
-/** The metadata server hands out the same token until a few minutes before its end. */
+/** The metadata server returns the same token until a few minutes before it expires. */
 const renewBeforeMs = 60_000;
 const metadataAdvice = `outside Google Cloud, set ${fileVariable} to the key file of a service account`;
 
@@ -47,7 +50,7 @@ export class GoogleTokens {
     return token;
   }
 
-  /** The next `get` asks again, and reads the file again, which may have been replaced. */
+  /** Drops the cached token. The next `get` also rereads the key file, which may have been replaced. */
   forget(): void {
     this.#current = undefined;
   }

@@ -1,9 +1,9 @@
 /**
- * {@link ObjectStore} in a bucket of Google Cloud Storage, through its JSON API. Its imitation of S3 will not do: that ignores
- * `If-None-Match` on writes, and has no condition for uploads in parts.
+ * An {@link ObjectStore} in a bucket of Google Cloud Storage, through its JSON API. Google's S3-compatible API is not
+ * enough: it ignores `If-None-Match` on writes, and has no condition for multipart uploads.
  *
- * An object of any size goes up in one request, on the condition that its generation is 0, which means that there is none. The
- * store checks the CRC-32C of an upload and keeps it, and every get of a whole object checks it again.
+ * An object of any size is uploaded in one request, on the condition that its generation is 0, which means that it does
+ * not exist. The store verifies and keeps the CRC-32C of an upload, and every get of a whole object verifies it again.
  */
 import { crc32c } from '@node-rs/crc32';
 import { inParallel } from '../../lib/async/in-parallel.js';
@@ -35,7 +35,7 @@ export interface GcsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly limits?: Partial<AttemptLimits>;
-  /** They say where tokens come from. Default: those of the process. */
+  /** The environment variables that select the source of tokens. The default is the environment of the process. */
   readonly variables?: Variables;
 }
 
@@ -52,7 +52,7 @@ export class GcsObjectStore implements ObjectStore {
   readonly #tokens: GoogleTokens;
   readonly #objectsUrl: string;
   readonly #uploadUrl: string;
-  /** What every name in the bucket begins with: empty, or with a `/` at its end. */
+  /** The prefix of this store's names in the bucket. It is empty or ends with `/`. */
   readonly #above: string;
 
   constructor(options: GcsOptions) {
@@ -119,7 +119,7 @@ export class GcsObjectStore implements ObjectStore {
     const entries: ObjectEntry[] = [];
     const query = new URLSearchParams({
       prefix: this.#above + prefix,
-      // The list includes this name, so it is asked for one more.
+      // `startOffset` is inclusive, so the request asks for one extra name.
       startOffset: this.#above + after,
       maxResults: String(Math.min(limit + 1, namesAPage)),
       fields: 'kind,items(name,size,updated),nextPageToken',
@@ -129,7 +129,7 @@ export class GcsObjectStore implements ObjectStore {
         async (abortSignal) => {
           const url = `${this.#objectsUrl}?${query.toString()}`;
           const page = documentOf<Page>(await this.#send({ method: 'GET', url }, abortSignal));
-          // Any other answer would pass for an empty bucket.
+          // Without this check, any other response would look like an empty bucket.
           if (page.kind !== 'storage#objects') throw new Error('the answer is not a list of objects');
           return page;
         },
@@ -137,7 +137,7 @@ export class GcsObjectStore implements ObjectStore {
       );
       for (const item of items) {
         const name = item.name.slice(this.#above.length);
-        // What others put into the bucket is no object of ours.
+        // Other programs may write to the bucket, so names that are not valid object names are skipped.
         if (name !== after && isObjectName(name))
           entries.push({ name, bytes: Number(item.size), modifiedUnixMs: Date.parse(item.updated) });
       }
@@ -173,7 +173,8 @@ export class GcsObjectStore implements ObjectStore {
 
   #upload(resource: string, parts: readonly Uint8Array[], isRepair: boolean): HttpRequest {
     const { random } = this.#options;
-    // Content that had it by chance would be cut short, fail its checksum, and go up again with another.
+    // If the content happens to contain the boundary, the upload is cut short, fails its checksum, and is retried with
+    // a new boundary.
     const boundary = `logboom-${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
     const head = (type: string): string => `--${boundary}\r\nContent-Type: ${type}\r\n\r\n`;
     const before = `${head('application/json; charset=UTF-8')}${resource}\r\n${head('application/octet-stream')}`;
@@ -196,7 +197,7 @@ export class GcsObjectStore implements ObjectStore {
     }
   }
 
-  /** @throws GcsRefusal for an answer that is no success */
+  /** @throws GcsRefusal if the response is not a success */
   async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
     const authorization = `Bearer ${await this.#tokens.get(signal)}`;
     const answer = await this.#http.send({ ...request, headers: { ...request.headers, authorization } }, signal);
@@ -228,7 +229,7 @@ function contentOf({ status, headers, body }: HttpAnswer, bytesMax: number, offs
   throw new ObjectStoreError('CORRUPT', `its bytes have the CRC-32C ${checksumOf([body])}, not the stored ${stored}`);
 }
 
-/** As the API writes it: the four bytes in base64, the highest first. */
+/** Returns the CRC-32C in the API's format: four big-endian bytes in base64. */
 function checksumOf(parts: readonly Uint8Array[]): string {
   let checksum = 0;
   for (const part of parts) checksum = crc32c(part, checksum);

@@ -1,35 +1,35 @@
-/** Where objects are, as a setting says it: a path, `file:///path`, `s3://bucket/prefix?region=...` or `gs://bucket/prefix`. */
+/** Parses the location of a store: a path, `file:///path`, `s3://bucket/prefix?region=...` or `gs://bucket/prefix`. */
 import path from 'node:path/posix';
 import { LogboomError } from '../../lib/base/errors.js';
 
 export interface FileLocation {
   readonly kind: 'file';
-  /** Absolute. */
+  /** The path is absolute. */
   readonly directory: string;
 }
 
 export interface S3Location {
   readonly kind: 's3';
   readonly bucket: string;
-  /** Without `/` at its ends; empty for the whole bucket. */
+  /** The prefix has no leading or trailing `/`, and is empty for the whole bucket. */
   readonly prefix: string;
-  /** Undefined: the one of the environment or the profile; `us-east-1` where an endpoint is given. */
+  /** The default is `us-east-1` if an endpoint is given, and otherwise the region of the environment or the profile. */
   readonly region?: string;
-  /** Undefined: S3's own. */
+  /** The default is Amazon's endpoint. */
   readonly endpoint?: string;
-  /** `https://host/bucket/key` instead of `https://bucket.host/key`. */
+  /** Whether requests go to `https://host/bucket/key` instead of `https://bucket.host/key`. */
   readonly pathStyle: boolean;
 }
 
 export interface GcsLocation extends Pick<S3Location, 'bucket' | 'prefix'> {
   readonly kind: 'gcs';
-  /** Undefined: Google's public one. */
+  /** The default is Google's public endpoint. */
   readonly endpoint?: string;
 }
 
 export type ObjectStoreLocation = FileLocation | S3Location | GcsLocation;
 
-/** What the URL of a bucket may have, by its scheme. */
+/** The bucket names and URL parameters that each scheme allows. */
 const schemes = {
   s3: {
     bucketPattern: /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
@@ -47,8 +47,8 @@ const prefixCharactersMax = 256;
 const regionPattern = /^[a-z0-9-]{1,64}$/;
 
 /**
- * @param field the setting, for errors
- * @param baseDirectory what a path that does not begin with `/` starts at
+ * @param field the name of the setting, for error messages
+ * @param baseDirectory the directory against which a relative path is resolved
  * @throws LogboomError CONFIGURATION_INVALID with field and value; a value that may hold a secret is not repeated
  */
 export function parseObjectStoreLocation(field: string, value: string, baseDirectory: string): ObjectStoreLocation {
@@ -94,7 +94,7 @@ function pathOfFileUrl(field: string, value: string): string {
 
 function parseBucketUrl(field: string, value: string, scheme: keyof typeof schemes): Omit<S3Location, 'kind'> {
   const { bucketPattern, bucketRule, parameters } = schemes[scheme];
-  // Parameters are not repeated: someone may have tried to give a secret as one.
+  // Error messages leave out the parameters, because a user may have put a secret in one.
   const shown = value.split(/[?#]/)[0] as string;
   if (value.includes('@'))
     throw invalid(

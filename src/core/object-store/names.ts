@@ -1,4 +1,4 @@
-/** Names of objects, as the port defines them, and how bytes and signals pass through every implementation. */
+/** Validates object names and list arguments, by the same rules for every implementation. */
 import { ObjectStoreError } from './types.js';
 
 const nameCharactersMax = 512;
@@ -13,13 +13,13 @@ export function checkObjectName(name: string): void {
   throw new ObjectStoreError('INVALID', `The object name ${JSON.stringify(shown)} ${problem}.`);
 }
 
-/** Whether the name is one that an implementation may be asked for; others in the same place are not ours. */
+/** Whether the name is a valid object name. Files or keys with other names belong to other programs. */
 export function isObjectName(name: string): boolean {
   return nameProblem(name) === undefined;
 }
 
 /**
- * Of a beginning of a name: a prefix, or a position in a list.
+ * Validates a partial name: the prefix or the start position of a listing.
  *
  * @throws ObjectStoreError INVALID
  */

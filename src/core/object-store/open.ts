@@ -10,18 +10,19 @@ import { UnprobedObjectStore } from './unprobed.js';
 export type ObjectStoreSurroundings = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
 
 export interface OpeningOptions extends ObjectOptions {
-  /** Only to be read: it is not tried, nothing is made in it, and it need not be writable. */
+  /** Opens the store for reading only. The store is not probed and nothing is created in it, so it need not be writable. */
   readonly withoutProbe?: boolean;
-  /** The beginning of the names that the probe uses. */
+  /** The prefix of the names that the probe uses. */
   readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
   readonly gcs?: Pick<GcsOptions, 'limits' | 'variables'>;
 }
 
 /**
- * Opens a store and tries that it has put-if-absent; one that has no room for that is tried before the first put.
+ * Opens a store and verifies that it supports put-if-absent. A store that is too full for the probe is probed before
+ * the first put instead.
  *
- * @throws ObjectStoreError INVALID for a store that lacks it; DENIED or UNAVAILABLE
+ * @throws ObjectStoreError INVALID if the store lacks put-if-absent; DENIED or UNAVAILABLE
  */
 export async function openObjectStore(
   location: ObjectStoreLocation,
@@ -76,12 +77,12 @@ function makeGcs(
   return { store, probe: (request) => probePutIfAbsent(store, random, request, options.probePrefix) };
 }
 
-/** For a caller that knows that it will open a store of S3, and cannot wait for the SDK then. */
+/** Preloads the SDK, for a caller that will open an S3 store later and cannot wait for the import then. */
 export async function loadS3(): Promise<void> {
   await import('./s3.js');
 }
 
-/** The SDK is loaded here: a node that uses none does without its 20 MiB. */
+/** The SDK is loaded on demand, which saves 20 MiB on a node that does not use S3. */
 async function makeS3(
   location: S3Location,
   surroundings: ObjectStoreSurroundings,

@@ -5,8 +5,8 @@ export function totalBytes(parts: readonly Uint8Array[]): number {
 }
 
 /**
- * The same bytes in pieces of `pieceBytes`, the last one shorter; none of no bytes. Nothing is copied: each piece is a
- * list of views.
+ * Splits the bytes into chunks of `chunkBytes`. The last chunk may be shorter, and no chunk is empty. Nothing is
+ * copied: each chunk is a list of views.
  */
 export function* pieces(parts: readonly Uint8Array[], pieceBytes: number): Generator<Uint8Array[]> {
   let piece: Uint8Array[] = [];
@@ -26,7 +26,7 @@ export function* pieces(parts: readonly Uint8Array[], pieceBytes: number): Gener
   if (piece.length > 0) yield piece;
 }
 
-/** One array; of a single part that part itself, not a copy. */
+/** Concatenates the parts. A single part is returned itself, not copied. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0] as Uint8Array;
   const bytes = new Uint8Array(totalBytes(parts));

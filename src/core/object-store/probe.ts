@@ -1,4 +1,4 @@
-/** Whether a store does what its users build on. */
+/** Verifies that a store provides the put-if-absent on which its callers rely. */
 import type { Random } from '../../lib/base/ports/random.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
@@ -6,10 +6,10 @@ import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.
 const racers = 4;
 
 /**
- * Puts different contents under one name, of its own and below `prefix`: several at once, then one more; the store
- * must tell one of them at most that it created the object, refuse the last, and keep the content. Leaves nothing behind.
+ * Puts different contents under one random name below `prefix`: several concurrently, and then one more. The store must
+ * return `created` at most once, refuse the last put, and keep the content. The probe then deletes its object.
  *
- * @throws ObjectStoreError INVALID when the store lacks put-if-absent; whatever the store rejects with
+ * @throws ObjectStoreError INVALID if the store lacks put-if-absent, or any error of the store
  */
 export async function probePutIfAbsent(
   store: ObjectStore,
@@ -22,11 +22,12 @@ export async function probePutIfAbsent(
   const put = (content: Uint8Array): Promise<'created' | 'exists'> => store.putIfAbsent(name, [content], options);
   try {
     const racing = contents.slice(0, racers).map(put);
-    // A store may take one write a second to a name, so that racers wait their turn. None must write after the deletion.
+    // A store may accept only one write per second to a name, which delays some puts. All must finish before the
+    // deletion.
     await Promise.allSettled(racing);
     const outcomes = await Promise.all(racing);
     const created = outcomes.filter((outcome) => outcome === 'created').length;
-    // None: the answer to the one that did was lost, and it was sent again.
+    // Zero is valid: the winner's response may have been lost, and its retry then finds the object.
     if (created > 1)
       throw lacking(store, `${created} of ${racers} concurrent conditional writes to one name succeeded`);
     const before = await readBack(store, name, options);
@@ -40,7 +41,7 @@ export async function probePutIfAbsent(
     await store.delete([name], options).catch(() => {});
     throw error;
   }
-  // Whoever may not delete cannot collect what retention lets go.
+  // A failed deletion fails the probe, because garbage collection needs the permission to delete.
   await store.delete([name], options);
 }
 

@@ -1,15 +1,15 @@
-/** What the errors of S3, and of the way there, mean to a caller of the port. */
+/** Maps the errors of S3 and of the network to the error codes of the object store port. */
 import type { ObjectStoreErrorCode } from './types.js';
 
 export interface S3ErrorMeaning {
   readonly code: ObjectStoreErrorCode;
   /** Whether the same request may succeed when it is sent again. */
   readonly passes: boolean;
-  /** What to do about it, where the store's own words do not say. */
+  /** A hint for the operator, if the store's own message does not name the fix. */
   readonly advice?: string;
   /** The credentials may have been replaced since they were read. */
   readonly isOfCredentials?: true;
-  /** The store asks for fewer requests. */
+  /** Whether the store asked the client to slow down. */
   readonly isThrottled?: true;
 }
 
@@ -30,7 +30,7 @@ const unavailable: S3ErrorMeaning = { code: 'UNAVAILABLE', passes: true };
 const throttled: S3ErrorMeaning = { ...unavailable, isThrottled: true };
 const full: S3ErrorMeaning = { code: 'FULL', passes: false };
 
-/** By the code in the answer of the store, or of the SDK. */
+/** The keys are the error codes of the store and of the SDK. */
 const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   NoSuchKey: { code: 'NOT_FOUND', passes: false },
   NotFound: { code: 'NOT_FOUND', passes: false },
@@ -43,21 +43,21 @@ const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   AllAccessDisabled: denied,
   AccountProblem: denied,
   InvalidAccessKeyId: deniedCredentials,
-  // versitygw with one account
+  // versitygw returns this code when it has a single account.
   XAdminUserNotFound: deniedCredentials,
   SignatureDoesNotMatch: { ...deniedCredentials, advice: 'the secret access key is wrong' },
   ExpiredToken: deniedCredentials,
   InvalidToken: deniedCredentials,
   TokenRefreshRequired: deniedCredentials,
   CredentialsProviderError: { ...denied, advice: credentialsAdvice },
-  // The SDK takes the time from the answer, so that the next attempt may succeed.
+  // The SDK corrects its clock offset from the response, so the next attempt may succeed.
   RequestTimeTooSkewed: { code: 'DENIED', passes: true, advice: clockAdvice },
   RequestExpired: { code: 'DENIED', passes: true, advice: clockAdvice },
   AuthorizationHeaderMalformed: { ...invalid, advice: regionAdvice },
   PermanentRedirect: { ...invalid, advice: regionAdvice },
   IllegalLocationConstraintException: { ...invalid, advice: regionAdvice },
   NotImplemented: invalid,
-  // Others write, or delete, the same name at the same time.
+  // Another client is writing or deleting the same name.
   ConditionalRequestConflict: unavailable,
   OperationAborted: unavailable,
   SlowDown: throttled,
@@ -81,8 +81,8 @@ const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
 };
 
 /**
- * @param codes the code of the store or the SDK, and that of the system, as far as there are any
- * @param status of HTTP; undefined when there was no answer
+ * @param codes the error codes of the store or the SDK and of the operating system, if any
+ * @param status the HTTP status, or undefined if there was no response
  */
 export function meaningOfS3Error(codes: readonly string[], status: number | undefined): S3ErrorMeaning {
   for (const code of codes) {
@@ -98,13 +98,16 @@ export function meaningOfS3Error(codes: readonly string[], status: number | unde
   return invalid;
 }
 
-/** What a request has beyond the plain protocol, and a store may therefore lack. */
+/** The optional protocol features that a request uses, and that a store may therefore lack. */
 export interface RequestFeatures {
   readonly condition?: boolean;
   readonly checksum?: boolean;
 }
 
-/** For HTTP 501, "not implemented": blames what the store names, or else lists what the request had. Undefined for other errors. */
+/**
+ * Explains HTTP 501 (not implemented) by the feature that the store names, or else by the features that the request
+ * used. Returns undefined for other errors.
+ */
 export function adviceOnLack(error: unknown, { condition, checksum }: RequestFeatures): string | undefined {
   const { codes, status, message } = describeS3Error(error);
   if (status !== 501 && !codes.includes('NotImplemented')) return undefined;
@@ -120,22 +123,22 @@ export function adviceOnLack(error: unknown, { condition, checksum }: RequestFea
   ].join('; ');
 }
 
-/** For what an endpoint with the wrong scheme causes. Undefined for other errors. */
+/** Returns a hint if the error suggests an endpoint with the wrong scheme, and otherwise undefined. */
 export function adviceOnScheme(error: unknown, endpoint: string | undefined): string | undefined {
   const { codes, status, message } = describeS3Error(error);
-  // How OpenSSL takes an answer in plain HTTP.
+  // OpenSSL reports these errors when the response is plain HTTP.
   if (/wrong version number|packet length too long/.test(message))
     return 'the store does not answer with TLS: if it speaks plain HTTP, use http:// for its endpoint';
   if (endpoint?.startsWith('http:') !== true) return undefined;
-  // A server with TLS hangs up on a plain request, or answers 400 without an error code of S3.
+  // A TLS server closes the connection on a plain request, or responds with 400 and no S3 error code.
   const hangsUp = status === undefined && codes.some((code) => /^(ECONNRESET|EPIPE|HPE_\w+)$/.test(code));
   const hasNoCode = status === 400 && codes.every((code) => code === 'Unknown');
   return hangsUp || hasNoCode ? 'if the store expects TLS, use https:// for its endpoint' : undefined;
 }
 
 /**
- * The facts of an error of the SDK that are fit for a log. The error itself is not: it carries what was signed, a session
- * token among it.
+ * Returns the details of an SDK error that are safe to log. The error itself is not safe, because it carries the signed
+ * request, including any session token.
  */
 export function describeS3Error(error: unknown): {
   readonly codes: readonly string[];

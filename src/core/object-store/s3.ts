@@ -1,9 +1,10 @@
 /**
- * {@link ObjectStore} in a bucket of S3, or of a store that speaks its protocol and has put-if-absent (`If-None-Match: *`)
- * for PutObject and CompleteMultipartUpload. This file loads the SDK: import it only where one is used.
+ * An {@link ObjectStore} in a bucket of S3, or of a compatible store that has put-if-absent (`If-None-Match: *`) for
+ * PutObject and CompleteMultipartUpload. This file loads the SDK, so import it only when such a store is used.
  *
- * A put whose answer was lost is sent again and then finds its own object: it answers `exists`, which is true. The CRC-32
- * of the content travels as metadata of the object and is checked by every get; the SDK and the store check what is sent.
+ * A put whose response was lost is retried, finds its own object, and returns `exists`, which is true. The CRC-32 of
+ * the content is stored as object metadata, and every get of a whole object verifies it. The SDK and the store verify
+ * uploads.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -54,16 +55,16 @@ const namesAPage = 1000;
 const namesADeletion = 1000;
 /** The HTTP status for a range that begins beyond the object's end. */
 const rangeNotSatisfiable = 416;
-/** The HTTP status of a store that lacks a request. */
+/** The HTTP status of a store that does not implement a request. */
 const notImplemented = 501;
-/** S3 refuses smaller parts, but for the last. */
+/** S3 refuses smaller parts, except for the last. */
 const partBytesMin = 5 * 1024 * 1024;
 /** S3 refuses a request whose time is a quarter of an hour off. */
 const clockToleranceMs = 5 * 60 * 1000;
 
 export interface S3Limits extends AttemptLimits {
   readonly connectTimeoutMs: number;
-  /** Objects up to this size go up in one request, larger ones in parts of it. 5 MiB or more. */
+  /** The part size of a multipart upload, at least 5 MiB. Objects up to this size are uploaded in one request. */
   readonly partBytes: number;
 }
 
@@ -79,7 +80,7 @@ export interface S3Options {
   readonly random: Random;
   readonly crc32: Crc32;
   readonly limits?: Partial<S3Limits>;
-  /** Anything else for the client of the SDK. Without `credentials` the SDK's usual chain finds them. */
+  /** Further options for the SDK's client. Without `credentials`, the SDK uses its default provider chain. */
   readonly client?: S3ClientConfig;
 }
 
@@ -88,7 +89,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #client: S3Client;
   readonly #endpoint: string | undefined;
   readonly #bucket: string;
-  /** What every key begins with: empty, or with a `/` at its end. */
+  /** The prefix of this store's keys. It is empty or ends with `/`. */
   readonly #above: string;
   readonly #options: S3Options;
   readonly #limits: S3Limits;
@@ -108,7 +109,10 @@ export class S3ObjectStore implements ObjectStore {
     this.#multipartAboveBytes = multipartAboveBytes ?? this.#limits.partBytes;
   }
 
-  /** The same store, which sends objects of any size but empty ones in parts: those have a put-if-absent of their own. */
+  /**
+   * Returns a view of the store that uses a multipart upload for every non-empty object. The probe needs it, because
+   * multipart uploads have their own put-if-absent.
+   */
   inParts(): S3ObjectStore {
     return new S3ObjectStore(this.#options, this.#client, 0);
   }
@@ -121,7 +125,8 @@ export class S3ObjectStore implements ObjectStore {
     const attempts = this.#begin(signal);
     checkObjectName(name);
     const metadata = { [checksumKey]: this.#checksum(parts) };
-    // An upload in parts learns from the object's existence whether it has completed, and a repair cannot.
+    // A repair is never multipart: such an upload takes an existing object as proof of completion, and the damaged
+    // object exists.
     if (!isRepair && totalBytes(parts) > this.#multipartAboveBytes)
       return this.#putInParts(attempts, name, parts, metadata);
     return this.#putWhole(attempts, name, joined(parts), { metadata, isRepair });
@@ -174,7 +179,7 @@ export class S3ObjectStore implements ObjectStore {
       );
       for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
         const name = Key.slice(this.#above.length);
-        // What others put into the bucket is no object of ours.
+        // Other programs may write to the bucket, so names that are not valid object names are skipped.
         if (isObjectName(name)) entries.push({ name, bytes: Size, modifiedUnixMs: LastModified?.getTime() ?? 0 });
       }
       continuation = page.IsTruncated === true ? page.NextContinuationToken : undefined;
@@ -202,7 +207,7 @@ export class S3ObjectStore implements ObjectStore {
     }
   }
 
-  /** A store that cannot list its uploads leaves them to the bucket's rule for incomplete ones. */
+  /** If the store cannot list its uploads, they are left to the bucket's lifecycle rule for incomplete uploads. */
   async unfinished(folder: string, { signal }: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
     const attempts = this.#begin(signal);
     checkNameBeginning('prefix', folder);
@@ -237,7 +242,7 @@ export class S3ObjectStore implements ObjectStore {
     return new Attempts({ ...this.#options, limits: this.#limits, signal });
   }
 
-  /** The SDK's own setting: AWS_REQUEST_CHECKSUM_CALCULATION, or request_checksum_calculation of the profile. */
+  /** Reads the SDK's own setting: AWS_REQUEST_CHECKSUM_CALCULATION, or request_checksum_calculation of the profile. */
   async #sendsChecksums(): Promise<boolean> {
     return (await this.#client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED';
   }
@@ -266,8 +271,9 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /**
-   * The condition is judged at the end, so an object that is there already is looked for first. An upload that met others
-   * who wrote at the same time, or that is not known any more (it may have been completed, and the answer lost), begins anew.
+   * S3 evaluates the condition only at completion, so this method first checks whether the object exists. An upload
+   * starts again if it conflicts with a concurrent write, or if the store no longer knows it (it may have completed,
+   * and the response was lost).
    */
   async #putInParts(
     attempts: Attempts,
@@ -287,7 +293,7 @@ export class S3ObjectStore implements ObjectStore {
         completed = outcome === 'created';
         if (outcome !== 'conflict') return outcome;
       } finally {
-        // Without this its parts stay, and are paid for, unseen.
+        // Unless the upload is aborted, its parts stay in the bucket, invisible but billed.
         if (!completed) await this.#abortUpload(name, uploadId);
       }
       if (upload >= this.#limits.attemptsMax)
@@ -314,8 +320,8 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /**
-   * Its answer has no body, so a refusal has no code. One for the time of the request shows in this: with the answer the SDK
-   * has taken another time for what it signs next.
+   * A HEAD response has no body, and so no error code. A rejection for clock skew is recognized by its side effect: the
+   * SDK corrects its clock offset from the response.
    */
   async #head(name: string, abortSignal: AbortSignal): Promise<void> {
     const { config } = this.#client;
@@ -405,7 +411,10 @@ export class S3ObjectStore implements ObjectStore {
     );
   }
 
-  /** In a time of its own: the caller's may be over. What fails here is left to the bucket's rule for incomplete uploads. */
+  /**
+   * The abort has its own deadline, because the caller's may have passed. If the abort fails, the upload is left to the
+   * bucket's lifecycle rule.
+   */
   async #abortUpload(name: string, UploadId: string): Promise<void> {
     const { attemptTimeoutMs } = this.#limits;
     const limits = { ...this.#limits, overallTimeoutMs: attemptTimeoutMs, attemptsMax: 2 };
@@ -436,7 +445,8 @@ export class S3ObjectStore implements ObjectStore {
     try {
       let length = answer.ContentLength ?? 0;
       const parts: Uint8Array[] = [];
-      // Also an answer without a length, or with a wrong one, takes no more memory than the caller allows.
+      // The bytes are counted as they arrive, so that a response with a missing or wrong length also stays within
+      // `bytesMax`.
       if (length <= bytesMax) {
         length = 0;
         for await (const part of body) {
@@ -457,13 +467,13 @@ export class S3ObjectStore implements ObjectStore {
     }
   }
 
-  /** Sent again when it fails: what is wrong on the way may be right the next time. */
+  /** A failed check causes a retry, because the bytes may have been damaged in transit. */
   #checkContent(name: string, bytes: Uint8Array, { ContentLength, Metadata }: GetObjectCommandOutput): void {
     if (ContentLength !== undefined && ContentLength !== bytes.length)
       throw new ObjectStoreError('CORRUPT', `${bytes.length} bytes of ${name} arrived instead of ${ContentLength}`);
     const stored = Metadata?.[checksumKey];
     const computed = this.#checksum([bytes]);
-    // An object that another tool copied here may have lost it.
+    // An object that another tool copied here may have lost its checksum.
     if (stored === undefined || stored === computed) return;
     throw new ObjectStoreError('CORRUPT', `the bytes of ${name} have the CRC-32 ${computed}, not the stored ${stored}`);
   }
@@ -500,13 +510,16 @@ export class S3ObjectStore implements ObjectStore {
       isThrottled,
     };
     if (isOfCredentials !== true) return failure;
-    // Those without an expiry, as in a file that somebody rotates, the SDK would keep for ever.
+    // The SDK would cache credentials without an expiry forever, such as those from a file that is rotated.
     return { ...failure, remedy: () => this.#client.config.credentials({ forceRefresh: true }) };
   }
 }
 
 const contentType = 'application/octet-stream';
-/** An upload in parts has to name the algorithm of its parts when it begins, which the SDK does not do by itself. */
+/**
+ * A multipart upload must declare the checksum algorithm of its parts when it begins, which the SDK does not do by
+ * itself.
+ */
 const crc32Checksum = { ChecksumAlgorithm: 'CRC32' } as const;
 
 /**
@@ -528,17 +541,17 @@ function addContentMd5(command: DeleteObjectsCommand, keepsCrc32: boolean): void
       }
       return next(args);
     },
-    // After the SDK has added its checksum, and before the request is signed.
+    // The middleware runs after the SDK has added its checksum, and before the request is signed.
     { step: 'build', priority: 'low' },
   );
 }
 
-/** What the SDK hands out on Node: the readable stream of the answer. */
+/** The response body as the SDK returns it on Node.js: a readable stream. */
 interface SocketBody extends AsyncIterable<Uint8Array> {
   destroy(error?: Error): unknown;
 }
 
-/** After these the same completion cannot succeed any more; another upload can. */
+/** After these errors the same upload can never complete, but a new upload can. */
 const uploadConflicts = ['NoSuchUpload', 'ConditionalRequestConflict', 'OperationAborted'];
 
 function meaningOf(error: unknown): S3ErrorMeaning {
@@ -556,10 +569,16 @@ async function unlessExists(sent: Promise<unknown>): Promise<'created' | 'exists
   }
 }
 
-/** For the usual chain of credentials, which is made with the options of the client: else a file is read once a process. */
+/**
+ * The default credential chain gets the client's options. Without this one it would read each file only once per
+ * process.
+ */
 const filesReadAnew = { ignoreCache: true };
 
-/** The SDK's 50 could all be taken by readers of remote segments, who may have 192, and a snapshot would wait for them. */
+/**
+ * Readers of remote segments may use 192 sockets. They could take all of the SDK's default 50, and a snapshot would
+ * have to wait.
+ */
 const sockets = { maxSockets: 256 };
 
 function makeClient({ location, limits, client }: S3Options): S3Client {
@@ -571,10 +590,11 @@ function makeClient({ location, limits, client }: S3Options): S3Client {
     ...(region !== undefined ? { region } : endpoint !== undefined ? { region: 'us-east-1' } : {}),
     ...(endpoint === undefined ? {} : { endpoint }),
     forcePathStyle: pathStyle,
-    // Attempts are counted, timed and drawn by lots here.
+    // The SDK must not retry, because `Attempts` handles retries, timeouts and jitter.
     maxAttempts: 1,
     requestHandler: { connectionTimeout, httpAgent: sockets, httpsAgent: sockets },
-    // Contents are checked here; the SDK would stand between the body and the socket.
+    // This store verifies content itself. The SDK's validation would put another stream between the body and the
+    // socket.
     responseChecksumValidation: 'WHEN_REQUIRED',
     ...client,
   });

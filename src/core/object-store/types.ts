@@ -1,56 +1,65 @@
 /**
- * Objects by name: a file system, S3, Google Cloud Storage, or a simulated store with every fault that one has. Its contract is the suite in
- * test/contracts/object-store.ts, which every implementation passes.
+ * A store of named objects: a file system, S3, Google Cloud Storage, or a simulated store that injects their faults.
+ * Its contract is the suite in test/contracts/object-store.ts, which every implementation passes.
  *
- * Names are relative to where the store was opened, 1 to 512 of `A-Z a-z 0-9 . _ = - /`; of the parts between the `/` none
- * is empty, begins with a dot or has more than 200 characters. No name may be a folder of another (`a` and `a/b`): a file
- * system cannot hold both, and a store that cannot rejects the second, with INVALID where it can tell.
+ * A name is relative to the store's location, and has 1 to 512 characters of `A-Z a-z 0-9 . _ = - /`. No part between
+ * slashes may be empty, begin with a dot or exceed 200 characters. No name may be a folder of another (`a` and `a/b`),
+ * because a file system cannot hold both. Such a store rejects the second name, with INVALID if it can detect the
+ * cause.
  *
- * Objects are immutable in use: only a repair replaces one. An operation that rejects may still have happened (the answer
- * was lost), and may even happen later; callers are idempotent.
+ * Objects are immutable, except that a repair replaces one. An operation that rejects may still have happened (the
+ * response was lost), and may even happen later, so callers must be idempotent.
  *
  * All operations reject with {@link ObjectStoreError}, or with the reason of `signal` once that aborts.
  */
 export interface ObjectStore {
-  /** What it is, for people: `file:///var/lib/logboom/snapshots`, `s3://bucket/prefix`. Never a secret. */
+  /**
+   * The location for messages, such as `file:///var/lib/logboom/snapshots` or `s3://bucket/prefix`. It never contains a
+   * secret.
+   */
   readonly description: string;
-  /** A list of so many costs no more than one of a few, and one after the other costs as much each time; undefined: of 1,000. */
+  /** The best `limit` for `list`: a page of this size costs no more than a small one. The default is 1,000. */
   readonly pageObjects?: number;
   /**
-   * Stores the bytes of all parts, one after another, as one object; durable, and visible to every `get` and `list` that
-   * begins afterwards, when it resolves. `exists`: there is an object of this name, whatever its content, which is as durable, and nothing was
-   * changed. Of several that race for one name exactly one is told `created`, unless an answer was lost.
+   * Stores the concatenated parts as one object. When the promise resolves, the object is durable and visible to every
+   * later `get` and `list`. Returns `exists`, and changes nothing, if there is an object of this name, whatever its
+   * content; that object is equally durable. Of several concurrent puts to one name exactly one returns `created`,
+   * unless a response was lost.
    */
   putIfAbsent(name: string, parts: readonly Uint8Array[], options?: PutOptions): Promise<'created' | 'exists'>;
   /**
-   * The whole object, or a part of it; memory of the caller's own.
+   * Returns the whole object, or a range of it, in memory that the caller owns.
    *
-   * @throws ObjectStoreError NOT_FOUND; TOO_LARGE when it has more than `bytesMax`; CORRUPT when what arrived is not what
-   *   was stored, as far as the store can tell
+   * @throws ObjectStoreError NOT_FOUND; TOO_LARGE if the object exceeds `bytesMax`; CORRUPT if the store detects that
+   *   the received bytes differ from the stored ones
    */
   get(name: string, options: GetOptions): Promise<Uint8Array>;
   /**
-   * Objects whose names begin with `prefix` and sort above `after`, ascending by the bytes of their names; at most `limit`
-   * (1 or more), and fewer only when there are no more. Neither needs to be a whole name; `''` is every object's prefix.
+   * Returns the objects whose names begin with `prefix` and sort after `after`, in byte order of their names. The
+   * result has `limit` (1 or more) entries, or fewer only if no more exist. `prefix` and `after` may be partial names,
+   * and `''` matches every object.
    */
   list(
     prefix: string,
     options: ObjectOptions & { readonly after?: string; readonly limit: number },
   ): Promise<ObjectEntry[]>;
-  /** No error for those that are not there. */
+  /** A missing object is not an error. */
   delete(names: readonly string[], options?: ObjectOptions): Promise<void>;
   /**
-   * The uploads to a folder (a prefix that ends with `/`) that are in progress or were interrupted, and whose bytes no listing
-   * shows. A store that keeps no such bytes lacks this.
+   * Returns the uploads to a folder (a prefix that ends with `/`) that are in progress or were interrupted, and whose
+   * bytes no listing shows. A store that keeps no such bytes omits this method.
    */
   unfinished?(folder: string, options?: ObjectOptions): Promise<UnfinishedUpload[]>;
   close(): Promise<void>;
 }
 
 export interface UnfinishedUpload {
-  /** For messages. */
+  /** The name by which messages refer to the upload. */
   readonly name: string;
-  /** An upload that is still in progress fails or begins anew. No error if it has ended. */
+  /**
+   * Deletes the uploaded bytes. An upload in progress then fails or starts again. An upload that has ended is not an
+   * error.
+   */
   discard(options?: ObjectOptions): Promise<void>;
 }
 
@@ -60,7 +69,7 @@ export interface ObjectOptions {
 
 export interface PutOptions extends ObjectOptions {
   /**
-   * An object of this name is damaged, and counts as absent: it is replaced in one step. Only for a name that determines its content,
+   * Atomically replaces a damaged object of this name. This is safe only for a name that determines its content,
    * because the request may arrive late.
    */
   readonly isRepair?: boolean;
@@ -69,8 +78,8 @@ export interface PutOptions extends ObjectOptions {
 export interface GetOptions extends ObjectOptions {
   readonly bytesMax: number;
   /**
-   * Asks for `bytesMax` bytes (1 or more) from here on, and gets fewer where the object ends before. The store's checksum is of
-   * the whole object, so the caller needs one of its own.
+   * Requests `bytesMax` bytes (1 or more) from this offset, or fewer if the object ends earlier. The store's checksum
+   * covers only the whole object, so the caller needs its own.
    */
   readonly offset?: number;
 }
@@ -78,13 +87,13 @@ export interface GetOptions extends ObjectOptions {
 export interface ObjectEntry {
   readonly name: string;
   readonly bytes: number;
-  /** By the store's own clock, which may be off; not for decisions about what is safe. */
+  /** This time is from the store's clock, which may be wrong, so safety must not depend on it. */
   readonly modifiedUnixMs: number;
 }
 
 /**
- * `UNAVAILABLE` passes: the store was not reached, is overloaded, or gave no answer in time. `DENIED`, `INVALID` (no such
- * bucket, a name that is not allowed, a store that lacks what is needed) and `FULL` do not pass without someone's help.
+ * `UNAVAILABLE` is transient: the store was unreachable, is overloaded, or timed out. `DENIED`, `INVALID` (no such
+ * bucket, an invalid name, a missing feature) and `FULL` last until an operator intervenes.
  */
 export type ObjectStoreErrorCode =
   'NOT_FOUND' | 'TOO_LARGE' | 'UNAVAILABLE' | 'DENIED' | 'INVALID' | 'FULL' | 'CORRUPT';

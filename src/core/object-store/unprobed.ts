@@ -10,15 +10,15 @@ import {
 } from './types.js';
 
 /**
- * A store that was full when it was opened, so that nobody could try its put-if-absent. It can be read, and cleared, which is
- * what makes room; what is new waits until the probe has passed.
+ * A store that was full when it was opened, so its put-if-absent could not be probed. Reads are allowed, and so are
+ * deletions, which free space. New objects are accepted only after the probe has passed.
  */
 export class UnprobedObjectStore implements ObjectStore {
   readonly description: string;
   readonly pageObjects?: number;
   readonly #store: ObjectStore;
   readonly #probe: () => Promise<void>;
-  /** Under way, or passed. */
+  /** The probe that is in progress or has passed. */
   #probed: Promise<void> | undefined;
 
   constructor(store: ObjectStore, probe: () => Promise<void>) {
@@ -36,7 +36,7 @@ export class UnprobedObjectStore implements ObjectStore {
     try {
       await abortable(options.signal, () => this.#passProbe());
     } catch (error) {
-      // What is there takes no room, and is as good as before.
+      // A put of an existing object needs no space and changes nothing, so it may go on without the probe.
       if (!isObjectStoreError(error, 'FULL') || !(await this.#isThere(name, options))) throw error;
     }
     return this.#store.putIfAbsent(name, parts, options);
@@ -65,7 +65,7 @@ export class UnprobedObjectStore implements ObjectStore {
     return this.#store.close();
   }
 
-  /** One for all that wait for it. */
+  /** Concurrent callers share one probe. */
   #passProbe(): Promise<void> {
     this.#probed ??= this.#probe().catch((error: unknown) => {
       this.#probed = undefined;
