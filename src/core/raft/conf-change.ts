@@ -29,7 +29,7 @@ export function isVoter(conf: ConfState, replica: ReplicaId): boolean {
   return conf.voters.includes(replica) || conf.votersOutgoing.includes(replica);
 }
 
-/** All voters and learners, ascending. */
+/** Returns all voters and learners, ascending. */
 export function membersOf(conf: ConfState): ReplicaId[] {
   return sorted(new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext]));
 }
@@ -43,8 +43,8 @@ export function votersOf(conf: ConfState): ReplicaId[] {
 }
 
 /**
- * The configuration after `change`. The transition decides how: leave a joint configuration, enter one, or take a
- * single step (dissertation 4.1 and 4.3).
+ * Returns the configuration after `change`. The transition decides how: leave a joint configuration, enter one, or take
+ * a single step (dissertation 4.1 and 4.3).
  *
  * @throws ConfChangeError when the change does not fit `conf`
  */
@@ -165,7 +165,7 @@ const transitions = ['auto', 'implicit', 'explicit'] as const;
 const formatVersion = 1;
 
 /**
- * Bytes of a configuration entry; none for leaving a joint configuration.
+ * Encodes a configuration entry. The entry that leaves a joint configuration is empty.
  *
  * ```
  * u8 version = 1 | u8 transition | varint steps | steps x (u8 type, varint replica) | varint length, context
@@ -187,7 +187,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   return writer.bytes;
 }
 
-/** @throws RaftDecodeError when the bytes are no configuration change */
+/** @throws RaftDecodeError when the bytes are not a configuration change */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   if (data.length === 0) return leaveJoint;
   const reader = new ByteReader(data);

@@ -27,12 +27,12 @@ export class Durability {
   #lastSync: DurabilityToken = 0;
   #outstanding: Handover[] = [];
 
-  /** Highest token reported durable. */
+  /** The highest token that was reported durable. */
   get durableToken(): DurabilityToken {
     return this.#durable;
   }
 
-  /** Token of the last write that needs a sync; 0 before the first. */
+  /** The token of the last write that needs a sync, or 0 before the first. */
   get lastSyncToken(): DurabilityToken {
     return this.#lastSync;
   }

@@ -9,7 +9,7 @@ import type { Lsn } from '../../lib/base/ids.js';
 export class Inflights {
   readonly #messagesMax: number;
   readonly #bytesMax: number;
-  /** Grows by doubling up to `messagesMax`: most followers have few messages in flight. */
+  /** The ring grows by doubling up to `messagesMax`, because most followers have few messages in flight. */
   #lsns: number[] = [];
   #sizes: number[] = [];
   #start = 0;

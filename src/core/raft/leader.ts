@@ -19,13 +19,16 @@ import {
 const noData = new Uint8Array(0);
 const accepted: RequestResult = { ok: true };
 
-/** The leader's logic: append, replicate, commit, confirm reads, transfer leadership. Unused in other roles. */
+/**
+ * The leader's logic: it appends, replicates, commits, confirms reads and transfers leadership. Other roles do not use
+ * it.
+ */
 export class Leader {
   readonly #state: ReplicaState;
   readonly #replication: Replication;
   readonly #stepDown: () => void;
   #heartbeatElapsed = 0;
-  /** LSN of the empty entry that began the term: entries from here on are of this term. */
+  /** The LSN of the empty entry that began the term: entries from here on are of this term. */
   #termStart: Lsn = asLsn(0);
   #transferee: ReplicaId = noReplica;
   /** A successor was told to campaign in this term. It may be elected at any time, so the lease is no longer valid. */
@@ -37,7 +40,7 @@ export class Leader {
   #restLsn: Lsn = asLsn(0);
   /**
    * The first round in which `quiet` was sent. A follower counts as quiesced once it has sent a `quiet-response` for
-   * this round or a later one. Undefined while the leader is not trying to quiesce.
+   * this round or a later one. The value is undefined while the leader is not trying to quiesce.
    */
   #quietFromRound: number | undefined;
 
@@ -52,7 +55,7 @@ export class Leader {
     return this.#transferee;
   }
 
-  /** Called when elected. The empty entry lets entries of earlier terms commit (dissertation 3.6.2). */
+  /** Begins the term after an election. The empty entry lets entries of earlier terms commit (dissertation 3.6.2). */
   start(): void {
     const { log, tracker, term, id } = this.#state;
     this.#heartbeatElapsed = 0;
@@ -167,7 +170,7 @@ export class Leader {
   /** Entries of this leader are durable in its own WAL. */
   onOwnDurable(handover: Handover): void {
     const own = this.#state.tracker.get(this.#state.id);
-    // Removed from the configuration: the leader's own copy no longer counts toward a quorum.
+    // The leader was removed from the configuration, so its own copy no longer counts toward a quorum.
     if (own === undefined) return;
     for (const lsn of handover.ownAppends) {
       own.recentActive = true;
@@ -175,7 +178,7 @@ export class Leader {
     }
   }
 
-  // ---- Answers of followers ----------------------------------------------------------------------------------------
+  // ---- Responses of followers --------------------------------------------------------------------------------------
 
   onAppendResponse(message: AppendResponse): void {
     const progress = this.#state.tracker.get(message.from);
@@ -274,7 +277,7 @@ export class Leader {
     return true;
   }
 
-  /** Answers the reads whose heartbeat round a quorum has acknowledged. */
+  /** Confirms the reads whose heartbeat round a quorum has acknowledged. */
   #confirmReads(): void {
     const { reads, tracker } = this.#state;
     for (const read of reads.confirm(tracker.confirmedRound())) this.#answerRead(read.origin, read.context, read.lsn);
@@ -287,7 +290,7 @@ export class Leader {
 
   // ---- Leadership transfer -----------------------------------------------------------------------------------------
 
-  /** Dissertation 3.10: stop taking proposals, catch the successor up, tell it to campaign. */
+  /** Stops taking proposals, catches the successor up, and tells it to campaign (dissertation 3.10). */
   transferTo(replica: ReplicaId): RequestResult {
     const state = this.#state;
     const progress = state.tracker.get(replica);
@@ -304,8 +307,8 @@ export class Leader {
   }
 
   /**
-   * Before a leader steps down voluntarily: tells the recently active voter with the highest match LSN to campaign
-   * immediately.
+   * Tells the recently active voter with the highest match LSN to campaign immediately. A leader does this before it
+   * steps down voluntarily.
    */
   nominateSuccessor(): void {
     const { tracker, id } = this.#state;
@@ -349,7 +352,7 @@ export class Leader {
     }
   }
 
-  // ---- Rest --------------------------------------------------------------------------------------------------------
+  // ---- Quiescence --------------------------------------------------------------------------------------------------
 
   /** Leaves quiescence. The next tick sends heartbeats, which wake the followers. */
   wake(): void {
@@ -413,7 +416,7 @@ export class Leader {
 
   // ---- Check of the quorum -----------------------------------------------------------------------------------------
 
-  /** Whether a quorum answered since the last time this was asked (dissertation 6.2). */
+  /** Whether a quorum has responded since the previous call (dissertation 6.2). */
   #quorumActive(): boolean {
     const { tracker, id } = this.#state;
     const active = tracker.quorumActive();

@@ -53,7 +53,7 @@ const types: readonly (WireMessage['type'] | undefined)[] = [
   'quiet-response',
 ];
 
-/** A new buffer of exactly the message's size; the data of entries is copied into it. */
+/** Returns a new buffer of exactly the message's size; the data of entries is copied into it. */
 export function encodeMessage(message: WireMessage): Uint8Array {
   const writer = new ByteWriter(messageBytes(message));
   writeMessage(writer, message);
@@ -91,7 +91,7 @@ export function decodeMessage(bytes: Uint8Array): WireMessage {
   return message;
 }
 
-/** Encoded size. */
+/** Returns the size of the encoded message. */
 export function messageBytes(message: WireMessage): number {
   return 2 + varintBytes(message.from) + varintBytes(message.to) + varintBytes(message.term) + bodySize(message);
 }

@@ -5,7 +5,7 @@ import type { Entry, LogStart, Message, Proposal } from './types.js';
 const noTerm = asTerm(0);
 const nothing: Message[] = [];
 
-/** Responses to the receiver's own requests. One from an unknown replica is dropped. */
+/** Whether the message responds to a request of the receiver. A response from an unknown replica is dropped. */
 export function isResponse(message: Message): boolean {
   switch (message.type) {
     case 'append-response':
@@ -20,7 +20,7 @@ export function isResponse(message: Message): boolean {
   }
 }
 
-/** Only the leader of its term sends these. */
+/** Whether the message is of a type that only the leader of its term sends. */
 export function isFromLeader(message: Message): boolean {
   switch (message.type) {
     case 'append':
@@ -141,8 +141,8 @@ export class Outbox {
   }
 
   /**
-   * Promises nothing, but is based on a log that may not be durable yet. Waiting for the sync keeps the responses in
-   * order.
+   * A rejection promises nothing, but is based on a log that may not be durable yet. Waiting for the sync keeps the
+   * responses in order.
    */
   appendRejected(to: ReplicaId, term: Term, lsn: Lsn, hintLsn: Lsn, hintTerm: Term): void {
     this.#appendResponse(to, term, lsn, true, hintLsn, hintTerm);

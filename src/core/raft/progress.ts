@@ -3,8 +3,9 @@ import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import { Inflights } from './inflights.js';
 
 /**
- * `probe`: the match point is unknown; one message at a time. `replicate`: messages are pipelined, `next` runs ahead
- * optimistically. `snapshot`: the follower was told to install a snapshot; no appends are sent until it responds.
+ * - `probe`: the match point is unknown, so the leader sends one message at a time.
+ * - `replicate`: messages are pipelined, and `next` runs ahead optimistically.
+ * - `snapshot`: the follower was told to install a snapshot, and gets no appends until it responds.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
@@ -13,26 +14,26 @@ const higher = (a: Lsn, b: Lsn): Lsn => (a > b ? a : b);
 
 /** The leader's view of one replica's log, and the flow control state for that replica. */
 export class Progress {
-  /** The replica's log is durable and the same as the leader's up to here. Never decreases within a term. */
+  /** The replica's log is durable and the same as the leader's up to here. The value never decreases within a term. */
   match: Lsn = asLsn(0);
-  /** Next LSN to send; always above `match`. */
+  /** The next LSN to send, which is always above `match`. */
   next: Lsn;
   state: ProgressState = 'probe';
-  /** LSN of the snapshot that the replica was told to install; 0 outside `snapshot`. */
+  /** The LSN of the snapshot that the replica was told to install, or 0 outside the `snapshot` state. */
   pendingSnapshot: Lsn = asLsn(0);
   /** Whether the replica has responded since the last quorum check. */
   recentActive = false;
   /** No further append is sent until the replica responds: a probe is in flight, or the window is full. */
   paused = false;
   learner: boolean;
-  /** Highest heartbeat round that the replica answered; see read-index.ts. */
+  /** The highest heartbeat round that the replica has acknowledged; see read-index.ts. */
   ackedRound = 0;
-  /** The last round that the replica answered with a `quiet-response`. */
+  /** The last round that the replica acknowledged with a `quiet-response`. */
   quietRound = 0;
   /** The host must load the replica's next entries from disk before they can be sent. */
   awaitingLog = false;
   readonly inflights: Inflights;
-  /** Highest commit LSN sent to the replica that it can use; below `next`. */
+  /** The highest commit LSN sent to the replica that it can use, which is below `next`. */
   #sentCommit: Lsn = asLsn(0);
 
   constructor(next: Lsn, learner: boolean, inflightMessagesMax: number, inflightBytesMax: number) {
@@ -93,7 +94,7 @@ export class Progress {
     this.#sentCommit = commit;
   }
 
-  /** Sending `commit` now could move the follower's commit LSN. */
+  /** Whether sending `commit` now could move the follower's commit LSN. */
   canBumpCommit(commit: Lsn): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
@@ -117,7 +118,7 @@ export class Progress {
       this.#restartAbove(this.match);
       return true;
     }
-    // One probe at a time: a rejection of any other append is stale.
+    // Only one probe is in flight, so a rejection of any other append is stale.
     if (this.next - 1 !== rejected) return false;
     this.#restartAbove(higher(asLsn(lower(rejected, asLsn(hint + 1)) - 1), this.match));
     this.paused = false;

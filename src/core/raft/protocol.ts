@@ -99,7 +99,7 @@ export class Protocol {
    */
   askLeader(): void {
     const { role, leader, asksLeader, outbox, term } = this.#state;
-    // Round 0 answers no real heartbeat: it tells the leader that this replica is alive, but confirms no reads.
+    // Round 0 acknowledges no real heartbeat: it tells the leader that this replica is alive, but confirms no reads.
     if (asksLeader && role === 'follower' && leader !== noReplica) outbox.heartbeatResponse(leader, term, 0);
   }
 
@@ -133,7 +133,7 @@ export class Protocol {
     else this.#becomeCandidate();
     const term = preVote ? asTerm(this.#state.term + 1) : this.#state.term;
     for (const voter of tracker.voters()) {
-      // Its own vote counts like any other: when it is durable.
+      // The replica's own vote, like any other, counts only once it is durable.
       if (voter === id) this.#state.selfVote = preVote ? 'pre-vote' : 'vote';
       else outbox.voteRequest(voter, term, preVote, log.lastLsn, log.lastTerm, kind === 'transfer');
     }
@@ -231,7 +231,7 @@ export class Protocol {
       // ignored while the leader is alive. This response makes the leader adopt the higher term instead.
       outbox.appendAccepted(message.from, term, asLsn(0));
     } else if (message.type === 'pre-vote') {
-      // So that a pre-candidate that is behind learns of the term.
+      // The rejection lets a pre-candidate that is behind learn the current term.
       outbox.voteResponse(message.from, term, true, true);
     }
   }

@@ -2,10 +2,9 @@ import { at } from './at.js';
 import type { ReplicaId } from '../../lib/base/ids.js';
 import type { ConfState } from './types.js';
 
-/** `pending`: the outstanding votes will decide. */
+/** `pending` means that the outstanding votes will decide. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-/** Votes that make a majority of `voterCount`. */
 export function majorityOf(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1;
 }
@@ -13,14 +12,14 @@ export function majorityOf(voterCount: number): number {
 const scratch: number[] = [];
 
 /**
- * The highest value that a majority of `voters` has reached. Infinity without voters, so that an empty half of a joint
- * configuration never holds the other half back.
+ * Returns the highest value that a majority of `voters` has reached. Without voters it returns Infinity, so that an
+ * empty half of a joint configuration never holds the other half back.
  */
 export function majorityReached(voters: readonly ReplicaId[], reached: (replica: ReplicaId) => number): number {
   const count = voters.length;
   if (count === 0) return Infinity;
   if (count === 1) return reached(at(voters, 0));
-  // Insertion sort, ascending: configurations are small, and this allocates nothing.
+  // An insertion sort is enough, because configurations are small, and it allocates nothing.
   for (let i = 0; i < count; i += 1) {
     const value = reached(at(voters, i));
     let place = i;
@@ -33,7 +32,7 @@ export function majorityReached(voters: readonly ReplicaId[], reached: (replica:
   return at(scratch, count - majorityOf(count));
 }
 
-/** The highest value that majorities of both halves of a joint configuration have reached (dissertation 4.3). */
+/** Returns the highest value that majorities of both halves of a joint configuration have reached (dissertation 4.3). */
 export function jointReached(
   incoming: readonly ReplicaId[],
   outgoing: readonly ReplicaId[],
@@ -43,7 +42,7 @@ export function jointReached(
   return outgoing.length === 0 ? first : Math.min(first, majorityReached(outgoing, reached));
 }
 
-/** Whether a majority of `voters` said yes; `undefined` is an outstanding vote. Won without voters. */
+/** Counts the votes of `voters`, where `undefined` is an outstanding vote. Without voters, the vote is won. */
 export function majorityVote(
   voters: readonly ReplicaId[],
   voteOf: (replica: ReplicaId) => boolean | undefined,
@@ -61,7 +60,7 @@ export function majorityVote(
   return yes + out >= needed ? 'pending' : 'lost';
 }
 
-/** Won when both halves are won, lost when one is lost. */
+/** A joint vote is won when both halves are won, and lost when either is lost. */
 export function jointVote(
   incoming: readonly ReplicaId[],
   outgoing: readonly ReplicaId[],

@@ -15,11 +15,14 @@ export class RaftLog {
   readonly #unstable = new Unstable();
   #lastLsn: Lsn;
   #lastTerm: Term;
-  /** Never decreases; at or below the last entry; eventually equal on all replicas. */
+  /** The commit LSN never decreases, never exceeds the last entry, and is eventually equal on all replicas. */
   #commit: Lsn;
-  /** Never decreases; at or below commit. */
+  /** The applied LSN never decreases, and never exceeds the commit LSN. */
   #applied: Lsn;
-  /** The last entry of the current log that is synced here. Decreases only when an uncommitted suffix is replaced. */
+  /**
+   * The last entry of the current log that is synced here. This LSN decreases only when an uncommitted suffix is
+   * replaced.
+   */
   #durable: Lsn;
   /**
    * Configuration entries above `applied`, ascending. Their LSNs are tracked here because the entries may not be in
@@ -84,7 +87,7 @@ export class RaftLog {
     return !this.#unstable.empty;
   }
 
-  /** Term of an entry in [firstLsn - 1, lastLsn]; undefined outside. */
+  /** Returns the term of an entry in [firstLsn - 1, lastLsn], and undefined for any other LSN. */
   termAt(lsn: Lsn): Term | undefined {
     if (lsn === this.#lastLsn) return this.#lastTerm;
     if (lsn > this.#lastLsn) return undefined;
@@ -106,8 +109,8 @@ export class RaftLog {
   }
 
   /**
-   * LSN of the last committed, unapplied configuration entry; 0 when there is none. Every unscanned entry counts as a
-   * possible configuration entry.
+   * The LSN of the last committed, unapplied configuration entry, or 0 if there is none. Every unscanned entry counts
+   * as a possible configuration entry.
    */
   get unappliedConfLsn(): Lsn {
     const known = this.#confChangeLsns.findLast((lsn) => lsn <= this.#commit) ?? 0;
@@ -169,8 +172,8 @@ export class RaftLog {
   }
 
   /**
-   * The highest (lsn, term) at or below `lsn` whose term is at or below `term`: where logs may still match, skipping
-   * whole terms at a time (dissertation 5.3 calls for one round trip per term).
+   * Returns the highest (lsn, term) at or below `lsn` whose term is at or below `term`: where logs may still match,
+   * skipping whole terms at a time (dissertation 5.3 calls for one round trip per term).
    */
   lastAtOrBelowTerm(lsn: Lsn, term: Term): { lsn: Lsn; term: Term } {
     for (let candidate = lsn; candidate > 0; candidate = asLsn(candidate - 1)) {
@@ -182,8 +185,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries from `from` to the end, at least one if there is one, cut at `bytesMax` of data. Undefined when the host
-   * has to load them first.
+   * Returns the entries from `from` on, up to `bytesMax` of data but at least one if any exists. Returns undefined if
+   * the host must load them first.
    */
   entriesFrom(from: Lsn, bytesMax: number): readonly Entry[] | undefined {
     if (from > this.#lastLsn) return noEntries;
@@ -249,7 +252,7 @@ export class RaftLog {
     while ((this.#confChangeLsns.at(-1) ?? before) > before) this.#confChangeLsns.pop();
   }
 
-  /** At start: notes configuration entries above `applied`, as far as the log is in memory. */
+  /** Finds the configuration entries above `applied` at startup, as far as the log is in memory. */
   #scanConfChanges(pageBytes: number): void {
     let from = asLsn(this.#applied + 1);
     const end = asLsn(this.#lastLsn + 1);
@@ -267,7 +270,10 @@ export class RaftLog {
   }
 }
 
-/** The longest prefix under `bytesMax` of data, at least one entry; the first `known` entries hold `bytes` and stay. */
+/**
+ * Returns the longest prefix within `bytesMax` of data, but at least one entry. The first `known` entries total
+ * `bytes`, and are always kept.
+ */
 function limitBytes(entries: readonly Entry[], bytesMax: number, bytes = 0, known = 0): readonly Entry[] {
   let total = bytes;
   for (let i = known; i < entries.length; i += 1) {

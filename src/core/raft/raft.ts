@@ -44,7 +44,7 @@ export class RaftCore {
   readonly #protocol: Protocol;
   readonly #durability = new Durability();
 
-  // Values as of the previous output, to detect changes.
+  // These fields hold the values of the previous output, so that changes can be detected.
   #handedState: HardState;
   #handedRole: Role = 'follower';
   #handedLeader: ReplicaId = noReplica;
@@ -70,7 +70,7 @@ export class RaftCore {
     return this.#state.role;
   }
 
-  /** 0 when none is known. */
+  /** Returns 0 if no leader is known. */
   get leader(): ReplicaId {
     return this.#state.leader;
   }
@@ -87,12 +87,12 @@ export class RaftCore {
     return this.#state.log.applied;
   }
 
-  /** Last entry of the log, including entries not yet passed to the host. */
+  /** The last entry of the log, including entries not yet passed to the host. */
   get lastLsn(): Lsn {
     return this.#state.log.lastLsn;
   }
 
-  /** Last entry known durable here. */
+  /** The last entry that is known to be durable on this replica. */
   get durableLsn(): Lsn {
     return this.#state.log.durable;
   }
@@ -101,7 +101,7 @@ export class RaftCore {
     return this.#state.tracker.conf;
   }
 
-  /** Voter or learner, also of the outgoing half of a joint configuration. */
+  /** Whether the replica is a voter or learner. The outgoing half of a joint configuration counts too. */
   isMember(replica: ReplicaId): boolean {
     return this.#state.tracker.get(replica) !== undefined;
   }
@@ -116,7 +116,7 @@ export class RaftCore {
     return this.#state.installing;
   }
 
-  /** Bytes appended in this term of leadership and not committed; against `limits.uncommittedBytesMax`. */
+  /** The uncommitted bytes appended in this term of leadership, which count against `limits.uncommittedBytesMax`. */
   get uncommittedBytes(): number {
     return this.#state.uncommitted.bytes;
   }
@@ -161,7 +161,7 @@ export class RaftCore {
   }
 
   /**
-   * LSN of the last committed, unapplied configuration entry, or an upper bound if the log was not fully scanned; 0
+   * The LSN of the last committed, unapplied configuration entry, or an upper bound if the log was not fully scanned; 0
    * when there is none.
    */
   get unappliedConfLsn(): Lsn {
@@ -170,12 +170,12 @@ export class RaftCore {
 
   // ---- Output ------------------------------------------------------------------------------------------------------
 
-  /** True when `takeOutput` would return an output. */
+  /** Whether `takeOutput` would return an output. */
   get hasOutput(): boolean {
     return this.#state.log.appliable > this.#handedAppliable || this.hasOutputBesidesAppliable;
   }
 
-  /** The same without counting entries that only wait to be applied. */
+  /** Whether there is any output other than entries that wait to be applied. */
   get hasOutputBesidesAppliable(): boolean {
     const state = this.#state;
     return (
@@ -201,7 +201,7 @@ export class RaftCore {
     return log.commit !== handed.commit || term !== handed.term || vote !== handed.vote;
   }
 
-  /** The host's work since the last call; undefined when there is none. */
+  /** Returns the host's work since the last call, or undefined if there is none. */
   takeOutput(): RaftOutput | undefined {
     if (!this.hasOutput) return undefined;
     const state = this.#state;
@@ -273,7 +273,6 @@ export class RaftCore {
 
   // ---- Events ------------------------------------------------------------------------------------------------------
 
-  /** One tick passed. */
   tick(): void {
     const state = this.#state;
     if (state.quiet) return;
@@ -523,15 +522,15 @@ export class RaftCore {
   }
 
   /**
-   * Treats the leader as dead, so that this replica may vote immediately. Not with lease reads: a lease relies on
-   * followers waiting out the election timeout.
+   * Treats the leader as dead, so that this replica may vote immediately. Has no effect with lease reads, because a
+   * lease relies on followers waiting out the election timeout.
    */
   forgetLeader(): void {
     this.wake();
     if (this.#state.role === 'follower' && !this.#state.leases) this.#state.leader = noReplica;
   }
 
-  /** For tests: the randomized election timeout, until the next change of role or term. */
+  /** Replaces the randomized election timeout until the next change of role or term. Scripted scenarios use this. */
   overrideElectionTimeout(ticks: number): void {
     this.#state.electionTimeout = ticks;
   }

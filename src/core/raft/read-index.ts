@@ -8,27 +8,27 @@ export interface ReadRequest {
 }
 
 export interface PendingRead extends ReadRequest {
-  /** Commit LSN when the read arrived: the read sees at least this. */
+  /** The commit LSN when the read arrived. The read sees at least this LSN. */
   readonly lsn: Lsn;
-  /** It is confirmed when a quorum answered this heartbeat round, or a later one. */
+  /** The read is confirmed when a quorum has acknowledged this heartbeat round, or a later one. */
   readonly round: number;
 }
 
 /**
  * Linearizable reads without log entries (dissertation 6.4). Heartbeat broadcasts are numbered as rounds. If a quorum
- * answers round r in this term, no later leader was elected before r was sent, because its voters would overlap that
- * quorum. So a read waits for the first round that is sent after it arrives. With lease reads (6.4.1), the lease starts
- * at the tick at which a confirmed round was sent.
+ * acknowledges round r in this term, no later leader was elected before r was sent, because its voters would overlap
+ * that quorum. So a read waits for the first round that is sent after it arrives. With lease reads (6.4.1), the lease
+ * starts at the tick at which a confirmed round was sent.
  */
 export class ReadIndex {
-  /** Ticks of the leader for which a confirmed round proves leadership; 0 without leases. */
+  /** The number of leader ticks for which a confirmed round proves leadership, or 0 without leases. */
   readonly #leaseTicks: number;
   #round = 0;
   /** The newest round was not handed to the host yet: a read that comes in now may share it. */
   #roundIsOpen = false;
   #confirmedRound = 0;
   #leaseStartTick = -Infinity;
-  /** First round of each tick whose rounds are not confirmed yet, ascending. */
+  /** The first round of each tick whose rounds are not confirmed yet, ascending. */
   #sent: { round: number; tick: number }[] = [];
   #pending: PendingRead[] = [];
   /** Reads that came in before the term's first commit. */
@@ -77,7 +77,7 @@ export class ReadIndex {
     return taken;
   }
 
-  /** A quorum answered `round`. Returns the reads that this confirms, oldest first. */
+  /** A quorum has acknowledged `round`. Returns the reads that this confirms, oldest first. */
   confirm(round: number): readonly PendingRead[] {
     if (round <= this.#confirmedRound) return [];
     this.#confirmedRound = round;
@@ -95,7 +95,7 @@ export class ReadIndex {
     return tick - this.#leaseStartTick < this.#leaseTicks;
   }
 
-  /** At a change of role or term: returns the reads that will not be confirmed. */
+  /** Returns the reads that will never be confirmed, after a change of role or term. */
   reset(): readonly ReadRequest[] {
     const dropped = [...this.#pending, ...this.#early];
     this.#pending = [];
@@ -108,10 +108,10 @@ export class ReadIndex {
 }
 
 /**
- * How many ticks a lease lasts. After hearing from the leader, a follower rejects candidates for `electionTicks` of its
- * own ticks. Its clock runs at most `driftBound` times as fast as the leader's, so that takes at least electionTicks /
- * driftBound of the leader's ticks. Each side loses one tick to granularity, because its current tick may have begun
- * almost a whole tick earlier.
+ * Returns how many ticks a lease lasts. After hearing from the leader, a follower rejects candidates for
+ * `electionTicks` of its own ticks. Its clock runs at most `driftBound` times as fast as the leader's, so that takes at
+ * least electionTicks / driftBound of the leader's ticks. Each side loses one tick to granularity, because its current
+ * tick may have begun almost a whole tick earlier.
  */
 export function leaseTicksFor(electionTicks: number, driftBound: number): number {
   return Math.max(0, Math.floor((electionTicks - 1) / driftBound));

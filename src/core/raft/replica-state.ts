@@ -49,9 +49,9 @@ export class ReplicaState {
   /** The leader that requested the install. */
   installFrom: ReplicaId = noReplica;
 
-  /** Quiesced: ticks are ignored, so the election timer does not run; see quiet.ts. */
+  /** Whether the replica is quiesced. It then ignores ticks, so its election timer does not run; see quiet.ts. */
   quiet = false;
-  /** Set while a follower that woke by itself asks its leader to wake. Cleared by the leader's next message. */
+  /** Whether this follower woke by itself and is asking its leader to wake. The leader's next message clears the flag. */
   asksLeader = false;
 
   /** See `RaftCore.isMute`. */
@@ -68,9 +68,9 @@ export class ReplicaState {
   /** Contexts of reads forwarded to the leader. */
   readonly forwardedReads = new Set<number>();
 
-  /** Never decreases. Durable before any vote or acknowledgement is sent in this term. */
+  /** The term never decreases, and is durable before any vote or acknowledgement is sent in it. */
   #term: Term;
-  /** Set at most once per term. */
+  /** The vote is set at most once per term. */
   #vote: ReplicaId;
   #leader: ReplicaId = noReplica;
 
@@ -107,8 +107,8 @@ export class ReplicaState {
   }
 
   /**
-   * Rounded down, so that the rounds of one tick share one record in `ReadIndex`. Rounding a lease's start down only
-   * makes it expire earlier.
+   * The tick is rounded down, so that the rounds of one tick share one record in `ReadIndex`. Rounding a lease's start
+   * down only makes it expire earlier.
    */
   get leaseTick(): number {
     const { leaseClock } = this.options;
@@ -123,7 +123,7 @@ export class ReplicaState {
     return this.#vote;
   }
 
-  /** 0 when none is known. */
+  /** Returns 0 if no leader is known. */
   get leader(): ReplicaId {
     return this.#leader;
   }
@@ -144,7 +144,7 @@ export class ReplicaState {
     this.#vote = candidate;
   }
 
-  /** Clears the previous role's state. Called when a replica becomes follower, candidate or leader. */
+  /** Clears the previous role's state when a replica becomes follower, candidate or leader. */
   reset(term: Term): void {
     assert(term >= this.#term, () => `term ${term} after ${this.#term}`);
     if (term !== this.#term) {

@@ -44,7 +44,7 @@ export class Replication {
     for (const replica of this.#tracker.progress.keys()) if (replica !== this.#id) this.sendAppend(replica, false);
   }
 
-  /** As many messages as flow control allows. */
+  /** Sends as many messages as flow control allows. */
   sendAllAppends(to: ReplicaId): void {
     while (this.sendAppend(to, false));
   }

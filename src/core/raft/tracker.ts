@@ -9,7 +9,7 @@ export class Tracker {
   readonly #inflightMessagesMax: number;
   readonly #inflightBytesMax: number;
   #conf: ConfState;
-  /** Ascending by replica, so that messages always leave in the same order. */
+  /** The map is ordered by replica id, so that messages always leave in the same order. */
   #progress = new Map<ReplicaId, Progress>();
   #votes = new Map<ReplicaId, boolean>();
 
@@ -69,12 +69,12 @@ export class Tracker {
     return this.#conf.voters.length === 1 && !isJoint(this.#conf);
   }
 
-  /** Highest LSN that is durable on a quorum. */
+  /** Returns the highest LSN that is durable on a quorum. */
   committed(): number {
     return jointReached(this.#conf.voters, this.#conf.votersOutgoing, this.#matchOf);
   }
 
-  /** Highest heartbeat round that a quorum answered. */
+  /** Returns the highest heartbeat round that a quorum has acknowledged. */
   confirmedRound(): number {
     return jointReached(this.#conf.voters, this.#conf.votersOutgoing, this.#ackedRoundOf);
   }
@@ -87,7 +87,7 @@ export class Tracker {
     this.#votes.clear();
   }
 
-  /** The first vote of a replica counts. */
+  /** Only the first vote of a replica counts. */
   recordVote(replica: ReplicaId, granted: boolean): void {
     if (!this.#votes.has(replica)) this.#votes.set(replica, granted);
   }

@@ -13,14 +13,14 @@ export interface Entry {
   readonly term: Term;
   readonly lsn: Lsn;
   readonly kind: EntryKind;
-  /** Empty for the entry that every new leader appends. Immutable once passed to the core. */
+  /** The data is empty in the entry that every new leader appends. It must not change once it is passed to the core. */
   readonly data: Uint8Array;
 }
 
 /** Raft state, besides the log, that must survive a restart. A change of `commit` alone needs no sync of its own. */
 export interface HardState {
   readonly term: Term;
-  /** 0 when this replica has not voted in `term`. */
+  /** The vote is 0 if this replica has not voted in `term`. */
   readonly vote: ReplicaId;
   readonly commit: Lsn;
 }
@@ -50,15 +50,18 @@ export interface LogStart {
  * see everything that was handed to the WAL, durable or not.
  */
 export interface LogReader {
-  /** The first LSN that can be read; trim point + 1. */
+  /** The first LSN that can be read, which is the trim point + 1. */
   readonly firstLsn: Lsn;
-  /** The last LSN stored; `firstLsn - 1` when the log is empty. */
+  /** The last stored LSN, or `firstLsn - 1` if the log is empty. */
   readonly lastLsn: Lsn;
-  /** Term of an entry in [firstLsn - 1, lastLsn]; undefined outside. Always answered from memory. */
+  /**
+   * Returns the term of an entry in [firstLsn - 1, lastLsn], and undefined for any other LSN. Terms are always in
+   * memory.
+   */
   termAt(lsn: Lsn): Term | undefined;
   /**
-   * Entries of [from, to) that are in memory, limited to `maxBytes` of data, but at least one. Undefined when `from` is
-   * not in memory: the host loads it and calls `onLogLoaded`.
+   * Returns the entries of [from, to) that are in memory, up to `maxBytes` of data but at least one. Returns undefined
+   * if `from` is not in memory; the host then loads it and calls `onLogLoaded`.
    */
   entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined;
 }
@@ -74,16 +77,17 @@ export type DurabilityToken = number;
 
 export interface Persist {
   readonly token: DurabilityToken;
-  /** Present when it changed since the last output. */
+  /** The hard state, if it has changed since the last output. */
   readonly hardState: HardState | undefined;
   /**
-   * Contiguous. `entries[0].lsn` may be at or below the last stored LSN: the stored entries from that LSN on are then
-   * replaced.
+   * The entries are contiguous. `entries[0].lsn` may be at or below the last stored LSN: the stored entries from that
+   * LSN on are then replaced.
    */
   readonly entries: readonly Entry[];
   /**
-   * False when only `hardState.commit` changed. The write may then wait for the next sync, and the core does not wait
-   * for its token. If the host reports the token anyway, the report still means that all lower tokens are synced.
+   * This is false when only `hardState.commit` changed. The write may then wait for the next sync, and the core does
+   * not wait for its token. If the host reports the token anyway, the report still means that all lower tokens are
+   * synced.
    */
   readonly mustSync: boolean;
 }
@@ -102,7 +106,7 @@ export interface ConfChangeStep {
 export interface ConfChange {
   readonly transition: 'auto' | 'implicit' | 'explicit';
   readonly steps: readonly ConfChangeStep[];
-  /** Opaque to the core. */
+  /** The context is opaque to the core. */
   readonly context: Uint8Array;
 }
 
@@ -123,7 +127,10 @@ export interface AppendRequest extends MessageBase {
 
 export interface AppendResponse extends MessageBase {
   readonly type: 'append-response';
-  /** Accepted: the follower's log matches the leader's up to here, durably. Rejected: the request's previousLsn. */
+  /**
+   * If the append was accepted, the follower's log durably matches the leader's up to here. If it was rejected, this is
+   * the request's `previousLsn`.
+   */
   readonly lsn: Lsn;
   readonly rejected: boolean;
   /** For a rejection: the last LSN at which the follower's log may match (dissertation 5.3, fast backtracking). */
@@ -133,7 +140,7 @@ export interface AppendResponse extends MessageBase {
 
 export interface HeartbeatRequest extends MessageBase {
   readonly type: 'heartbeat';
-  /** Never above the receiver's match LSN. */
+  /** This LSN is never above the receiver's match LSN. */
   readonly commit: Lsn;
   /** The number of this heartbeat broadcast. A response confirms leadership as of the time the heartbeat was sent. */
   readonly round: number;
@@ -144,7 +151,7 @@ export interface HeartbeatResponse extends MessageBase {
   readonly round: number;
 }
 
-/** Sent instead of a heartbeat when the group is idle and its whole log is committed; see quiet.ts. */
+/** The message that is sent instead of a heartbeat when the group is idle and its whole log is committed; see quiet.ts. */
 export interface QuietRequest extends MessageBase {
   readonly type: 'quiet';
   /** The last LSN of the leader's log, all of which the receiver is known to store. */
@@ -164,7 +171,7 @@ export interface VoteRequest extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastLsn: Lsn;
   readonly lastTerm: Term;
-  /** Set when the leader requested this election. Voters then respond even if they have a live leader. */
+  /** Whether the leader requested this election. Voters then respond even if they have a live leader. */
   readonly leadershipTransfer: boolean;
 }
 
@@ -252,22 +259,22 @@ export type RefusalReason =
   | 'too-large'
   /** This replica's disk hangs, is full or failed. */
   | 'storage-fault'
-  /** This leader is no member of the configuration any more. */
+  /** This leader is no longer a member of the configuration. */
   | 'removed'
   /**
-   * Forwarded to `leader`; whether and at which LSN it is appended is unknown. Proposals are forwarded only if
-   * `disableProposalForwarding` is false.
+   * The request was forwarded to `leader`; whether and at which LSN it is appended is unknown. Proposals are forwarded
+   * only if `disableProposalForwarding` is false.
    */
   | 'forwarded'
-  /** Reads only: too many unconfirmed reads. */
+  /** A read was rejected because too many reads are unconfirmed. */
   | 'reads-limit'
-  /** Transfers only: the target is no voter. */
+  /** The target of a leadership transfer is not a voter. */
   | 'not-a-voter';
 
 export interface Refusal {
   readonly ok: false;
   readonly reason: RefusalReason;
-  /** 0 when none is known. */
+  /** The leader's id, or 0 if no leader is known. */
   readonly leader: ReplicaId;
 }
 
@@ -287,23 +294,23 @@ export type RequestResult = { readonly ok: true } | Refusal;
 
 export interface Leadership {
   readonly role: Role;
-  /** 0 when none is known. */
+  /** The leader's id, or 0 if no leader is known. */
   readonly leader: ReplicaId;
   readonly term: Term;
 }
 
 export interface RaftLimits {
-  /** Data bytes of one append message; it holds at least one entry. */
+  /** The limit on the data bytes of one append message, which still holds at least one entry. */
   readonly messageBytesMax: number;
-  /** Append messages in flight to one follower. */
+  /** The limit on append messages in flight to one follower. */
   readonly inflightMessagesMax: number;
-  /** Data bytes in flight to one follower. The last message may exceed the limit. */
+  /** The limit on data bytes in flight to one follower. The last message may exceed the limit. */
   readonly inflightBytesMax: number;
-  /** Uncommitted data bytes on a leader. A larger proposal is accepted if no other data is uncommitted. */
+  /** The limit on uncommitted data bytes on a leader. A larger proposal is accepted if no other data is uncommitted. */
   readonly uncommittedBytesMax: number;
-  /** Data bytes of one entry. */
+  /** The limit on the data bytes of one entry. */
   readonly entryBytesMax: number;
-  /** Unconfirmed reads a leader holds. */
+  /** The limit on the unconfirmed reads that a leader holds. */
   readonly pendingReadsMax: number;
 }
 
@@ -319,7 +326,7 @@ export const defaultRaftLimits: RaftLimits = {
 export type ReadMode =
   /** Each read waits for a quorum to confirm leadership (dissertation 6.4). */
   | 'read-index'
-  /** Reads are confirmed at once while a quorum has answered within election timeout / drift bound (6.4.1). */
+  /** Reads are confirmed at once while a quorum has responded within election timeout / drift bound (6.4.1). */
   | 'lease';
 
 /**
@@ -336,13 +343,13 @@ export type StorageFault = 'hang' | 'full' | 'stall';
  */
 export interface RaftOutput {
   /**
-   * May be sent immediately, in order, even before `persist` is durable: a leader's appends go out in parallel with its
-   * own WAL write (dissertation 10.2.1). None of them promises anything that is not durable yet.
+   * These messages may be sent immediately, in order, even before `persist` is durable: a leader's appends go out in
+   * parallel with its own WAL write (dissertation 10.2.1). None of them promises anything that is not durable yet.
    */
   readonly messages: readonly Message[];
   /**
-   * Append to the WAL, in token order, before anything else of this output is done. When it is synced, call
-   * `onWalDurable(token)`; a report covers all lower tokens. Undefined when there is nothing to write.
+   * Append this to the WAL, in token order, before anything else of this output is done. When it is synced, call
+   * `onWalDurable(token)`; a report covers all lower tokens. The field is undefined when there is nothing to write.
    */
   readonly persist: Persist | undefined;
   /**
@@ -358,7 +365,7 @@ export interface RaftOutput {
    * `onApplied`.
    */
   readonly appliable: Lsn | undefined;
-  /** Serve each when its `lsn` is applied. In order of confirmation. */
+  /** The confirmed reads, in order of confirmation. The host serves each one when its `lsn` is applied. */
   readonly confirmedReads: readonly ConfirmedRead[];
   /** Contexts of reads that will never be confirmed, because leadership or the leader was lost. The reader retries. */
   readonly droppedReads: readonly number[];
@@ -369,7 +376,7 @@ export interface RaftOutput {
    * LSN. `confState` is only the leader's view of the configuration.
    */
   readonly snapshotToInstall: LogStart | undefined;
-  /** Present when role, leader or term changed. Act on it after the above. */
+  /** The role, leader and term, if any of them has changed. The host acts on this after the fields above. */
   readonly leadership: Leadership | undefined;
 }
 
@@ -382,7 +389,7 @@ export interface ProgressStatus {
   readonly learner: boolean;
   readonly paused: boolean;
   readonly recentActive: boolean;
-  /** LSN of the snapshot that the follower was told to install; 0 when none. */
+  /** The LSN of the snapshot that the follower was told to install, or 0 if there is none. */
   readonly pendingSnapshot: Lsn;
   readonly inflightMessages: number;
   readonly inflightBytes: number;
@@ -397,9 +404,9 @@ export interface RaftStatus {
   readonly vote: ReplicaId;
   readonly commit: Lsn;
   readonly applied: Lsn;
-  /** Last entry of the log, durable or not. */
+  /** The last entry of the log, durable or not. */
   readonly lastLsn: Lsn;
-  /** Last entry known durable here. */
+  /** The last entry that is known to be durable on this replica. */
   readonly durableLsn: Lsn;
   readonly confState: ConfState;
   readonly transferee: ReplicaId;
@@ -408,17 +415,17 @@ export interface RaftStatus {
    * has not applied the first entry of its term and so cannot rule out an inherited one.
    */
   readonly confChangePending: boolean;
-  /** Empty unless this replica leads. */
+  /** The list is empty unless this replica leads. */
   readonly progress: readonly ProgressStatus[];
 }
 
 /** Settings and host callbacks for quiescence; see quiet.ts. */
 export interface QuietOptions {
-  /** Idle ticks before a leader asks its followers to quiesce. */
+  /** The number of idle ticks before a leader asks its followers to quiesce. */
   readonly afterTicks: number;
   /** The epoch that this replica's node currently sends in its node heartbeats. */
   readonly epoch: () => number;
-  /** The epoch last received from another replica's node; undefined without a recent node heartbeat. */
+  /** Returns the epoch last received from another replica's node, or undefined without a recent node heartbeat. */
   readonly epochOf: (replica: ReplicaId) => number | undefined;
   /** Whether the host also has no work that needs the group to be awake. */
   readonly isIdle: () => boolean;
@@ -426,13 +433,16 @@ export interface QuietOptions {
 
 export interface RaftOptions {
   readonly id: ReplicaId;
-  /** Ticks without a message from a leader before an election; randomized up to twice that. Above `heartbeatTicks`. */
+  /**
+   * The number of ticks without a leader's message before an election, randomized between 1x and 2x. It must exceed
+   * `heartbeatTicks`.
+   */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   readonly log: LogReader;
   /**
-   * As read from the WAL; everything in `log` at this moment counts as durable. A replica that starts from an imported
-   * snapshot starts with at least the snapshot's term.
+   * The hard state as read from the WAL. Everything in `log` at this moment counts as durable. A replica that starts
+   * from an imported snapshot starts with at least the snapshot's term.
    */
   readonly hardState: HardState;
   /** The state store's applied LSN. The commit LSN starts at max(hardState.commit, applied). */
@@ -447,37 +457,37 @@ export interface RaftOptions {
    */
   readonly snapshotPoint?: () => LogStart | undefined;
   readonly limits?: Partial<RaftLimits>;
-  /** Default true. */
+  /** Whether an election begins with a pre-vote (dissertation 9.6). The default is true. */
   readonly preVote?: boolean;
   /**
-   * Default true. A leader steps down when no quorum responds, and a replica with a live leader ignores candidates
-   * (dissertation 6.2, 4.2.3).
+   * If true (the default), a leader steps down when no quorum responds, and a replica with a live leader ignores
+   * candidates (dissertation 6.2, 4.2.3).
    */
   readonly checkQuorum?: boolean;
-  /** Default 'read-index'. 'lease' needs `checkQuorum`. */
+  /** The default is 'read-index'. 'lease' needs `checkQuorum`. */
   readonly readMode?: ReadMode;
   /**
-   * Lease reads only: the fastest clock of the group runs at most this many times as fast as the slowest; above 1.
-   * A lease lasts electionTicks / clockDriftBound of the leader's own ticks. Default 2.
+   * Lease reads assume that the fastest clock of the group runs at most this many times as fast as the slowest. The
+   * bound must exceed 1. A lease lasts electionTicks / clockDriftBound of the leader's own ticks. The default is 2.
    */
   readonly clockDriftBound?: number;
   /**
-   * Lease reads only: a clock, in ticks, that keeps running while the process is paused and `tick` is not called.
-   * Default: the count of `tick` calls, so a pause extends the lease.
+   * A clock for lease reads, in ticks, that keeps running while the process is paused and `tick` is not called. The
+   * default counts the `tick` calls, so a pause extends the lease.
    */
   readonly leaseClock?: () => number;
-  /** Default true: `propose` on a follower is refused with the leader's id instead of being forwarded. */
+  /** If true (the default), `propose` on a follower is refused with the leader's id instead of being forwarded. */
   readonly disableProposalForwarding?: boolean;
-  /** Default true: a leader steps down when it applies a configuration in which it is not a voter. */
+  /** If true (the default), a leader steps down when it applies a configuration in which it is not a voter. */
   readonly stepDownOnRemoval?: boolean;
-  /** Default false; for tests: configuration changes are not checked when proposed. */
+  /** If true, configuration changes are not checked when they are proposed. Only tests set this. */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * Default false; for replaying transcripts of etcd-io/raft. That library acknowledges each of a leader's appends
-   * separately, where this core needs one acknowledgement per sync. It also answers appends that carry only a commit
-   * LSN, where this core omits the redundant response.
+   * This option, off by default, serves to replay transcripts of etcd-io/raft. That library acknowledges each of a
+   * leader's appends separately, where this core needs one acknowledgement per sync. It also answers appends that carry
+   * only a commit LSN, where this core omits the redundant response.
    */
   readonly acknowledgeEachAppend?: boolean;
-  /** Undefined: the group never quiesces. */
+  /** Without these options, the group never quiesces. */
   readonly quiet?: QuietOptions;
 }

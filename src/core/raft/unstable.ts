@@ -16,12 +16,12 @@ export class Unstable {
     return this.#entries.length === 0;
   }
 
-  /** LSN of the first entry; meaningless when empty. */
+  /** The LSN of the first entry. It has no meaning while there are no entries. */
   get firstLsn(): Lsn {
     return this.#entries[0]?.lsn ?? asLsn(0);
   }
 
-  /** Whether `lsn` is in here or hidden by it. */
+  /** Whether `lsn` is at or above the first unstable entry, so that a stored entry at `lsn` is hidden. */
   covers(lsn: Lsn): boolean {
     return this.#entries.length > 0 && lsn >= at(this.#entries, 0).lsn;
   }
@@ -49,7 +49,7 @@ export class Unstable {
     this.#entries.push(entry);
   }
 
-  /** Entries of [from, to) that are in here. */
+  /** Returns the unstable entries in [from, to). */
   slice(from: Lsn, to: Lsn): readonly Entry[] {
     const first = this.firstLsn;
     return this.#entries.slice(Math.max(0, from - first), Math.max(0, to - first));

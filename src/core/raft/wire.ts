@@ -1,19 +1,19 @@
 import { allocateBytes } from '../../lib/base/bytes.js';
 import { readVarint, varintBytes, writeVarint } from '../../lib/base/varint.js';
 
-/** Malformed input. The only error that decoders of this folder throw, whatever the bytes are. */
+/** The error for malformed input. The decoders of this folder throw no other, whatever the bytes are. */
 export class RaftDecodeError extends Error {
   override readonly name = 'RaftDecodeError';
 }
 
 const decodeError = (problem: string): Error => new RaftDecodeError(problem);
 
-/** Where an encoder writes to. */
+/** The destination of an encoder. */
 export interface ByteSink {
   byte(value: number): void;
-  /** LEB128; a safe integer of 0 or more. */
+  /** Writes a non-negative safe integer as LEB128. */
   varint(value: number): void;
-  /** Its length as varint, then the bytes; the sink may keep `value` instead of copying it. */
+  /** Writes the length as a varint, and then the bytes. The sink may keep `value` instead of copying it. */
   blob(value: Uint8Array): void;
 }
 
@@ -47,7 +47,10 @@ export class ByteWriter implements ByteSink {
   }
 }
 
-/** Strict: no reading past the end, no number above 2^53 - 1, only the shortest form of a number. */
+/**
+ * A strict reader. It rejects reads past the end, numbers above 2^53 - 1, and numbers that are not in their shortest
+ * form.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -76,7 +79,7 @@ export class ByteReader {
     return value;
   }
 
-  /** A view of the input, not a copy. */
+  /** Returns a view of the input, not a copy. */
   blob(): Uint8Array {
     const length = this.varint();
     if (length > this.remaining) throw new RaftDecodeError(`${length} bytes announced, ${this.remaining} left`);
