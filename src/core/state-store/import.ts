@@ -89,7 +89,7 @@ export class StateImport implements StateScan {
     return entries.map(({ key, value }) => ({ key: logicalIndexKey(key), value: this.#open(key, value) }));
   }
 
-  /** Makes durable what was imported so far. */
+  /** Makes everything imported so far durable. */
   async flush(): Promise<void> {
     await this.#records.flush();
     await this.#index.flush();

@@ -22,7 +22,7 @@ const words = new Int32Array(scratch.buffer, scratch.byteOffset, scratch.length 
 const keyBytesMax = 8 * 1024;
 
 /**
- * The hash after the entry at `lsn`, given its effects in the order in which the state machine made them.
+ * Returns the hash after the entry at `lsn`, given its effects in the order in which the state machine made them.
  *
  * The effects are written one after another, 4-byte aligned and little-endian, each behind its lengths:
  *
@@ -31,7 +31,7 @@ const keyBytesMax = 8 * 1024;
  *     an index write:   key length u32 | value length u32 (all ones for a deletion) | key, zero-padded
  *                       | value, zero-padded, up to 256 bytes; its CRC-32 u32 beyond
  *
- * Two lanes run over these bytes, in blocks that are cut before the piece that would exceed 16 KiB: `low` is a CRC-32
+ * Two lanes run over these bytes, in blocks that are cut before the effect that would exceed 16 KiB: `low` is a CRC-32
  * continued from the previous one, `high` is MurmurHash3 (32 bit, seeded with the previous one, finished with the
  * length of the block). A CRC is linear: changes that cancel out in one lane do not do so in the other.
  */
@@ -87,7 +87,7 @@ function putPadded(at: number, bytes: Uint8Array): number {
   return end;
 }
 
-/** MurmurHash3_x86_32 by Austin Appleby (public domain) over whole words; unsigned. */
+/** Computes MurmurHash3_x86_32 by Austin Appleby (public domain) over whole words. The result is unsigned. */
 function murmur3(block: Int32Array, count: number, seed: number): number {
   let hash = seed | 0;
   for (let i = 0; i < count; i++) {
@@ -107,7 +107,7 @@ export function equalStateHashes(one: StateHash, other: StateHash): boolean {
   return one.low === other.low && one.high === other.high;
 }
 
-/** 16 hexadecimal digits, for logs and for people. */
+/** Formats the hash as 16 hexadecimal digits. */
 export function formatStateHash(hash: StateHash): string {
   return hash.high.toString(16).padStart(8, '0') + hash.low.toString(16).padStart(8, '0');
 }

@@ -68,14 +68,14 @@ export class PairSnapshot implements StateSnapshot {
     }));
   }
 
-  /** Keys and values as stored, unchecked. */
+  /** Returns keys and values as stored, without verifying their checksums. */
   sealedRecords(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): ReturnType<StoreSnapshot['scan']> {
     const to = asLsn(Math.min(range.to, this.appliedLsn + 1));
     if (range.from >= to) return Promise.resolve([]);
     return this.#parts.records.scan({ ...range, to });
   }
 
-  /** Keys and values as stored, unchecked; a range of physical keys. */
+  /** Returns the keys and values in a range of physical keys as stored, without verifying their checksums. */
   sealedIndex(range: {
     from: Uint8Array;
     to: Uint8Array;

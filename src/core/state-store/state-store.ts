@@ -63,7 +63,7 @@ export class PairedStateStore implements StateStore {
   readonly #deletions: PhysicalDeletions;
   readonly #compactor: IndexCompactor;
   readonly #purge: StorePurge;
-  /** The compactor and a purge take turns at the index. */
+  /** The compactor and a purge must not work on the index at the same time. */
   readonly #indexTurns = new Semaphore(1);
   #mark: AppliedMark;
   #persistedLsn: Lsn;
@@ -359,7 +359,7 @@ export class PairedStateStore implements StateStore {
       this.#requestDeletion(step.recordLsns, step.index);
       await this.#behind.room();
     }
-    // Too many requests in memory. Flush so that they are durable, then sweep to execute some of them.
+    // Too many requests are in memory. Flush so that they are durable, then sweep to execute some of them.
     while (this.#deletions.count > deletionsMax) {
       await this.flush();
       await this.#deletions.sweep();
@@ -507,13 +507,13 @@ export class PairedStateStore implements StateStore {
   }
 }
 
-/** Deletion requests per write, so that writes of applied entries can run in between. */
+/** The number of deletion requests per write. It is limited so that writes of applied entries can run in between. */
 const deletionStep = 512;
 const sweepDeletionsMinDefault = 1024;
 /** Above this many pending deletion requests, `deletePhysically` waits for a sweep. */
 const deletionsMax = 65_536;
 
-/** Bytes of the database entries that a batch writes, even if later batches overwrite them. */
+/** Returns the bytes of the database entries that a batch writes, even if later batches overwrite them. */
 function entryBytesOf({ records, index, requested, doneWith }: HeldBatch): number {
   let bytes = markEntryBytes + (requested.length + doneWith.length) * deletionEntryBytes;
   for (const { pieces } of records) bytes += recordsEntryBytes(bytesOfAll(pieces));

@@ -14,10 +14,13 @@ export interface StorePurgeParts {
   readonly whileFlushed: (work: () => Promise<void>) => Promise<void>;
 }
 
-/** Removes what was physically deleted from the files of a state store. */
+/** Removes physically deleted values from the files of a state store. */
 export class StorePurge {
   readonly #parts: StorePurgeParts;
-  /** Index keys deleted since the last purge. What an earlier instance has left is not known. */
+  /**
+   * The number of index keys deleted since the last purge. A non-empty store starts at 1, because an earlier instance
+   * may have deleted some.
+   */
   #deletedKeys: number;
 
   constructor(parts: StorePurgeParts, { isEmpty }: { readonly isEmpty: boolean }) {
@@ -29,7 +32,7 @@ export class StorePurge {
     this.#deletedKeys += keys;
   }
 
-  /** One call at a time. */
+  /** Calls must not overlap. */
   async run(onStage: (stage: PurgeStage) => void): Promise<void> {
     const { records, deletions, flush } = this.#parts;
     const [newest, deletedKeys] = [deletions.newest, this.#deletedKeys];

@@ -38,18 +38,18 @@ export class ApplyTransaction implements StateTransaction {
     this.#stateHash = reader.stateHash;
   }
 
-  /** LSN of the last entry that ended, and the hash after it. */
+  /** The LSN of the last entry that ended, and the hash after it. */
   get appliedLsn(): Lsn {
     return this.#appliedLsn;
   }
   get stateHash(): StateHash {
     return this.#stateHash;
   }
-  /** Approximate memtable bytes of the index writes so far, for deciding when a group is large enough. */
+  /** The approximate memtable bytes of the index writes so far, for deciding when a group is large enough. */
   get indexBytes(): number {
     return this.#indexBytes;
   }
-  /** Reads of the index so far, for the same decision. */
+  /** The number of index reads so far, which also limits the size of a group. */
   get lookups(): number {
     return this.#lookups;
   }

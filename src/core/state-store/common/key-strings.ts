@@ -1,7 +1,10 @@
 /** Scratch space for converting short keys that are not Buffers. */
 const scratch = Buffer.allocUnsafeSlow(256);
 
-/** Keys as strings for Map and comparison: one UTF-16 unit per byte, so that strings sort as the bytes do. */
+/**
+ * Converts a key to a string for maps and comparisons. Each byte becomes one UTF-16 unit, so the strings sort like the
+ * bytes.
+ */
 export function keyString(key: Uint8Array): string {
   if (key instanceof Buffer) return key.toString('latin1');
   // A view would give the key a buffer outside of V8's heap, which costs more than all the rest.

@@ -22,7 +22,7 @@ export interface BlobSizes {
 export interface StateStoreSizes {
   readonly records: OrderedStoreOptions;
   readonly index: OrderedStoreOptions;
-  /** {@link defaultBlobSizes} when not set. */
+  /** The default is {@link defaultBlobSizes}. */
   readonly blobs?: BlobSizes;
   /** The store flushes before the index memtable exceeds this size. Must be below `index.writeBufferBytes`. */
   readonly indexMemtableBytesMax: number;
@@ -44,7 +44,7 @@ export const defaultStateStoreSizes: StateStoreSizes = {
 };
 
 export interface StateStoreOptions {
-  /** Holds `records/` and `index/`; created when it is absent. */
+  /** The directory that holds `records/` and `index/`. It is created if it is missing. */
   readonly directory: string;
   readonly provider: OrderedStoreProvider;
   readonly clock: Clock;
@@ -54,8 +54,8 @@ export interface StateStoreOptions {
   /** Labels of the metrics, such as the partition. */
   readonly labels?: MetricLabels;
   readonly sizes?: StateStoreSizes;
-  /** Called with every new persisted LSN, including those of flushes that the store starts by itself. */
+  /** Receives every new persisted LSN, including those of flushes that the store starts by itself. */
   readonly onPersisted?: (lsn: Lsn) => void;
-  /** Called once, when a failed write or flush has ended the instance, even if no caller awaits that operation. */
+  /** This is called once, when a failed write or flush has ended the instance, even if no caller awaits that operation. */
   readonly onFailed?: (error: Error) => void;
 }

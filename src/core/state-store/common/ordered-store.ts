@@ -19,33 +19,35 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
  */
 export interface OrderedStore {
   /**
-   * Writes in the order of the calls, each call atomically visible; resolves when readers see it. Not durable before a
-   * flush. After a rejection every later call rejects too: a later write would leave a gap in the prefix.
+   * Writes in the order of the calls, each call atomically visible; resolves when readers see it. A write is not
+   * durable before a flush. After a rejection every later call rejects too: a later write would leave a gap in the
+   * prefix.
    */
   write(operations: readonly StoreOperation[]): Promise<void>;
-  /** Synchronous point read; undefined when absent. */
+  /** Reads one key synchronously. Returns undefined if the key is absent. */
   get(key: Uint8Array): Uint8Array | undefined;
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
-  /** Entries with `from <= key < to` from a consistent view as of the call; see {@link StoreRange}. */
+  /** Returns the entries with `from <= key < to` from a consistent view as of the call; see {@link StoreRange}. */
   scan(range: StoreRange): Promise<StoreEntry[]>;
-  /** A consistent view that later writes do not change. The caller must close it. */
+  /** Returns a consistent view that later writes do not change. The caller must close it. */
   snapshot(): StoreSnapshot;
   /**
    * Makes every write that resolved before the call durable. Writes go on meanwhile. Rejects with StoreFailure when the
    * database has failed; it is then of no more use, and must be closed and reopened.
    */
   flush(): Promise<void>;
-  /** Compacts a range that deletions have emptied, so that its space is given back. Also persists what was written. */
+  /** Compacts a range that deletions have emptied, so that its space is reclaimed. Also persists earlier writes. */
   compactRange(from: Uint8Array, to: Uint8Array): Promise<void>;
   /**
-   * Plans the removal of deleted and replaced values in the ranges from the database's files. After the steps have run, in order, none
-   * is left that was deleted before the call, unless a snapshot that can see it was open then. The call and each step also persist what
-   * was written. Only a StoreFailure ends the database. A database without files needs no purge.
+   * Plans the removal of deleted and replaced values in the ranges from the database's files. After the steps have run
+   * in order, the files hold no value that was deleted before the call, unless a snapshot that could see it was open
+   * then. The call and each step also persist earlier writes. Only a StoreFailure makes the database unusable. A
+   * database without files needs no purge.
    */
   planPurge?(ranges: readonly KeyRange[]): Promise<PurgeStep[]>;
-  /** Bytes on disk of a range, roughly; what was not flushed does not count. */
+  /** Estimates the bytes that a range takes on disk. Unflushed writes do not count. */
   approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number>;
-  /** Without a flush: what was not flushed is lost, as in a crash. Idempotent. */
+  /** Closes without a flush, so unflushed writes are lost as in a crash. Closing twice is harmless. */
   close(): Promise<void>;
 }
 
@@ -83,7 +85,7 @@ export interface StoreSnapshot {
   close(): Promise<void>;
 }
 
-/** Opens databases; the adapter that `server/` picks, or the simulator's. */
+/** Opens databases. A node uses LevelDB, and the simulator has its own provider. */
 export interface OrderedStoreProvider {
   /**
    * The file system that holds the databases' directories. Callers may keep their own files there. Undefined if the
@@ -100,9 +102,9 @@ export interface OrderedStoreProvider {
 }
 
 export interface OrderedStoreOptions {
-  /** Memtable size: below it the database persists nothing by itself. */
+  /** The memtable's size. Below it the database persists nothing by itself. */
   readonly writeBufferBytes: number;
-  /** Size of a table file that compaction writes. */
+  /** The size of a table file that compaction writes. */
   readonly tableBytes: number;
   readonly blockCacheBytes: number;
 }
@@ -118,10 +120,10 @@ export class StoreCorruption extends StoreFailure {
 }
 
 /**
- * An upper bound of the memtable bytes that operations take, and so of how near a database is to persisting something
- * by itself. LevelDB's memtable is a skip list in an arena of 4 KiB blocks: an entry takes key and value, 8 bytes of
- * sequence, at most 10 of lengths, and a node of at most 12 pointers (1.33 on average) behind alignment; the rest of a
- * block that a new entry does not fit is lost, at most a quarter of it, and a block has a pointer of its own.
+ * Returns an upper bound of the memtable bytes that operations take, and so of how near a database is to persisting
+ * something by itself. LevelDB's memtable is a skip list in an arena of 4 KiB blocks: an entry takes key and value, 8
+ * bytes of sequence, at most 10 of lengths, and a node of at most 12 pointers (1.33 on average) behind alignment; the
+ * rest of a block that a new entry does not fit is lost, at most a quarter of it, and a block has a pointer of its own.
  */
 export function memtableCharge(operations: readonly StoreOperation[]): number {
   let charge = 0;
@@ -131,7 +133,7 @@ export function memtableCharge(operations: readonly StoreOperation[]): number {
   return charge;
 }
 
-/** The {@link memtableCharge} of one operation whose key and value total `bytes`. */
+/** Returns the {@link memtableCharge} of one operation whose key and value total `bytes`. */
 export function memtableEntryCharge(bytes: number): number {
   return Math.ceil(((bytes + memtableEntryOverheadBytes) * 4) / 3);
 }

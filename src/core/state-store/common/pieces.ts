@@ -13,7 +13,7 @@ export function crc32OfAll(crc32: Crc32, pieces: readonly Uint8Array[]): number 
   return sum;
 }
 
-/** The value as one buffer. A single piece is not copied. */
+/** Returns the value as one buffer. A single buffer is not copied. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const [first] = pieces;
   return pieces.length === 1 && first !== undefined ? first : Buffer.concat(pieces);

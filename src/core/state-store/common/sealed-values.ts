@@ -28,7 +28,7 @@ export const recordsEntryBytes = (valueBytes: number): number => lsnKeyBytes + c
 export const indexEntryBytes = (key: Uint8Array, value: Uint8Array | undefined): number =>
   1 + key.length + (value === undefined ? 0 : checksumBytes + value.length);
 
-/** `01 | lsn u64`: ascending keys, so that tables do not overlap and are written once. */
+/** The key is `01 | lsn u64`. Keys ascend, so tables do not overlap and are written only once. */
 export const recordsKey = (lsn: Lsn): Uint8Array => lsnKey(recordsPrefix, lsn);
 /** @returns undefined when these bytes are not a key of the records database */
 export const lsnOfRecordsKey = (key: Uint8Array): Lsn | undefined => lsnOfKey(recordsPrefix, key);
@@ -52,17 +52,17 @@ function lsnOfKey(prefix: number, key: Uint8Array): Lsn | undefined {
   return lsnAt(new DataView(key.buffer, key.byteOffset, key.length), 1);
 }
 
-/** Undefined from 2^53 on. No such LSN is ever written, and it would be rounded to a different one. */
+/** Returns undefined from 2^53 on. No such LSN is ever written, and it would be rounded to a different one. */
 function lsnAt(view: DataView, offset: number): Lsn | undefined {
   const lsn = joinWords(view.getUint32(offset), view.getUint32(offset + 4));
   return Number.isSafeInteger(lsn) ? asLsn(lsn) : undefined;
 }
 
-/** Beyond every key of either database. */
+/** This key sorts after every key of either database. */
 export const endOfKeys = Uint8Array.of(0xff);
 export const startOfKeys = Uint8Array.of(0x01);
 
-/** `02 | key`: the entries of the state machine. */
+/** The state machine's entries are stored under `02 | key`. */
 export function indexKey(key: Uint8Array): Uint8Array {
   const physical = Buffer.allocUnsafe(key.length + 1);
   physical[0] = entryPrefix;
@@ -74,12 +74,12 @@ export const endOfIndexKeys = Uint8Array.of(entryPrefix + 1);
 
 export const logicalIndexKey = (physical: Uint8Array): Uint8Array => physical.subarray(1);
 
-/** `checksum u32 | value`. */
+/** Returns `checksum u32 | value`. */
 export function seal(crc32: Crc32, key: Uint8Array, value: Uint8Array): Uint8Array {
   return sealAll(crc32, key, [value], crc32(value));
 }
 
-/** Like `seal`, for a value in pieces whose CRC is known. */
+/** Works like `seal`, for a value in several buffers whose CRC is known. */
 export function sealAll(crc32: Crc32, key: Uint8Array, pieces: readonly Uint8Array[], valueCrc: number): Uint8Array {
   const sealed = Buffer.allocUnsafe(checksumBytes + bytesOfAll(pieces));
   sealed.writeUInt32BE(crc32(key, valueCrc), 0);
@@ -116,7 +116,10 @@ export function corruptValue(database: DatabaseName, directory: string, key: Uin
 export interface AppliedMark {
   readonly appliedLsn: Lsn;
   readonly stateHash: StateHash;
-  /** Highest LSN that has a records value; 0 when there was none yet, or when that value was deleted physically. */
+  /**
+   * The highest LSN that has a records value. It is 0 if there has been none yet, or if that value was physically
+   * deleted.
+   */
   readonly lastRecordsLsn: Lsn;
 }
 
@@ -127,7 +130,8 @@ export const emptyMark: AppliedMark = {
 };
 
 /**
- * 2: records may be in blob files, which a version 1 build would mistake for corruption. The mark itself is the same.
+ * From version 2 on, records may be in blob files, which a version 1 build would mistake for corruption. The mark
+ * itself is the same.
  */
 const markVersion = 2;
 const markBytes = 25;
@@ -135,7 +139,7 @@ export const markKey = Uint8Array.from([metaPrefix, ...Buffer.from('applied')]);
 export const markEntryBytes = markKey.length + checksumBytes + markBytes;
 export const markCharge = memtableEntryCharge(markEntryBytes);
 
-/** `version u8 | applied LSN u64 | hash low u32 | hash high u32 | last records LSN u64`. */
+/** The layout is `version u8 | applied LSN u64 | hash low u32 | hash high u32 | last records LSN u64`. */
 export function encodeMark(mark: AppliedMark): Uint8Array {
   const bytes = Buffer.allocUnsafe(markBytes);
   bytes[0] = markVersion;

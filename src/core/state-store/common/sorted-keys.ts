@@ -24,7 +24,7 @@ export class SortedKeys {
     if (chunk.length === 0) this.#chunks.splice(at, 1);
   }
 
-  /** Keys with `from <= key < to`, ascending; the lowest `limit` of them. */
+  /** Returns the lowest `limit` keys with `from <= key < to`, in ascending order. */
   range(from: string, to: string, limit = Number.POSITIVE_INFINITY): string[] {
     this.#settle();
     const keys: string[] = [];
@@ -39,7 +39,7 @@ export class SortedKeys {
     return keys;
   }
 
-  /** Keys with `from <= key < to`, descending; the highest `limit` of them. */
+  /** Returns the highest `limit` keys with `from <= key < to`, in descending order. */
   reversedRange(from: string, to: string, limit = Number.POSITIVE_INFINITY): string[] {
     this.#settle();
     const keys: string[] = [];
@@ -72,7 +72,7 @@ export class SortedKeys {
     }
   }
 
-  /** The first chunk whose last key is not below `key`; the number of chunks when there is none. */
+  /** Returns the index of the first chunk whose last key is not below `key`, or the number of chunks if there is none. */
   #chunkOf(key: string): number {
     let low = 0;
     let high = this.#chunks.length;

@@ -4,7 +4,7 @@ import type { IndexEntry, IndexWrite, LogicalView, StateReader } from '../../../
 
 /** Effects of consecutive entries up to and including `appliedLsn`, written atomically. */
 export interface AppliedBatch {
-  /** In ascending order, above the previous applied LSN and not above the new one. */
+  /** The LSNs must ascend, and lie above the previous applied LSN and at or below the new one. */
   readonly records: readonly RecordsWrite[];
   readonly index: readonly IndexWrite[];
   readonly appliedLsn: Lsn;
@@ -13,9 +13,9 @@ export interface AppliedBatch {
 
 export interface RecordsWrite {
   readonly lsn: Lsn;
-  /** The value is the concatenation of these pieces. */
+  /** The value is the concatenation of these buffers. */
   readonly pieces: readonly Uint8Array[];
-  /** CRC-32 of the value if already known, so that a large value is checksummed once for both hash and store. */
+  /** The CRC-32 of the value if already known, so that a large value is checksummed once for both hash and store. */
   readonly crc32?: number;
 }
 
@@ -29,13 +29,13 @@ export type PurgeStage = 'readers' | 'rewriting';
 
 export interface StateStoreStats {
   /**
-   * Bytes added since the start of the last completed flush. An upper bound on their size in the buffer and the
+   * The bytes added since the start of the last completed flush, as an upper bound on their size in the buffer and the
    * memtables.
    */
   readonly dirtyBytes: number;
   /** The part of `dirtyBytes` that a running or requested flush covers. */
   readonly flushingBytes: number;
-  /** Monotonic time of the oldest unflushed write; undefined when clean. */
+  /** The monotonic time of the oldest unflushed write, or undefined if there is none. */
   readonly dirtySinceMs: number | undefined;
   /** Bytes in memory that the databases do not have yet. */
   readonly heldBytes: number;
@@ -51,12 +51,12 @@ export interface StateStoreStats {
 export interface StateStore extends StateReader {
   readonly appliedLsn: Lsn;
   readonly stateHash: StateHash;
-  /** Highest LSN whose effects survive power loss; never regresses while the store lives in its directory. */
+  /** The highest LSN whose effects survive power loss. It never decreases while the store lives in its directory. */
   readonly persistedLsn: Lsn;
   readonly stats: StateStoreStats;
   /**
-   * LSNs ascend. Readers see the effects when it returns. Returns a promise only if the write buffer is over its limit;
-   * it resolves when there is room or the instance has failed.
+   * LSNs must ascend. Readers see the effects when the call returns. Returns a promise only if the write buffer is over
+   * its limit; it resolves when the buffer has space or the instance has failed.
    *
    * @throws LogboomError STATE_STORE_FAILED: the instance is finished (safety rule
    *   "A failed write is not retried in place"), possibly because an earlier write failed
@@ -70,20 +70,21 @@ export interface StateStore extends StateReader {
    * in between.
    */
   deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
-  /** Gives back the space of what was physically deleted, without waiting until there is much of it. For a disk that is short. */
+  /** Reclaims the space of physically deleted values without waiting for more garbage. Call it when disk space is low. */
   reclaim(): Promise<void>;
   /**
-   * Resolves when no file holds a value that was physically deleted before the call. It waits for the snapshots that are open. One
-   * call at a time.
+   * Resolves when no file holds a value that was physically deleted before the call. The purge waits for open
+   * snapshots. Calls must not overlap.
    *
-   * @throws LogboomError STATE_STORE_FAILED; DiskError, for example for lack of space, after which the store goes on
+   * @throws LogboomError STATE_STORE_FAILED; DiskError, for example for lack of space, after which the store stays
+   *   usable
    */
   purge(onStage?: (stage: PurgeStage) => void): Promise<void>;
   /** Flushes both databases and returns the new persisted LSN. Calls made while one runs share the next. */
   flush(): Promise<Lsn>;
   /**
-   * A view as of the applied LSN at the time of the call, unaffected by later writes. Resolves once the databases have
-   * that state. The caller must close it.
+   * Returns a view as of the applied LSN at the time of the call, unaffected by later writes. Resolves once the
+   * databases have that state. The caller must close it.
    */
   snapshot(): Promise<StateSnapshot>;
   /** Reads every value of one snapshot and verifies its checksum; reports progress; returns the corrupt values. */
@@ -102,13 +103,13 @@ export interface StateSnapshot {
   readonly appliedLsn: Lsn;
   readonly stateHash: StateHash;
   /**
-   * Records values with `from <= lsn < to`, up to the applied LSN, ascending; cut at `maxBytes`, but at least one if
-   * any exists.
+   * Returns the records values with `from <= lsn < to`, up to the applied LSN, ascending; cut at `maxBytes`, but at
+   * least one if any exists.
    */
   scanRecords(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): Promise<RecordsEntry[]>;
-  /** The value of an index key, from memory or the page cache. */
+  /** Returns the value of an index key, from memory or the page cache. */
   getIndex(key: Uint8Array): Uint8Array | undefined;
-  /** Index entries as {@link StateReader.scanIndex} returns them. */
+  /** Works like {@link StateReader.scanIndex}. */
   scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
   close(): Promise<void>;
 }
@@ -124,12 +125,12 @@ export interface StateStoreVerification {
   readonly values: number;
   readonly bytes: number;
   /**
-   * Digest of the logical content, equal on equal replicas at the same applied LSN. With a view, of the live index
-   * entries and the records that they point to. Without, of everything up to the applied LSN: then equal only among
-   * replicas that have deleted the same things physically.
+   * A digest of the logical content, which is equal on equal replicas at the same applied LSN. With a view, it covers
+   * the live index entries and the records that they point to. Without one, it covers everything up to the applied LSN,
+   * and so is equal only among replicas that have physically deleted the same values.
    */
   readonly digest: string;
-  /** At most 1,000 of them. */
+  /** The list is cut off after 1,000 values. */
   readonly damaged: readonly DamagedValue[];
 }
 

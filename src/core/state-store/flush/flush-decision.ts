@@ -1,23 +1,29 @@
-/** Which state store flushes next: a pure function, so that it is tested without time and disks. */
+/**
+ * Decides which state store flushes next. The decision is a pure function, so it can be tested without clocks and
+ * disks.
+ */
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
 
 export interface FlushSchedulerOptions {
-  /** Unflushed bytes of all stores together, above which the fullest one is flushed. */
+  /** The unflushed bytes of all stores together, above which the fullest one is flushed. */
   readonly budgetBytes: number;
   /**
-   * Unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them all at once, which delays
-   * the WAL's commit groups; see docs/internals/performance.md.
+   * The unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them all at once, which
+   * delays the WAL's commit groups; see docs/internals/performance.md.
    */
   readonly storeBytes: number;
   /**
-   * Age of the oldest unflushed write at which a store is flushed at the latest; see {@link SmallFlushes} for the
+   * The age of the oldest unflushed write at which a store is flushed at the latest; see {@link SmallFlushes} for the
    * exception.
    */
   readonly ageMs: number;
-  /** Concurrent flushes per node. Each holds a pool thread, and LevelDB runs all of them on one thread anyway. */
+  /**
+   * The limit on concurrent flushes per node. Each holds a pool thread, and LevelDB runs all of them on one thread
+   * anyway.
+   */
   readonly concurrentMax: number;
-  /** Unflushed bytes of all stores together, above which applies wait. */
+  /** The unflushed bytes of all stores together, above which applies wait. */
   readonly hardLimitBytes: number;
 }
 
@@ -37,7 +43,7 @@ export interface FlushCandidate {
   readonly dirtySinceMs: number | undefined;
   /** Bytes that the running or requested flush will make durable; undefined when there is no such flush. */
   readonly flushingBytes: number | undefined;
-  /** Sequence number of the explicit flush request; undefined when there is none. */
+  /** The sequence number of the explicit flush request; undefined when there is none. */
   readonly demand: number | undefined;
   /** A flush failed not long ago; the store is being reopened. */
   readonly resting: boolean;
@@ -49,9 +55,9 @@ export interface FlushCandidate {
 
 /** A flush is small if it is below this fraction of `storeBytes`. */
 const smallShare = 1 / 32;
-/** Burst size: consecutive small flushes allowed after some hours without any. */
+/** The burst size: the number of consecutive small flushes that are allowed after some hours without any. */
 const smallFlushesMax = 60;
-/** In multiples of `ageMs`: six minutes by default. */
+/** The interval between rate-limited small flushes, in multiples of `ageMs`. That is six minutes by default. */
 const smallFlushEveryAges = 36;
 
 export const isSmall = (
@@ -76,15 +82,15 @@ export class SmallFlushes {
 }
 
 /**
- * Jitter for the flush limits, uniform in (3/4, 1] and drawn again after each flush. All replicas of a partition apply
- * the same entries, so without it they would flush at the same moment. Nothing commits while a majority is syncing
- * tables.
+ * Returns the jitter for the flush limits, uniform in (3/4, 1] and drawn again after each flush. All replicas of a
+ * partition apply the same entries, so without it they would flush at the same moment. Nothing commits while a majority
+ * is syncing tables.
  */
 export function drawShare(random: Random): number {
   return 1 - random.nextUint32() / 2 ** 34;
 }
 
-/** In order of precedence. */
+/** The reasons are listed in order of precedence. */
 export type FlushReason = 'demand' | 'bytes' | 'budget' | 'age';
 
 export interface ChosenFlush {
@@ -93,8 +99,8 @@ export interface ChosenFlush {
 }
 
 /**
- * The flushes to start now, most urgent first: requested flushes, then stores above their own limit (fullest first),
- * then the fullest stores until the rest is within the budget, then stores past the age limit (oldest first).
+ * Returns the flushes to start now, most urgent first: requested flushes, then stores above their own limit (fullest
+ * first), then the fullest stores until the rest is within the budget, then stores past the age limit (oldest first).
  */
 export function chooseFlushes(
   candidates: readonly FlushCandidate[],

@@ -28,11 +28,11 @@ export interface FlushTarget {
  */
 const lookIntervalMs = 10;
 /**
- * Poll interval while a flush is due or running. Polling is needed even without applies, because flushes that the
+ * The poll interval while a flush is due or running. Polling is needed even without applies, because flushes that the
  * scheduler did not start also free memory.
  */
 const busyIntervalMs = 250;
-/** Longest poll interval when only age can trigger a flush. Such a flush is late by at most 15% of the age limit. */
+/** The longest poll interval when only age can trigger a flush. Such a flush is late by at most 15% of the age limit. */
 const idleIntervalMsMax = 1000;
 /** How long the scheduler skips a store after a failed flush. */
 const restMs = 1000;
@@ -43,7 +43,7 @@ interface Entry {
   demand: number | undefined;
   restsUntilMs: number;
   readonly smallFlushes: SmallFlushes;
-  /** As of the last poll. Updated in place, because polls can be as frequent as applies. */
+  /** The store's state at the last poll. It is updated in place, because polls can be as frequent as applies. */
   readonly candidate: { -readonly [Field in keyof FlushCandidate]: FlushCandidate[Field] };
 }
 
@@ -63,11 +63,14 @@ export class FlushScheduler {
   #demands = 0;
   #timer: Timer | undefined;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** Unflushed bytes of all stores, as of the last poll. */
+  /** The unflushed bytes of all stores, as of the last poll. */
   #dirtyBytes = 0;
   #waiters: (() => void)[] = [];
   #stopped = false;
-  /** Turned off while disk space is low, because deleted data and WAL segments are freed only after a flush. */
+  /**
+   * The rate limit is turned off while disk space is low, because deleted data and WAL segments are freed only after a
+   * flush.
+   */
   rationsSmallFlushes = true;
 
   constructor(
@@ -136,7 +139,7 @@ export class FlushScheduler {
   }
 
   /**
-   * Returns a promise only if the node has too many unflushed bytes. It resolves when flushes have made room.
+   * Returns a promise only if the node has too many unflushed bytes. It resolves when flushes have freed enough memory.
    *
    * @param id the store that is about to be written
    */
@@ -203,7 +206,7 @@ export class FlushScheduler {
     try {
       await entry.target.flush();
     } catch (error) {
-      // Its owner closes the store and reopens it.
+      // The store's owner closes and reopens it.
       entry.restsUntilMs = this.#clock.monotonicMs() + restMs;
       this.#logger.warn('a scheduled flush failed', { partition: id, error: String(error) });
     }

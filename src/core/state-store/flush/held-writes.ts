@@ -48,7 +48,7 @@ export class Generation {
   /** Physical deletion requests to add ('made') or remove ('done'). */
   readonly requests = new Map<Lsn, 'made' | 'done'>();
   mark: AppliedMark;
-  /** Upper bound of the memtable bytes that it takes. */
+  /** An upper bound on the memtable bytes that the generation takes. */
   charge: number = markCharge;
   dirtyBytes = 0;
   /** Whether the generation is closed to further batches. */
@@ -83,7 +83,7 @@ export class Generation {
     this.requests.set(lsn, what);
   }
 
-  /** The first `count` keys with `from <= key < to` in scan order. */
+  /** Returns the first `count` keys with `from <= key < to` in scan order. */
   firstKeys(from: string, to: string, count: number, reverse: boolean): string[] {
     if (this.#keys === undefined) {
       this.#keys = new SortedKeys();
@@ -102,7 +102,7 @@ export class HeldWrites {
   readonly #generationChargeMax: number;
   /** The records not yet in the database, in LSN order. */
   readonly #records = new Map<Lsn, RecordsWrite>();
-  /** Oldest first; only the newest may still take batches. */
+  /** The generations, oldest first. Only the newest may still take batches. */
   readonly #generations: Generation[] = [];
   #number = 0;
   #recordsBytes = 0;
@@ -116,12 +116,11 @@ export class HeldWrites {
     return this.#generations.length === 0;
   }
 
-  /** Bytes of the buffered records. */
   get recordsBytes(): number {
     return this.#recordsBytes;
   }
 
-  /** Upper bound of the memtable bytes that the index writes will take. */
+  /** An upper bound of the memtable bytes that the index writes will take. */
   get indexCharge(): number {
     let charge = 0;
     for (const generation of this.#generations) charge += generation.charge;
@@ -141,7 +140,7 @@ export class HeldWrites {
     return this.#generations[0]?.sinceMs;
   }
 
-  /** Number of new deletion requests that are not in the index database yet. */
+  /** The number of new deletion requests that are not in the index database yet. */
   get requestsMade(): number {
     let made = 0;
     for (const { requests } of this.#generations) for (const what of requests.values()) if (what === 'made') made += 1;
@@ -206,7 +205,7 @@ export class HeldWrites {
     this.#generations.shift();
   }
 
-  /** The oldest buffered records up to `lsn`, within the limits. The first one may exceed `bytesMax`. */
+  /** Returns the oldest buffered records up to `lsn`, within the limits. The first one may exceed `bytesMax`. */
   peekRecords(lsn: Lsn, bytesMax: number, countMax: number): RecordsWrite[] {
     const writes: RecordsWrite[] = [];
     let bytes = 0;
@@ -230,7 +229,7 @@ export class HeldWrites {
     return this.#records.get(lsn);
   }
 
-  /** The newest held write of a key; undefined when none is held. */
+  /** Returns the newest buffered write of a key, or undefined if there is none. */
   index(key: Uint8Array): IndexWrite | undefined {
     if (this.#generations.length === 0) return undefined;
     const text = keyString(key);
@@ -242,8 +241,8 @@ export class HeldWrites {
   }
 
   /**
-   * The newest buffered write of each key with `from <= key < to`, in scan order. Includes at least `limit` writes that
-   * are not deletions, if there are that many. The result is a copy, unaffected by later writes.
+   * Returns the newest buffered write of each key with `from <= key < to`, in scan order. Includes at least `limit`
+   * writes that are not deletions, if there are that many. The result is a copy, unaffected by later writes.
    */
   range({ from, to, limit, reverse = false }: HeldRange): IndexWrite[] {
     if (this.#generations.length === 0) return [];
@@ -292,14 +291,14 @@ const heldBytesOf = ({ pieces }: RecordsWrite): number => bytesOfAll(pieces) + r
 const indexCharge = ({ key, value }: IndexWrite): number => memtableEntryCharge(indexEntryBytes(key, value));
 const requestCharge = memtableEntryCharge(deletionEntryBytes);
 
-/** Upper bound of the memtable bytes that the index part of a batch takes, without the mark. */
+/** Returns an upper bound of the memtable bytes that the index part of a batch takes, without the mark. */
 function chargeOf({ index, requested, doneWith }: HeldBatch): number {
   let charge = (requested.length + doneWith.length) * requestCharge;
   for (const write of index) charge += indexCharge(write);
   return charge;
 }
 
-/** How many entries to read from the database, so that `limit` remain after the deletions in `held` are applied. */
+/** Returns how many entries to read from the database, so that `limit` remain after the deletions in `held` are applied. */
 export const limitBelow = (held: readonly IndexWrite[], limit: number): number => limit + deletionsOf(held);
 
 function deletionsOf(writes: readonly IndexWrite[]): number {

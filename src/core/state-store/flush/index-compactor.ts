@@ -10,18 +10,21 @@ interface Parts {
   readonly flushAcross: () => Promise<void>;
   /** Runs the work directly after a flush, while nothing is written to the index. */
   readonly whileFlushed: (work: () => Promise<void>) => Promise<void>;
-  /** Resolves when the snapshots that are open now are closed. A compaction would keep what they can see. */
+  /** Resolves when the snapshots that are open now are closed. A compaction would keep the values that they can see. */
   readonly snapshotsEnded: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
-/** About what a deleted entry and its tombstone take. */
+/** The approximate size of a deleted entry and its tombstone. */
 const deadKeyBytes = 64;
 /** The share of the index that must be dead to justify rewriting the rest. */
 const deadShareMin = 1 / 2;
-/** In tables: less than this is not worth a compaction, and one step covers at most so much, because writes wait for it. */
+/**
+ * These sizes are multiples of the table size. Less garbage than `deadMin` is not worth a compaction. One step covers
+ * at most `stepMax`, because writes wait for it.
+ */
 const tables = { deadMin: 1 / 16, stepMax: 4 };
-/** Enough to tell any two batches apart. */
+/** A key prefix of this length is enough to distinguish any two batches. */
 const boundaryBytes = 32;
 
 /**

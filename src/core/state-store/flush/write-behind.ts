@@ -39,7 +39,8 @@ const heldMsDefault = 1000;
 /** Once this many bytes are buffered for a database, they are written without waiting for the timer. */
 const groupBytes = 1 << 20;
 /**
- * Size of one database write, so that it blocks a pool thread and the JavaScript thread for only a few milliseconds.
+ * The size of one database write, so that it blocks a pool thread and the JavaScript thread for only a few
+ * milliseconds.
  */
 const portionBytes = 1 << 20;
 const portionOperations = 1024;
@@ -81,7 +82,7 @@ export class WriteBehind {
   readonly #gate: Semaphore;
   readonly #options: WriteBehindOptions;
   readonly #events: WriteBehindEvents;
-  /** Readers look here first. */
+  /** Readers check this buffer before the databases. */
   readonly held: HeldWrites;
   #timer: Timer | undefined;
   #isWriting = false;
@@ -93,7 +94,7 @@ export class WriteBehind {
   #viewers: { readonly after: number; readonly look: () => void; readonly reject: (error: Error) => void }[] = [];
   #roomWaiters: (() => void)[] = [];
   #afterFlush: (() => Promise<void>) | undefined;
-  /** Upper bound on the bytes in the index memtable. */
+  /** An upper bound on the bytes in the index memtable. */
   #memtableBytes = 0;
   /** The applied LSN in the index database. */
   #indexLsn: Lsn;
@@ -128,7 +129,10 @@ export class WriteBehind {
     this.#schedule();
   }
 
-  /** Returns a promise only if the buffer is over its limit. It resolves when there is room or the store has failed. */
+  /**
+   * Returns a promise only if the buffer is over its limit. It resolves when the buffer has space or the store has
+   * failed.
+   */
   room(): Promise<void> | undefined {
     if (this.#hasRoom()) return undefined;
     return new Promise((resolve) => {
@@ -161,7 +165,7 @@ export class WriteBehind {
     return this.#next.promise;
   }
 
-  /** Flushes, and runs the work before writes to the index database resume. One call at a time. */
+  /** Flushes, and runs the work before writes to the index database resume. Calls must not overlap. */
   async whileFlushed(work: () => Promise<void>): Promise<void> {
     this.#afterFlush = work;
     // A flush that is running may be past the work already.
@@ -170,7 +174,7 @@ export class WriteBehind {
   }
 
   /**
-   * Calls `look` when the index database holds exactly the writes added before this call, and the records database
+   * Calls `capture` when the index database holds exactly the writes added before this call, and the records database
    * holds at least those.
    */
   view<View>(look: () => View): Promise<View> {
@@ -381,7 +385,7 @@ interface WriteBehindEvents {
   onFlushStart(): void;
   /** The LSN is durable. */
   onPersisted(lsn: Lsn): void;
-  /** Called once, with the first error. */
+  /** This is called once, with the first error. */
   onFailure(error: Error): void;
 }
 
@@ -393,7 +397,7 @@ function indexOperation(crc32: Crc32, { key: logical, value }: IndexWrite): Stor
   return value === undefined ? { type: 'del', key } : { type: 'put', key, value: seal(crc32, key, value) };
 }
 
-/** The generation's index operations, with the applied mark last. */
+/** Yields the generation's index operations, with the applied mark last. */
 function* operationsOf(crc32: Crc32, { index, requests, mark }: Generation): Generator<StoreOperation> {
   for (const write of index.values()) yield indexOperation(crc32, write);
   for (const [lsn, what] of requests) {

@@ -24,13 +24,13 @@ import { fileNumber, TableSync } from './table-sync.js';
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 type DatabaseSnapshot = ReturnType<Database['snapshot']>;
 
-/** Must be the real disk and clock, because LevelDB itself bypasses the ports. */
+/** These must be the real disk and clock, because LevelDB itself bypasses the ports. */
 interface Surroundings {
   readonly disk: Disk;
   readonly clock: Clock;
 }
 
-/** Below every key (they begin with a byte above 0x00): an empty range for `compactRange`. */
+/** This key sorts before all others, which begin with a byte above 0x00. It gives `compactRange` an empty range. */
 const belowEveryKey = Uint8Array.of(0);
 /**
  * Bytes that one step of a scan copies out of LevelDB, so that a step blocks a pool thread for only a few milliseconds.
@@ -59,7 +59,7 @@ export class LevelDbProvider implements OrderedStoreProvider {
     return this.#surroundings.disk;
   }
 
-  /** @param directory absolute */
+  /** @param directory an absolute path */
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {
     assert(directory.startsWith('/'), () => `the directory of a database is absolute, this one is ${directory}`);
     const { disk } = this.#surroundings;
@@ -260,7 +260,8 @@ class LevelDbStore implements OrderedStore {
     const entries: StoreEntry[] = [];
     let bytes = 0;
     try {
-      // Throws if it is closed. classic-level would hand its freed memory to LevelDB for the iterator.
+      // `ref` throws if the snapshot is closed. Otherwise classic-level would pass its freed memory to LevelDB for the
+      // iterator.
       snapshot?.ref();
       snapshot?.unref();
       // The iterator pins its view here, synchronously.
@@ -420,7 +421,7 @@ function failure(what: string, cause: unknown): StoreFailure {
   return new (corrupt ? StoreCorruption : StoreFailure)([what, ...reasons].join(': '), { cause });
 }
 
-/** Such as 000012.log. LevelDB's human-readable `LOG` does not count. */
+/** Matches names such as 000012.log. LevelDB's human-readable `LOG` does not count. */
 const isLog = (name: string): boolean => name.endsWith('.log') && fileNumber(name) > 0;
 
 function newestLog(path: string, names: readonly string[]): string {
@@ -429,10 +430,10 @@ function newestLog(path: string, names: readonly string[]): string {
   return newest;
 }
 
-/** LevelDB's own messages grow for as long as a database is open, by a hundred megabytes a day and more. */
+/** Only the end of `LOG` is read, because it grows as long as the database is open, by 100 MB or more per day. */
 const loggedBytesMax = 64 * 1024;
 
-/** The last error in LevelDB's newest messages; it reports the cause of a background error nowhere else. */
+/** Returns the last error in LevelDB's newest messages. LevelDB reports the cause of a background error nowhere else. */
 async function lastLoggedError(disk: Disk, path: string): Promise<string> {
   try {
     const lines = (await readEnd(disk, `${path}/LOG`, loggedBytesMax)).toString().split('\n');
@@ -466,9 +467,9 @@ function areSmall(operations: readonly StoreOperation[]): boolean {
 }
 
 /**
- * Still one atomic write, but passed to the binding one operation at a time. That costs the JavaScript thread 0.3
- * microseconds per operation, against 1.3 in an array. The binding's copy lives until the next minor GC, so this is not
- * for large values: they produce too little garbage per byte to trigger one soon.
+ * A chained batch is still one atomic write, but passed to the binding one operation at a time. That costs the
+ * JavaScript thread 0.3 microseconds per operation, against 1.3 in an array. The binding's copy lives until the next
+ * minor GC, so this is not for large values: they produce too little garbage per byte to trigger one soon.
  */
 function chained(database: Database, operations: readonly StoreOperation[]): Promise<void> {
   const batch = database.batch();

@@ -14,7 +14,10 @@ import { StoreCorruption } from '../common/ordered-store.js';
 import { fileNumber } from './table-sync.js';
 
 const markerName = 'UNCLOSED';
-/** Time that the check may add to startup, over all databases. Short, because most unclean exits are not SIGBUS. */
+/**
+ * The time that the check may add to startup, over all databases. It is short, because most unclean exits are not
+ * SIGBUS.
+ */
 const defaultWaitMsMax = 1000;
 const readBytes = 1 << 20;
 const progressEveryMs = 10_000;
@@ -157,7 +160,7 @@ async function checkSizes(disk: Disk, directory: string, tables: string): Promis
       const { sizeBytes } = await disk.status(path);
       if (sizeBytes < Number(bytes)) throw damaged(`the table ${path} has ${sizeBytes} of its ${bytes} bytes`);
     } catch (error) {
-      // Compacted away meanwhile.
+      // A compaction may have deleted the table meanwhile.
       if (!isDiskError(error, 'ENOENT')) throw error;
     }
   });

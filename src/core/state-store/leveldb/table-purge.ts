@@ -1,9 +1,10 @@
 /**
  * Removes deleted and replaced values from LevelDB's files.
  *
- * A manual compaction merges each level into the next, so a value meets the tombstone above it. It leaves out a table of the last
- * level that nothing above it overlaps, although that table has whatever a snapshot could see when it was written. So a key of each
- * table is written again first, unchanged, which makes the compaction rewrite that table.
+ * A manual compaction merges each level into the next, so a value meets the tombstone above it. It leaves out a table
+ * of the last level that nothing above it overlaps, although that table holds every value that a snapshot could see
+ * when it was written. So a key of each table is written again first, unchanged, which makes the compaction rewrite
+ * that table.
  */
 import { type Disk, DiskError } from '../../../lib/base/ports/disk.js';
 import type { KeyRange, OrderedStore, PurgeStep } from '../common/ordered-store.js';
@@ -12,11 +13,11 @@ import { fileNumber } from './table-sync.js';
 export interface PurgedDatabase extends Pick<OrderedStore, 'flush' | 'compactRange'> {
   readonly disk: Disk;
   readonly path: string;
-  /** LevelDB's property `leveldb.sstables`. */
+  /** Returns levelDB's property `leveldb.sstables`. */
   listTables(): string;
   /** Writes the current state of the keys into a table of their own. */
   writeAgain(keys: readonly Uint8Array[]): Promise<void>;
-  /** Resolves when the scans that run now have ended. Each keeps old values, and the files that it began with. */
+  /** Resolves when the scans now in progress have ended. Each scan pins old values, and the files that it began with. */
   scansEnded(): Promise<unknown>;
 }
 
@@ -26,10 +27,13 @@ interface Table extends KeyRange {
   readonly bytes: number;
 }
 
-/** A step keeps LevelDB's one background thread from the flushes of all other databases, so it is about one full table. */
+/**
+ * A step occupies LevelDB's one background thread, which all databases need for flushes, so it covers only about one
+ * full table.
+ */
 const stepMax = { bytes: 64 << 20, tables: 64 };
 const attemptsMax = 10;
-/** A failed compaction would end the store, so a step begins only with room to spare. */
+/** A failed compaction would fail the store, so a step begins only with this multiple of its size in free space. */
 const roomFactor = 2;
 
 /** See {@link OrderedStore.planPurge}. */

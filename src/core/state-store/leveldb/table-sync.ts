@@ -2,11 +2,10 @@ import { backoffMs } from '../../../lib/async/backoff.js';
 import { type Clock, sleep } from '../../../lib/base/ports/clock.js';
 import type { Disk, DiskFile } from '../../../lib/base/ports/disk.js';
 
-/** Interval for polling the table's size. */
 const lookMs = 4;
 /** LevelDB writes one table at a time for all databases; polling backs off while it writes another one. */
 const lookMsMax = 64;
-/** About a millisecond of disk time, which is how long other writes wait behind one sync. */
+/** A portion takes about a millisecond of disk time, which is how long other writes wait behind one sync. */
 const portionBytes = 1 << 20;
 
 /**
@@ -19,8 +18,8 @@ export class TableSync {
   #newestSync: Promise<void> = Promise.resolve();
 
   /**
-   * @param directory of the database
-   * @param newestBefore number of the newest file of any kind before the table was begun
+   * @param directory the database's directory
+   * @param newestBefore the number of the newest file of any kind before the table was begun
    */
   constructor(surroundings: { readonly disk: Disk; readonly clock: Clock }, directory: string, newestBefore: number) {
     // If anything but a sync fails, LevelDB's own sync does all the work. `end` reports a failed sync.
@@ -61,7 +60,7 @@ export class TableSync {
   }
 }
 
-/** Opens the table being written; undefined until it exists. */
+/** Opens the table that is being written. Returns undefined if it does not exist yet. */
 async function openNewest(disk: Disk, directory: string, newestBefore: number): Promise<DiskFile | undefined> {
   const tables = (await disk.list(directory)).filter((name) => name.endsWith('.ldb'));
   const newest = tables.reduce((highest, name) => Math.max(highest, fileNumber(name)), newestBefore);
@@ -69,5 +68,5 @@ async function openNewest(disk: Disk, directory: string, newestBefore: number): 
   return disk.open(`${directory}/${String(newest).padStart(6, '0')}.ldb`, 'read-write');
 }
 
-/** Logs and tables of a database are numbered together; 0 for any other file. */
+/** Returns the number of a log or table, which share one sequence, or 0 for any other file. */
 export const fileNumber = (name: string): number => Number(/^(\d+)\.(ldb|log)$/.exec(name)?.[1] ?? 0);

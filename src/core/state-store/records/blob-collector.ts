@@ -9,16 +9,16 @@ interface Thinned {
   /** Deletions begun in this file, and how many of them are settled: durable, and seen by every reader. */
   begun: number;
   settled: number;
-  /** Undefined until the file is measured. */
+  /** This is undefined until the file is measured. */
   garbageBytes: number | undefined;
   /** The file's `endLsn` when it was measured. A replay that rewrites the file's last values lowers it. */
   endLsn: number;
-  /** The file held nothing but live values after so many deletions, and with that `endLsn`. */
+  /** The values of `begun` and `endLsn` when the file last held only live values. */
   clean?: { readonly begun: number; readonly endLsn: number };
 }
 
 interface Purge {
-  /** Those that are still to be made clean. */
+  /** The files that may still contain garbage. */
   readonly files: Set<BlobFile>;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
@@ -26,7 +26,7 @@ interface Purge {
 
 interface Parts {
   readonly files: BlobFiles;
-  /** The extents of a file that the database points to. */
+  /** Returns the extents of a file that the database points to. */
   readonly liveExtents: (file: BlobFile) => Promise<Extent[]>;
   readonly logger: Logger;
 }
@@ -35,7 +35,7 @@ interface Parts {
  * Reclaims the space of deleted blobs in the background. A file without live values is deleted at once, without
  * copying. Other files are compacted, the emptiest first, while more than a quarter of all bytes is garbage.
  *
- * The database tells which values of a file are live. That scan is used only if every deletion in the file was settled
+ * The database shows which values of a file are live. That scan is used only if every deletion in the file was settled
  * before it, and none began during it. A deletion is settled when it is durable and all older readers are closed.
  * Otherwise a crash could restore a pointer to a reclaimed blob, or a snapshot could still hold one.
  */
@@ -47,7 +47,10 @@ export class BlobCollector {
   #isStopped = false;
   #isUrgent = false;
   #purge: Purge | undefined;
-  /** Of the file whose failure was logged last. On a full disk it is tried again every few seconds. */
+  /**
+   * The first LSN of the file whose failure was logged last. This avoids repeated warnings, because on a full disk the
+   * file is retried every few seconds.
+   */
   #loggedLsn: number | undefined;
 
   constructor(parts: Parts) {
@@ -76,14 +79,17 @@ export class BlobCollector {
     };
   }
 
-  /** Also compacts the files that are a quarter garbage while all files together are not. */
+  /** Compacts each file that is more than a quarter garbage, even if the total garbage is below that share. */
   collectNow(): Promise<void> {
     this.#isUrgent = true;
     if (!this.#isRunning) this.#running = this.#run();
     return this.#running;
   }
 
-  /** Compacts every file that has any garbage now. One call at a time. Rejects with the first failure of such a file. */
+  /**
+   * Compacts every file that has any garbage now. Calls must not overlap. Rejects with the first failure of such a
+   * file.
+   */
   purge(): Promise<void> {
     const unclean = [...this.#thinned].filter(
       ([file, { begun, clean }]) => clean?.begun !== begun || clean.endLsn !== file.endLsn,
@@ -95,7 +101,7 @@ export class BlobCollector {
     });
   }
 
-  /** @param failure of one of its files */
+  /** @param failure the error of one of the purge's files */
   #settlePurge(failure?: unknown): void {
     const purge = this.#purge;
     if (purge === undefined) return;
@@ -155,14 +161,14 @@ export class BlobCollector {
     return garbageBytes > garbageShareMax * allBytes ? emptiest : undefined;
   }
 
-  /** Measures a file; compacts one that was measured. */
+  /** Measures a file's garbage, or compacts the file if it was already measured. */
   async #collect(file: BlobFile, state: Thinned): Promise<void> {
     const { files, liveExtents } = this.#parts;
     const purge = this.#purge;
     const [{ begun }, { endLsn }] = [state, file];
     const live = await liveExtents(file);
     if (state.begun !== begun) return;
-    // It is negative if a crash has left pointers without their values.
+    // The difference is negative if a crash has left pointers without their values.
     const garbageBytes = file.bytes - compactedBytes(joinExtents(live));
     if (live.length === 0) {
       await files.remove(file);
@@ -175,7 +181,7 @@ export class BlobCollector {
       if (state.begun === begun) state.garbageBytes = 0;
     }
     state.clean = { begun, endLsn };
-    // A purge that was asked for meanwhile may be about later deletions.
+    // A purge that was requested meanwhile may cover later deletions.
     if (purge === this.#purge || live.length === 0) this.#purge?.files.delete(file);
   }
 }

@@ -60,7 +60,7 @@ const copyRoomFactor = 4;
  */
 export class BlobFiles {
   readonly #parts: Parts;
-  /** Ascending. */
+  /** The files are in LSN order. */
   readonly #files: BlobFile[];
   /** Serializes changes to the directory and to the newest file. */
   readonly #gate = new Semaphore(1);
@@ -78,7 +78,7 @@ export class BlobFiles {
   static async open(parts: Parts): Promise<BlobFiles> {
     const { disk, directory } = parts;
     const files: BlobFile[] = [];
-    // Sorted: a blob file comes before the other names of its LSN.
+    // The listing is sorted, so a blob file comes before the other names of its LSN.
     for (const name of await disk.list(directory)) {
       const parsed = parseBlobName(name);
       if (parsed === undefined) continue;
@@ -95,13 +95,13 @@ export class BlobFiles {
     return this.#files;
   }
 
-  /** The only file that may hold the value of this LSN. */
+  /** Returns the only file that may hold the value of this LSN. */
   fileOf(lsn: Lsn): BlobFile | undefined {
     const file = this.#files[this.#firstEndingAbove(lsn)];
     return file !== undefined && file.firstLsn <= lsn ? file : undefined;
   }
 
-  /** Estimated bytes of `from <= lsn < to`, assuming that each file's bytes are spread evenly over its LSNs. */
+  /** Estimates the bytes of `from <= lsn < to`, assuming that each file's bytes are spread evenly over its LSNs. */
   approximateBytes(from: number, to: number): number {
     let sum = 0;
     for (let at = this.#firstEndingAbove(from); at < this.#files.length; at += 1) {
@@ -170,7 +170,7 @@ export class BlobFiles {
     return { file: addFile(this.#files, firstLsn, 0), handle, isSynced: true };
   }
 
-  /** Makes durable what was appended before the call. */
+  /** Makes all earlier appends durable. */
   sync(): Promise<void> {
     return this.#change(() => this.#sync());
   }
@@ -193,7 +193,7 @@ export class BlobFiles {
     await newest?.handle.close();
   }
 
-  /** Undefined for each extent that the file does not have, or that can no longer be read from it. */
+  /** Returns undefined for each extent that the file does not have, or that can no longer be read from it. */
   async read(file: BlobFile, extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const values = await BlobReader.with(this.#parts, this.#pathOf(file, 'blob'), (reader) => reader.read(extents));
     return values ?? extents.map(() => undefined);

@@ -1,4 +1,4 @@
-/** Bytes and names of blob files, and of the pointers into them (docs/formats/state-store.md). No I/O. */
+/** The byte layouts and names of blob files, and of the pointers into them (docs/formats/state-store.md). */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 
@@ -15,8 +15,8 @@ export interface Extent {
 export const blobLsnsMax = 4096;
 
 /**
- * `blob`: the values. `thinned`: an empty marker, meaning that some of the values were deleted. `compacting`: the
- * compacted copy that will replace the `blob` file.
+ * A `blob` file holds the values. A `thinned` file is an empty marker, which says that some of them were deleted. A
+ * `compacting` file is the compacted copy that will replace the `blob` file.
  */
 export type BlobNameKind = 'blob' | 'thinned' | 'compacting';
 
@@ -34,7 +34,10 @@ const pointerBytes = 12;
 const pointerChecksum = (crc32: Crc32, key: Uint8Array, pointer: Uint8Array): number =>
   ~crc32(key, crc32(pointer.subarray(4))) >>> 0;
 
-/** `checksum u32 | offset u32 | bytes u32`: stored in the database in place of a value that is in a blob file. */
+/**
+ * A pointer, `checksum u32 | offset u32 | bytes u32`, is stored in the database in place of a value that is in a blob
+ * file.
+ */
 export function encodePointer(crc32: Crc32, key: Uint8Array, { offset, bytes }: Extent): Uint8Array {
   const pointer = Buffer.allocUnsafe(pointerBytes);
   pointer.writeUInt32BE(offset, 4);
@@ -52,7 +55,7 @@ export function decodePointer(crc32: Crc32, key: Uint8Array, stored: Uint8Array)
 }
 
 const version = 1;
-/** `checksum u32 | version u16 | count u16`; `count` extents follow. */
+/** The header begins with `checksum u32 | version u16 | count u16`, and `count` extents follow. */
 export const fixedHeaderBytes = 8;
 const headerBytesOf = (extents: number): number => fixedHeaderBytes + 8 * extents;
 
@@ -68,7 +71,7 @@ export function encodeHeader(crc32: Crc32, kept: readonly Extent[]): Uint8Array 
   return header;
 }
 
-/** Size of the whole header, computed from its fixed part. */
+/** Returns the size of the whole header, computed from its fixed part. */
 export const declaredHeaderBytes = (fixed: Buffer): number => headerBytesOf(fixed.readUInt16BE(6));
 
 /** @returns undefined when the header is corrupt */
@@ -80,7 +83,7 @@ export function decodeHeader(crc32: Crc32, header: Buffer): Extent[] | undefined
   return kept;
 }
 
-/** Where in a file with this header an extent begins; undefined when it was not kept. */
+/** Returns an extent's position in a file whose header lists `kept`, or undefined if the extent was not kept. */
 export function positionOf(kept: readonly Extent[], wanted: Extent): number | undefined {
   if (kept.length === 0) return wanted.offset;
   let position = headerBytesOf(kept.length);
@@ -92,7 +95,7 @@ export function positionOf(kept: readonly Extent[], wanted: Extent): number | un
   return undefined;
 }
 
-/** The same bytes, ascending; extents that touch or overlap become one. */
+/** Sorts the extents, and merges those that touch or overlap. */
 export function joinExtents(extents: readonly Extent[]): Extent[] {
   const joined: Extent[] = [];
   for (const extent of extents.toSorted((a, b) => a.offset - b.offset)) {
@@ -103,7 +106,7 @@ export function joinExtents(extents: readonly Extent[]): Extent[] {
   return joined;
 }
 
-/** Size of a compacted file that keeps these. */
+/** Returns the size of a compacted file that keeps these extents. */
 export const compactedBytes = (kept: readonly Extent[]): number =>
   kept.reduce((sum, { bytes }) => sum + bytes, headerBytesOf(kept.length));
 

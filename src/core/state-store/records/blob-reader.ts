@@ -50,12 +50,12 @@ export class BlobReader {
     }
   }
 
-  /** The extents that are fully present in a file of this size. */
+  /** Returns the extents that are fully present in a file of this size. */
   present(extents: readonly Extent[], fileBytes: number): Extent[] {
     return extents.filter((extent) => (positionOf(this.#kept, extent) ?? fileBytes) + extent.bytes <= fileBytes);
   }
 
-  /** Adjacent extents are read in one call. Undefined for each extent that the file does not have. */
+  /** Adjacent extents are read in one call. Returns undefined for each extent that the file does not have. */
   async read(extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const runs: (Extent & { readonly content: Buffer })[] = [];
     for (const run of joinExtents(extents)) {

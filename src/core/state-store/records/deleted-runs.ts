@@ -5,7 +5,7 @@ export interface DeletedRun {
   readonly count: number;
 }
 
-/** Groups LSNs into runs of consecutive ones. @param lsns in any order, none twice */
+/** Groups LSNs into runs of consecutive ones. The LSNs may be in any order, but must be distinct. */
 export function runsOf(lsns: readonly number[]): DeletedRun[] {
   return joinRuns(
     lsns.map((lsn) => ({ from: lsn, to: lsn, count: 1 })),

@@ -8,10 +8,10 @@ import type { RecordsStore } from './records-store.js';
 const sweepAgeMs = 60_000;
 /** This many bytes of deleted blobs trigger a sweep without further waiting. */
 const sweepBlobBytesMin = 16 << 20;
-/** Maximum requests per sweep. */
+/** The maximum number of requests per sweep. */
 const sweepDeletionsMax = 16_384;
 const sweptMax = 4 * sweepDeletionsMax;
-/** Executed requests removed per index write. */
+/** The number of executed requests removed per index write. */
 const requestsPerWrite = 128;
 /** A flush of the records that is this quick found little to write, and so will the next one. */
 const quickFlushMs = 30;
@@ -39,16 +39,19 @@ export class PhysicalDeletions {
   readonly #onFailure: (error: unknown) => void;
   readonly #reclaimer: RangeReclaimer;
   readonly #sweepDeletionsMin: number;
-  /** In the order of the requests. */
+  /** The set keeps the order in which the deletions were requested. */
   readonly #requested = new Set<Lsn>();
   /** How many requests, oldest first, the running flush covers, and how many completed flushes cover. */
   #flushing = 0;
   #covered = 0;
   #coveredSinceMs = 0;
   #sweeping: Promise<void> | undefined;
-  /** Set when a sweep becomes due during another, or leaves requests over. It would otherwise wait for a flush that may never come. */
+  /**
+   * Whether a sweep became due during the current one, or the current one leaves requests over. The next sweep would
+   * otherwise wait for a flush that may never come.
+   */
   #isDueAgain = false;
-  /** Swept, and not yet handed to the reclaimer. */
+  /** The LSNs that were swept, but not yet passed to the reclaimer. */
   #swept: Lsn[] = [];
   #measuring = false;
   #closed = false;
@@ -116,7 +119,7 @@ export class PhysicalDeletions {
     else void this.#sweepIfLarge();
   }
 
-  /** Few deletions can be many bytes: batches go up to megabytes. */
+  /** A few deletions can free many bytes, because a batch can have megabytes. */
   async #sweepIfLarge(): Promise<void> {
     if (this.#measuring || this.#sweeping !== undefined || this.#closed) return;
     this.#measuring = true;
@@ -138,7 +141,7 @@ export class PhysicalDeletions {
     await this.#sweeping;
   }
 
-  /** Sweeps all that is covered, and gives back its space. */
+  /** Sweeps all requests that a completed flush covers, and reclaims their space. */
   async reclaim(): Promise<void> {
     do await this.sweep();
     while (this.#sweeping !== undefined);
@@ -182,7 +185,7 @@ export class PhysicalDeletions {
       this.#covered -= step.length;
       this.#flushing = Math.max(0, this.#flushing - step.length);
     }
-    // One compaction for a row of sweeps rewrites the surviving values once.
+    // Consecutive sweeps share one compaction, so that the surviving values are rewritten only once.
     this.#swept = this.#swept.concat(lsns);
     if (this.#covered === 0 || !this.#isDueAgain || this.#swept.length >= sweptMax)
       this.#reclaimer.deleted(this.#swept.splice(0));

@@ -35,7 +35,7 @@ export class RangeReclaimer {
   readonly #records: Compactable;
   readonly #bytesMin: number;
   readonly #onFailure: (error: unknown) => void;
-  /** Ascending and disjoint. */
+  /** The runs are ascending and disjoint. */
   #runs: readonly DeletedRun[] = [];
   #running: Promise<void> | undefined;
   #isUrgent = false;
@@ -54,7 +54,10 @@ export class RangeReclaimer {
     this.#running ??= this.#reclaim();
   }
 
-  /** Also compacts a small span, if it is dense and has half of what is deleted. To rewrite the others would take more space than it gives back. */
+  /**
+   * Compacts even a small span, if it is dense and holds half of the deleted bytes. Rewriting other spans would need
+   * more space than it frees.
+   */
   async reclaimNow(): Promise<void> {
     if (this.#runs.length > 0) {
       this.#isUrgent = true;
@@ -70,7 +73,7 @@ export class RangeReclaimer {
 
   /** Whether deleting only these LSNs would trigger a compaction. */
   async isWorthwhile(lsns: readonly Lsn[]): Promise<boolean> {
-    // A rough answer, asked for after every flush.
+    // This check runs after every flush, so it settles for a rough estimate.
     return (await this.#worthwhile(joinRuns(runsOf(lsns), 64))) !== undefined;
   }
 
@@ -102,7 +105,7 @@ export class RangeReclaimer {
     }
   }
 
-  /** A span that is worth compacting, which ends with a run. */
+  /** Returns a span that is worth compacting, which ends with a run. */
   async #worthwhile(runs: readonly DeletedRun[]): Promise<{ from: number; to: number } | undefined> {
     const last = runs.at(-1);
     if (last === undefined) return undefined;
@@ -119,7 +122,7 @@ export class RangeReclaimer {
     return deletedBytes < bytesMin ? undefined : this.#denseSpan(measured, bytesMin);
   }
 
-  /** The first span of neighbours that is dense and large enough. */
+  /** Returns the first span of adjacent runs that is dense and large enough. */
   async #denseSpan(runs: readonly MeasuredRun[], bytesMin: number): Promise<{ from: number; to: number } | undefined> {
     let span: MeasuredRun | undefined;
     for (const run of runs) {

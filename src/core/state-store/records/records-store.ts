@@ -21,17 +21,23 @@ import { type DeletedRun, joinRuns, runsOf } from './deleted-runs.js';
 /** A view of the records that later writes and deletions do not change. The caller must close it. */
 export interface RecordsSnapshot {
   get(lsn: Lsn): Promise<Uint8Array | undefined>;
-  /** At most `limit` entries with `from <= lsn < to`; ends with the one that reaches `maxBytes`. */
+  /** Returns at most `limit` entries with `from <= lsn < to`, and stops after the one that reaches `maxBytes`. */
   scan(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): Promise<StoreEntry[]>;
   close(): Promise<void>;
 }
 
-/** Returned instead of a blob that is not where its pointer says. It fails its checksum like any corrupt value. */
+/**
+ * This value is returned instead of a blob that is not where its pointer says. It fails its checksum like any corrupt
+ * value.
+ */
 export const lostValue = new Uint8Array(0);
 
-/** Values that are looked up at a time to find the pointers among them. */
+/** The number of values that are read at a time to find the pointers among them. */
 const liveStepLsns = 256;
-/** Above this many runs of deleted values, a purge also rewrites what lies between the closest. */
+/**
+ * Above this many runs of deleted values, the closest runs are merged, so a purge also rewrites the values between
+ * them.
+ */
 const unpurgedRunsMax = 256;
 
 /**
@@ -53,7 +59,7 @@ export class RecordsStore {
   readonly #blobBytesMin: number;
   /** One promise per open read or snapshot, resolved when it ends. */
   readonly #readers = new Set<Promise<void>>();
-  /** Where the database's files may still hold deleted values. */
+  /** The LSN ranges where the database's files may still hold deleted values. */
   #unpurged: readonly DeletedRun[] = [];
   #openedLsn = 0;
   /** The `endLsn` with which a blob file was found to end with its last live value. */
@@ -75,7 +81,7 @@ export class RecordsStore {
     this.#blobs = files && { files, collector: new BlobCollector({ files, liveExtents, logger }) };
   }
 
-  /** @param options of the state store that it is a part of */
+  /** @param options the options of the enclosing state store */
   static async open(
     options: Pick<StateStoreOptions, 'directory' | 'provider' | 'crc32' | 'sizes' | 'logger'>,
   ): Promise<RecordsStore> {
@@ -103,7 +109,7 @@ export class RecordsStore {
       const key = recordsKey(lsn);
       if (files === undefined || bytesOfAll(pieces) < this.#blobBytesMin)
         operations.push({ type: 'put', key, value: sealAll(crc32, key, pieces, valueCrc) });
-      // Compute only the checksum prefix, so that the pieces are not copied.
+      // Compute only the checksum prefix, so that the buffers are not copied.
       else blobs.push({ lsn, pieces: [sealAll(crc32, key, [], valueCrc), ...pieces] });
     }
     if (files !== undefined && blobs.length > 0) {
@@ -116,7 +122,8 @@ export class RecordsStore {
   }
 
   /**
-   * Durable when it resolves. Blob space is reclaimed later in the background; the space of other values by
+   * The deletion is durable when the promise resolves. Blob space is reclaimed later in the background; the space of
+   * other values by
    * {@link compact}.
    */
   async delete(lsns: readonly Lsn[]): Promise<void> {
@@ -246,14 +253,14 @@ export class RecordsStore {
     return extents;
   }
 
-  /** Gives back the space that deleted values with `from <= lsn < to` take in the database. */
+  /** Reclaims the space that deleted values with `from <= lsn < to` take in the database. */
   async compact(from: Lsn, to: Lsn): Promise<void> {
-    // LevelDB would move what a snapshot can see to the last level, where no later compaction looks for it.
+    // LevelDB would move the values that a snapshot can see to the last level, where no later compaction reaches them.
     await this.readersEnded();
     await this.#database.compactRange(recordsKey(from), recordsKey(to));
   }
 
-  /** Gives back the space of deleted blobs in each file where that pays, however few they are in all. */
+  /** Reclaims the space of deleted blobs in each file that is worth compacting, even if the total garbage is small. */
   async collectBlobs(): Promise<void> {
     await this.readersEnded();
     await this.#blobs?.collector.collectNow();
@@ -266,7 +273,7 @@ export class RecordsStore {
   }
 
   /**
-   * Removes all values that were deleted before the call from the files. One call at a time.
+   * Removes all values that were deleted before the call from the files. Calls must not overlap.
    *
    * @throws DiskError, unlike the other methods, when nothing has failed but the purge
    */
@@ -309,17 +316,17 @@ export class RecordsStore {
     this.#unpurged = joinRuns([...this.#unpurged, ...runs], unpurgedRunsMax);
   }
 
-  /** Approximate database bytes on disk for `from <= lsn < to`; by default for all LSNs. */
+  /** Estimates the database's bytes on disk for `from <= lsn < to`, by default for all LSNs. */
   databaseBytes(from = asLsn(0), to = asLsn(Number.MAX_SAFE_INTEGER)): Promise<number> {
     return this.#database.approximateBytes(recordsKey(from), recordsKey(to));
   }
 
-  /** Like `databaseBytes`, for the blob files. */
+  /** Works like `databaseBytes`, for the blob files. */
   blobBytes(from = 0, to = Number.POSITIVE_INFINITY): number {
     return this.#blobs?.files.approximateBytes(from, to) ?? 0;
   }
 
-  /** Without a flush. Idempotent. */
+  /** Closes without a flush. Closing twice is harmless. */
   async close(): Promise<void> {
     this.#isClosed = true;
     try {
