@@ -20,7 +20,10 @@ export function encodeError(error: LogboomError): Uint8Array {
   );
 }
 
-/** The error in `body`; LINK_CORRUPT when there is none, and INTERNAL for a reason that this build does not know. */
+/**
+ * Decodes the error in `body`. A malformed body gives LINK_CORRUPT, and a reason that this build does not know gives
+ * INTERNAL.
+ */
 export function decodeError(body: Uint8Array): LogboomError {
   const fields = parse(body);
   if (fields === undefined) return new LogboomError('LINK_CORRUPT', 'the other node returned a malformed error');

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { LinkFormatError } from './frame.js';
 
-/** `not-sent`: the request was certainly not carried out. */
+/** `not-sent` means that the request was certainly not executed. */
 export type CallOutcome = 'not-sent' | 'unknown';
 
 export function unreachable(detail: string, outcome: CallOutcome, cause?: unknown): LogboomError {

@@ -34,7 +34,7 @@ const frameKinds: readonly number[] = Object.values(FrameKind);
 
 export interface Frame {
   readonly kind: FrameKind;
-  /** Messages in the body; 0 for other kinds. */
+  /** The number of Raft messages in the body, which is 0 for other kinds. */
   readonly count: number;
   readonly body: Uint8Array;
 }
@@ -80,16 +80,16 @@ function takeBlock(): Buffer {
   return block;
 }
 
-/** Collects small pieces in blocks, and keeps large ones as they are. */
+/** Copies small buffers into blocks, and references large ones without copying. */
 class ChunkSink implements ByteSink {
   readonly chunks: Uint8Array[] = [];
   #block = takeBlock();
-  /** Start of the block's bytes that are not in a chunk yet. */
+  /** The start of the block's bytes that are not in a chunk yet. */
   #start = 0;
   #at = frameHeaderBytes;
   #bytesBefore = 0;
 
-  /** Where the header goes: the start of the first chunk. */
+  /** The header is written at the start of the first chunk. */
   readonly header = this.#block;
 
   get bytes(): number {
@@ -123,7 +123,7 @@ class ChunkSink implements ByteSink {
     this.#at += value.length;
   }
 
-  /** Nothing more is written. */
+  /** Finishes the frame. Nothing may be written afterwards. */
   end(): void {
     this.#flush();
     if (this.#block.length - this.#at >= frameHeaderBytes) restOfBlock = this.#block.subarray(this.#at);
@@ -145,12 +145,12 @@ class ChunkSink implements ByteSink {
   }
 }
 
-/** Bytes that a message takes in a frame, of which `messageBytes` are its own. */
+/** Returns the bytes that a message takes in a frame, of which `messageBytes` are its own. */
 export function deliveryBytes(partitionId: PartitionId, messageBytes: number): number {
   return varintBytes(partitionId) + varintBytes(messageBytes) + messageBytes;
 }
 
-/** @param sizes of the messages, in the same order */
+/** @param sizes the encoded sizes of the messages, in the same order */
 export function encodeMessages(crc32: Crc32, deliveries: readonly Delivery[], sizes: readonly number[]): EncodedFrame {
   const sink = new ChunkSink();
   for (const [index, { partitionId, message }] of deliveries.entries()) {
@@ -164,7 +164,7 @@ export function encodeMessages(crc32: Crc32, deliveries: readonly Delivery[], si
   return finish(crc32, sink, FrameKind.messages, deliveries.length);
 }
 
-/** A frame of one of the other kinds; `body` is not copied when it is large. */
+/** Encodes a payload, end or error frame. A large `body` is not copied. */
 export function encodeFrame(crc32: Crc32, kind: Exclude<FrameKind, 1 | 5>, body: Uint8Array): EncodedFrame {
   const sink = new ChunkSink();
   sink.raw(body);
@@ -178,7 +178,7 @@ export function encodePresence(crc32: Crc32, epoch: number): EncodedFrame {
 }
 
 /**
- * The epoch in a frame of kind `presence`.
+ * Returns the epoch in a frame of kind `presence`.
  *
  * @throws LinkFormatError
  */
@@ -206,7 +206,7 @@ function finish(crc32: Crc32, sink: ChunkSink, kind: FrameKind, count: number): 
 }
 
 /**
- * Cuts a stream of bytes into frames and checks them. A frame that arrives in one piece is returned as a view of it;
+ * Cuts a stream of bytes into frames and checks them. A frame that arrives in one chunk is returned as a view of it;
  * one that arrives in several is copied once, into memory of its own.
  */
 export class FrameAssembler {
@@ -224,7 +224,7 @@ export class FrameAssembler {
   }
 
   /**
-   * The frames that `chunk` completes.
+   * Returns the frames that `chunk` completes.
    *
    * @throws LinkFormatError; nothing may be pushed afterwards
    */
@@ -304,7 +304,7 @@ export class FrameAssembler {
 }
 
 /**
- * The messages of a frame of kind `messages`. Data of entries are views of the frame.
+ * Returns the messages of a frame of kind `messages`. Data of entries are views of the frame.
  *
  * @throws LinkFormatError
  */

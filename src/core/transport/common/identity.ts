@@ -17,13 +17,13 @@ import { asNodeId, type NodeId } from '../../../lib/base/ids.js';
 
 /** The identity that a node sends in its handshake. */
 export interface LinkIdentity {
-  /** Undefined while the node has none. */
+  /** The id is undefined until the node has one. */
   readonly nodeId: NodeId | undefined;
-  /** Identifies the data directory; printable ASCII. */
+  /** The identity of the data directory, in printable ASCII. */
   readonly incarnation: string;
-  /** Undefined while the node belongs to no cluster. */
+  /** The id is undefined while the node belongs to no cluster. */
   readonly clusterId: string | undefined;
-  /** What the node's build can do; a number that only grows. */
+  /** The highest feature level that the node's build supports. */
   readonly featureLevel: number;
 }
 
@@ -31,7 +31,7 @@ export interface Hello extends LinkIdentity {
   readonly linkVersion: number;
   readonly takesPresence: boolean;
   readonly toNodeId: NodeId | undefined;
-  /** Differs after each restart, and between processes that run on copies of one data directory. */
+  /** This id differs after each restart, and between processes that run on copies of one data directory. */
   readonly processId: string | undefined;
 }
 
@@ -87,8 +87,9 @@ export function readHello(headers: Headers): Hello {
 }
 
 /**
- * The reason for `self` to reject the sender of `hello`; undefined if there is none. `open` is for methods that are
- * callable before membership: neither side needs a cluster id or node id, but the ids that they have must agree.
+ * Returns the reason for `self` to reject the sender of `hello`, or undefined if there is none. `open` is for methods
+ * that are callable before membership: neither side needs a cluster id or node id, but the ids that they have must
+ * agree.
  */
 export function hellosDisagree(self: LinkIdentity, hello: Hello, access: 'members' | 'open'): LogboomError | undefined {
   if (hello.toNodeId !== undefined && self.nodeId !== undefined && hello.toNodeId !== self.nodeId) {

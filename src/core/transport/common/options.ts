@@ -2,26 +2,26 @@ import { LogboomError } from '../../../lib/base/errors.js';
 
 /** Limits and timeouts of peer connections, in bytes and milliseconds. */
 export interface LinkOptions {
-  /** Raft messages that wait for one peer; more are dropped. */
+  /** The limit on Raft messages queued for one peer. Further messages are dropped. */
   readonly queueMessagesMax: number;
-  /** Their encoded bytes; a single message may exceed the limit if the queue is empty. */
+  /** The limit on the encoded bytes of those messages. A single message may exceed it if the queue is empty. */
   readonly queueBytesMax: number;
   /** A frame of messages ends at about this size; a larger message has a frame of its own. */
   readonly frameBytesTarget: number;
-  /** Longer frames are refused; above the largest entry. */
+  /** Longer frames are refused. The limit must exceed the largest entry. */
   readonly frameBytesMax: number;
-  /** Bytes handed to the connection and not yet taken by the kernel; one frame may exceed the limit. */
+  /** The limit on bytes handed to the connection and not yet taken by the kernel; one frame may exceed the limit. */
   readonly writeAheadBytes: number;
   /** How long a message with only a new commit LSN waits to share a frame with other messages to the same node. */
   readonly commitDelayMs: number;
-  /** Flow-control window of one stream. */
+  /** The flow-control window of one stream. */
   readonly streamWindowBytes: number;
-  /** Flow-control window of all streams of a session together. */
+  /** The flow-control window of all streams of a session together. */
   readonly sessionWindowBytes: number;
-  /** From the attempt to connect to the peer's answer to the handshake. */
+  /** The time allowed from the start of connecting until the peer responds to the handshake. */
   readonly connectTimeoutMs: number;
   readonly pingIntervalMs: number;
-  /** Without an answer to a ping for this long, a session is torn down. */
+  /** Without a response to a ping for this long, a session is torn down. */
   readonly pingTimeoutMs: number;
   /** A connection that accepts no pending bytes for this long is torn down. */
   readonly stallTimeoutMs: number;
@@ -31,15 +31,15 @@ export interface LinkOptions {
   readonly stableAfterMs: number;
   /** An incoming session that has not authenticated as a member after this long is closed. */
   readonly handshakeTimeoutMs: number;
-  /** Incoming sessions. */
+  /** The limit on incoming sessions. */
   readonly sessionsMax: number;
-  /** Calls in flight to one peer, and calls served per incoming session. */
+  /** The limit on calls in flight to one peer, and calls served per incoming session. */
   readonly callsMax: number;
-  /** Request bytes of the calls in flight to one peer; a single call may exceed the limit. */
+  /** The limit on the request bytes of the calls in flight to one peer; a single call may exceed the limit. */
   readonly callBytesMax: number;
-  /** Default deadline of a unary call. */
+  /** The default deadline of a unary call. */
   readonly callDeadlineMs: number;
-  /** Default size limit for a call's response, or for each message of a streamed response. */
+  /** The default size limit for a call's response, or for each message of a streamed response. */
   readonly callResponseBytesMax: number;
   /** A refusal by the same peer is logged at most this often. */
   readonly refusalLogIntervalMs: number;
@@ -73,7 +73,7 @@ export const defaultLinkOptions: LinkOptions = {
 };
 
 /**
- * `options` over the defaults, checked.
+ * Validates the options and fills in the defaults.
  *
  * @throws LogboomError CONFIGURATION_INVALID
  */

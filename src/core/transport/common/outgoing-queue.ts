@@ -35,12 +35,12 @@ export class OutgoingQueue {
     return this.#items.length - this.#head;
   }
 
-  /** Bytes of the frames to come, without their headers. */
+  /** The bytes that the queued messages will take in frames, without the frame headers. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Messages dropped, ever. */
+  /** The total number of messages dropped so far. */
   get dropped(): number {
     return this.#dropped;
   }

@@ -26,8 +26,8 @@ export interface LinkTls {
   /** The name that certificates of other nodes must carry; by default the host that is connected to. */
   readonly serverName?: string | undefined;
   /**
-   * The names that identify a node. A client is accepted as that node only if its certificate has one of them. `nodeId`
-   * is undefined for a client that states no node id.
+   * Returns the names that identify a node. A client is accepted as that node only if its certificate has one of them.
+   * `nodeId` is undefined for a client that states no node id.
    */
   readonly namesOf: (nodeId: NodeId | undefined) => readonly string[];
 }
@@ -37,11 +37,12 @@ export type LossScope = readonly PartitionId[] | 'all';
 
 /** The node as its links see it. */
 export interface LinkHost {
-  /** Called for every stream, because a node's identity changes when it joins a cluster. */
+  /** This is called for every stream, because a node's identity changes when it joins a cluster. */
   identity(): LinkIdentity;
   /**
-   * Whether to admit a member of this node's cluster. Called on both sides of every connection, and for every call to a
-   * `members` method. Undefined admits the peer. An error is sent to the peer, which shows it to its operator.
+   * Decides whether to admit a member of this node's cluster. It is called on both sides of every connection, and for
+   * every call to a `members` method. Undefined admits the peer. An error is sent to the peer, which shows it to its
+   * operator.
    */
   admit(hello: MemberHello): LogboomError | undefined;
   /**
@@ -52,15 +53,18 @@ export interface LinkHost {
   /** A node heartbeat arrived from a peer. */
   onNodeHeartbeat(from: NodeId, epoch: number): void;
   /**
-   * Messages of these partitions to `nodeId` were, or may have been, lost: their Raft cores should probe. Called once
-   * per episode of losses.
+   * Messages of these partitions to `nodeId` were, or may have been, lost: their Raft cores should probe. This is
+   * called once per episode of losses.
    */
   onUnreachable(nodeId: NodeId, partitions: LossScope): void;
 }
 
 export interface CallContext {
   readonly hello: Hello;
-  /** Aborts when the caller is gone, its deadline has passed or this node stops; `reason` is the LogboomError. */
+  /**
+   * The signal aborts when the caller is gone, its deadline has passed or this node stops; `reason` is the
+   * LogboomError.
+   */
   readonly signal: AbortSignal;
   /** The time left until the caller's deadline when the call arrived; undefined without a deadline. */
   readonly timeoutMs: number | undefined;
@@ -70,8 +74,9 @@ export interface CallContext {
 
 interface CallMethodBase {
   /**
-   * `open`: also callable by nodes that are not members yet; `admit` is not called. `certified`: callable with any
-   * certificate that the CA signed, even one of no known node; the method itself must check the certificate's names.
+   * An `open` method is also callable by nodes that are not members yet, and `admit` is not called. A `certified`
+   * method is callable with any certificate that the CA signed, even one of no known node, so it must check the
+   * certificate's names itself.
    */
   readonly access: 'members' | 'open' | 'certified';
   readonly requestBytesMax: number;
@@ -90,10 +95,13 @@ export type CallMethod =
     });
 
 export interface CallOptions {
-  /** Time until the end of the response. Default: `callDeadlineMs` for a unary call, none for a stream. */
+  /**
+   * The time allowed until the end of the response. The default is `callDeadlineMs` for a unary call, and no limit for
+   * a stream.
+   */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Size limit for the response, or for each message of a stream. */
+  /** The size limit for the response, or for each message of a stream. */
   readonly responseBytesMax?: number;
 }
 
@@ -105,7 +113,7 @@ export interface LinkFailure {
 export interface PeerStatus {
   readonly nodeId: NodeId;
   readonly address: NodeAddress;
-  /** State of the connection from this node to the peer. `waiting`: backing off before the next attempt. */
+  /** The state of the connection from this node to the peer. `waiting` means backing off before the next attempt. */
   readonly state: 'connecting' | 'connected' | 'waiting' | 'stopped';
   /** The peer's handshake; undefined unless connected. */
   readonly hello: MemberHello | undefined;
@@ -121,7 +129,7 @@ export interface PeerStatus {
   readonly receivedMessages: number;
   readonly receivedBytes: number;
   readonly droppedMessages: number;
-  /** Round-trip time of the last ping; undefined unless connected. */
+  /** The round-trip time of the last ping; undefined unless connected. */
   readonly roundTripMs: number | undefined;
 }
 
@@ -150,7 +158,7 @@ export interface LinksConfiguration {
   /** Port 0 takes any free one. */
   readonly listen: NodeAddress;
   readonly host: LinkHost;
-  /** Undefined: plain text. All nodes of a cluster must agree. */
+  /** Without this, connections are plain text. All nodes of a cluster must agree. */
   readonly tls?: LinkTls;
   readonly options?: Partial<LinkOptions>;
 }

@@ -12,7 +12,7 @@ export function isCertifiedFor(certificate: X509Certificate, host: string): bool
     const isIp = /^\d+(\.\d+){3}$/.test(bare) || bare.includes(':');
     return (isIp ? certificate.checkIP(bare) : certificate.checkHost(bare, { subject: 'never' })) !== undefined;
   } catch {
-    // It is neither an IP address nor a host name, and so no certificate is for it.
+    // `host` is neither an IP address nor a host name, so no certificate can match it.
     return false;
   }
 }

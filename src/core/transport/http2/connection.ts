@@ -23,14 +23,14 @@ export interface ConnectionEvents {
   onOpen(hello: MemberHello): void;
   onWritten(messages: number, bytes: number): void;
   onRoundTrip(roundTripMs: number): void;
-  /** Exactly once, unless `close` was called before; also when the connection never opened. */
+  /** This is called exactly once, even if the connection never opened, unless `close` was called first. */
   onEnd(error: LogboomError): void;
 }
 
 /** Size limit for the response on the message stream, which is at most an error. */
 const answerBytesMax = 65_536;
 
-/** One connection attempt to a peer, and the resulting session. Not reused after it ends. */
+/** One connection attempt to a peer, and the resulting session. An instance is not reused after it ends. */
 export class Connection {
   readonly session: ClientHttp2Session;
   readonly #destroy: () => void;
@@ -89,7 +89,7 @@ export class Connection {
     if (this.isOpen) this.#writer.writePresence(epoch);
   }
 
-  /** Tears down without an event. */
+  /** Closes the connection without calling `onEnd`. */
   close(): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;

@@ -32,8 +32,8 @@ export function roomIn(stream: Http2Stream): Promise<void> {
 }
 
 /**
- * The first frame of a stream; rejects with an error of `assembler`, or when the stream ends first. Later data is read
- * and discarded, so that the end of the stream is noticed.
+ * Returns the first frame of a stream; rejects with an error of `assembler`, or when the stream ends first. Later data
+ * is read and discarded, so that the end of the stream is noticed.
  */
 export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): Promise<Frame> {
   return new Promise((resolve, reject) => {
@@ -80,7 +80,7 @@ export class FrameReader {
     }
   }
 
-  /** The next frame; undefined at the end. Rejects with the stream's error, or the one passed to `fail`. */
+  /** Returns the next frame, or undefined at the end. Rejects with the stream's error, or the one passed to `fail`. */
   async next(): Promise<Frame | undefined> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -91,7 +91,7 @@ export class FrameReader {
     }
   }
 
-  /** Ends the reading. */
+  /** Stops reading, and makes `next` reject with the error. */
   fail(error: Error): void {
     this.#failure ??= error;
     this.discard();

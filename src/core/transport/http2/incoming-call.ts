@@ -17,14 +17,14 @@ import { timeoutHeader } from './sessions.js';
 
 const nothing = new Uint8Array(0);
 
-/** One call of another node, from its admission to the end of its answer. */
+/** One call from another node, from its admission to the end of its response. */
 export class IncomingCall {
   readonly #parts: LinkParts;
   readonly #stream: ServerHttp2Stream;
   readonly #name: string;
   readonly #method: CallMethod;
   readonly #abort = new AbortController();
-  /** `OK`, or the reason of a failure. */
+  /** The outcome is `OK`, or the reason of a failure. */
   #outcome = 'OK';
   #isFinished = false;
 
@@ -117,7 +117,7 @@ export class IncomingCall {
     this.#finish([encodeFrame(this.#parts.environment.crc32, FrameKind.error, encodeError(error))]);
   }
 
-  /** The caller ends its own half when it has the answer. */
+  /** The caller ends its own half when it has the response. */
   #finish(frames: readonly EncodedFrame[]): void {
     if (this.#isFinished) return;
     this.#isFinished = true;

@@ -24,7 +24,7 @@ export class IncomingMessages {
   readonly #hello: MemberHello;
   readonly #assembler: FrameAssembler;
   readonly #onReceived: (messages: number, bytes: number) => void;
-  /** Frames of the last chunk, while the one before them is being delivered. */
+  /** Received frames wait here while an earlier frame is being delivered. */
   #pending: Frame[] = [];
   #isDelivering = false;
   /** After a malformed frame, the rest of the stream cannot be parsed. */
@@ -70,7 +70,7 @@ export class IncomingMessages {
   async isAlive(): Promise<boolean> {
     const { environment, options } = this.#parts;
     const { session } = this.#stream;
-    // Half the connect timeout, so that the new connection gets its response before it times out.
+    // The ping gets half the connect timeout, so that the new connection gets its response before it times out.
     return session !== undefined && answersPing(session, environment.clock, options.connectTimeoutMs / 2);
   }
 

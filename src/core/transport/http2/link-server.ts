@@ -139,7 +139,8 @@ export class LinkServer {
     const closed = this.#server.listening
       ? new Promise<void>((resolve) => this.#server.close(() => resolve()))
       : Promise.resolve();
-    // As `destroySoon`: the caller may be handling a frame.
+    // The sessions are destroyed after the current event, because the caller may be handling a frame; see
+    // `destroySoon`.
     await new Promise<void>((resolve) => afterThisEvent(resolve));
     for (const session of this.#sessions.keys()) session.destroy();
     for (const socket of this.#sockets) socket.destroy();
@@ -194,7 +195,7 @@ export class LinkServer {
     }
   }
 
-  /** @throws LogboomError why the other node is refused */
+  /** @throws LogboomError the reason why the other node is refused */
   #admit(headers: IncomingHttpHeaders, { certificate }: IncomingSession, access: CallMethod['access']): Hello {
     const { host, tls } = this.#parts;
     const hello = readHello(headers);
@@ -325,7 +326,7 @@ export class LinkServer {
 }
 
 function peerCertificate({ socket }: ServerHttp2Session): X509Certificate | undefined {
-  // Not `in`: a session's socket is a proxy that forwards property reads, but not `in` checks.
+  // An `in` check would fail: a session's socket is a proxy that forwards property reads, but not `in` checks.
   return (socket as Partial<Pick<TLSSocket, 'getPeerX509Certificate'>>).getPeerX509Certificate?.();
 }
 

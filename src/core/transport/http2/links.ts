@@ -137,8 +137,8 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Calls the node at an address, whatever its id, over a separate session. For methods with access `open`, before
-   * membership.
+   * Calls the node at an address, whatever its id, over a separate session. Use it for methods with access `open`,
+   * before membership.
    *
    * @throws LogboomError as `call`
    */

@@ -48,8 +48,8 @@ export class MessageWriter implements Outflow {
   }
 
   /**
-   * A node heartbeat bypasses the queue, because it implies nothing about queued messages. Dropped if the connection is
-   * backed up.
+   * A node heartbeat bypasses the queue, because it implies nothing about queued messages. It is dropped if the
+   * connection is backed up.
    */
   writePresence(epoch: number): void {
     if (this.#stream.closed || this.#stream.destroyed || this.#pendingBytes >= this.#options.writeAheadBytes) return;

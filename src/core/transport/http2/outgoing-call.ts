@@ -12,7 +12,7 @@ import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } fr
 export interface OutgoingCall {
   readonly method: string;
   readonly request: Uint8Array;
-  /** Undefined: any node at the address. */
+  /** Undefined accepts any node at the address. */
   readonly toNodeId: NodeId | undefined;
   readonly options: CallOptions;
 }

@@ -46,7 +46,7 @@ export class PeerLink {
   #sentBytes = 0;
   #droppedReported = 0;
   #isWriteDue = false;
-  /** Runs while the only unsent messages are commit LSN updates. */
+  /** This timer runs while the only unsent messages are commit LSN updates. */
   #commitTimer: Timer | undefined;
   /** Calls that wait for the current connection attempt. */
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
@@ -94,7 +94,7 @@ export class PeerLink {
     if (isFirstLoss) this.#parts.host.onUnreachable(this.nodeId, [partitionId]);
   }
 
-  /** Skipped if the peer's build does not support node heartbeats. */
+  /** Does nothing if the peer's build does not support node heartbeats. */
   sendNodeHeartbeat(epoch: number): void {
     if (this.#hello?.takesPresence === true) this.#connection?.writePresence(epoch);
   }
@@ -178,7 +178,7 @@ export class PeerLink {
     this.sampleMetrics();
   }
 
-  /** Defers the write to a microtask, so that messages sent in the same turn share a frame. */
+  /** Defers the write to a microtask, so that messages sent in the same turn of the event loop share a frame. */
   #writeThisTurn(): void {
     this.#commitTimer?.cancel();
     this.#commitTimer = undefined;
@@ -232,7 +232,7 @@ export class PeerLink {
     metrics.sentFrames.add(1, this.#labels);
   }
 
-  /** @param delayMs until the next attempt; default: the backoff */
+  /** @param delayMs the delay before the next attempt, by default the backoff */
   #onEnd(error: LogboomError, delayMs?: number): void {
     const { environment, options, host, metrics } = this.#parts;
     const { clock, random } = environment;

@@ -4,14 +4,14 @@ import type { LinkOptions } from '../common/options.js';
 
 export interface SessionEvents {
   onRoundTrip(roundTripMs: number): void;
-  /** Called at most once. */
+  /** This is called at most once. */
   onDead(detail: string): void;
 }
 
 /** Progress of the writes to a session. */
 export interface Outflow {
   readonly pendingBytes: number;
-  /** Grows whenever the kernel takes some. */
+  /** The number of writes that the kernel has accepted. */
   readonly writesDone: number;
 }
 
@@ -36,7 +36,8 @@ export class SessionWatch {
   readonly #extras: SessionWatchExtras;
   #timer: Timer | undefined;
   /**
-   * Starts at -1 because ticks are aligned with the node's other timers, so the first may come after half an interval.
+   * The count starts at -1 because ticks are aligned with the node's other timers, so the first may come after half an
+   * interval.
    */
   #ticksUnanswered = -1;
   #ticksStalled = 0;

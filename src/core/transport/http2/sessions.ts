@@ -6,7 +6,10 @@ import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import type { LinkOptions } from '../common/options.js';
 import type { LinkParts, LinkTls, NodeAddress } from '../common/types.js';
 
-/** Memory limit per session, in MB; above its windows plus the write-ahead bytes. Node.js rejects streams beyond it. */
+/**
+ * The memory limit per session, in MB. It must exceed the session's windows plus the write-ahead bytes, because Node.js
+ * rejects streams beyond it.
+ */
 const sessionMemoryMax = 256;
 const headerListBytesMax = 16_384;
 
@@ -23,7 +26,7 @@ function settings({ streamWindowBytes, callsMax }: LinkOptions): Settings {
     initialWindowSize: streamWindowBytes,
     maxFrameSize: 1 << 20,
     maxHeaderListSize: headerListBytesMax,
-    // Two extra streams: the message stream and its replacement.
+    // The two extra streams are for the message stream and its replacement.
     maxConcurrentStreams: callsMax + 2,
   };
 }
@@ -55,8 +58,8 @@ export interface OpenedSession {
 
 /** Starts connecting a session. The caller must handle its errors. */
 export function openSession({ options, tls }: LinkParts, address: NodeAddress): OpenedSession {
-  // An object, because a string would have to be a valid URL. Some hosts are not valid in one, such as `node.1` or an
-  // address with a zone.
+  // The authority is an object, because a string would have to be a valid URL. Some hosts are not valid in one, such as
+  // `node.1` or an address with a zone.
   const authority = {
     protocol: tls === undefined ? 'http:' : 'https:',
     hostname: address.host,
@@ -117,7 +120,7 @@ export function makeServer({ options, tls }: LinkParts): Http2Server | Http2Secu
   return server;
 }
 
-/** `127.0.0.1:7400`, `[::1]:7400` */
+/** Formats an address as `127.0.0.1:7400` or `[::1]:7400`. */
 export function formatAddress({ host, port }: NodeAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
