@@ -2,21 +2,21 @@
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import type { Entry } from '../raft/types.js';
 
-/** Memory overhead per entry, besides its data. */
+/** The memory overhead per entry, besides its data. */
 const entryOverheadBytes = 96;
 const costOf = (entry: Entry): number => entry.data.length + entryOverheadBytes;
 
 /** The newest entries of one partition: contiguous, ending at its last LSN. Those not yet durable are always here. */
 export class EntryWindow {
   private entries: Entry[] = [];
-  /** Number of evicted slots at the front of `entries`. */
+  /** The number of evicted slots at the front of `entries`. */
   private head = 0;
 
   get length(): number {
     return this.entries.length - this.head;
   }
 
-  /** Meaningful when not empty. */
+  /** The value has no meaning while the window is empty. */
   get first(): Lsn {
     return this.entries[this.head]?.lsn ?? asLsn(0);
   }
@@ -58,7 +58,7 @@ export class EntryWindow {
   }
 }
 
-/** At most `count` entries from `start`, cut so that their data stays under `maxBytes`, but at least one. */
+/** Returns at most `count` entries from `start`, cut so that their data stays under `maxBytes`, but at least one. */
 function sliceEntries(entries: readonly Entry[], start: number, count: number, maxBytes: number): Entry[] {
   const result: Entry[] = [];
   let bytes = 0;
@@ -71,7 +71,7 @@ function sliceEntries(entries: readonly Entry[], start: number, count: number, m
   return result;
 }
 
-/** What the cache needs of a partition's log. */
+/** The part of a partition's log that the cache uses. */
 export interface CachedLog {
   readonly window: EntryWindow;
   readonly lastLsn: Lsn;
@@ -104,7 +104,7 @@ export class EntryCache {
   private loadedBytes = 0;
   private pieces: RecentPiece[] = [];
   private piecesHead = 0;
-  /** In the order of their last use. */
+  /** The ranges are ordered from least to most recently used. */
   private readonly loaded = new Set<LoadedRange>();
 
   constructor(recentBytesMax: number, loadedBytesMax: number) {
@@ -135,7 +135,7 @@ export class EntryCache {
     } else this.pieces.push({ log, lastLsn, bytes });
   }
 
-  /** The entries from `from` on are replaced. */
+  /** Drops the entries from `from` on, because they are being replaced. */
   cut(log: CachedLog, from: Lsn): void {
     this.recentBytes -= log.window.cut(from);
     for (const range of this.loaded) {
@@ -143,7 +143,10 @@ export class EntryCache {
     }
   }
 
-  /** Otherwise what was loaded for each follower's catch-up would stay until later ones have filled the cache. */
+  /**
+   * Drops the loaded ranges that end at or below `through`. Otherwise the entries loaded for a follower's catch-up
+   * would stay until later loads fill the cache.
+   */
   dropLoadedThrough(log: CachedLog, through: Lsn): void {
     for (const range of this.loaded) {
       if (range.log === log && range.first + range.entries.length - 1 <= through) this.forget(range);
@@ -167,7 +170,7 @@ export class EntryCache {
     }
   }
 
-  /** Entries of [from, to) in memory; undefined when `from` is not. */
+  /** Returns the cached entries of [from, to), or undefined if `from` is not cached. */
   get(log: CachedLog, from: Lsn, to: Lsn, maxBytes: number): Entry[] | undefined {
     if (log.window.has(from)) return log.window.slice(from, to, maxBytes);
     for (const range of this.loaded) {

@@ -19,8 +19,9 @@ export interface EntryPosition {
 }
 
 /**
- * LSN -> segment, offset, size, for the synced entries of one partition. Invariant: the runs are contiguous and ascend,
- * in LSN and in segment alike. The numbers themselves are in the segments' sections, shared with their footers.
+ * Maps an LSN to its segment, offset and size, for the synced entries of one partition. Invariant: the runs are
+ * contiguous and ascend, in LSN and in segment alike. The numbers themselves are in the segments' sections, shared with
+ * their footers.
  */
 export class EntryIndex {
   private readonly runs: IndexRun[] = [];
@@ -29,7 +30,7 @@ export class EntryIndex {
     return this.runs.length === 0;
   }
 
-  /** Meaningful when not empty. */
+  /** The value has no meaning while the index is empty. */
   get first(): Lsn {
     return this.runs[0]?.first ?? asLsn(0);
   }
@@ -42,7 +43,7 @@ export class EntryIndex {
     return this.runs[0]?.segment;
   }
 
-  /** The last entry in the segments below this sequence number; undefined if they have none. */
+  /** Returns the last LSN in the segments below this sequence number, or undefined if they have no entry. */
   lastBelow(sequence: number): Lsn | undefined {
     return this.runs.findLast(({ segment }) => segment.sequence < sequence)?.last;
   }
@@ -77,7 +78,7 @@ export class EntryIndex {
     return { segment, offset: section.offsetOf(lsn), dataBytes: section.dataBytesOf(lsn) };
   }
 
-  /** The segment and section that hold an entry's position. */
+  /** Returns the segment and section that hold an entry's position. */
   sectionOf(lsn: Lsn): { readonly segment: Segment; readonly section: SegmentSection } {
     return this.runOf(lsn);
   }
@@ -98,7 +99,7 @@ export class EntryIndex {
     return run;
   }
 
-  /** Term runs of all indexed entries; used at startup. */
+  /** Returns the term runs of all indexed entries, from which `TermRuns` is built at startup. */
   termRuns(): TermRun[] {
     const result: TermRun[] = [];
     for (const { section, first, last } of this.runs) {
@@ -146,7 +147,7 @@ export class TermRuns {
     this.runs.length = 0;
   }
 
-  /** The term of a stored entry. */
+  /** Returns the term of a stored entry. */
   at(lsn: Lsn): Term {
     let low = 0;
     let high = this.runs.length - 1;

@@ -15,7 +15,7 @@ import type { PositionMemory, SegmentSection } from './segment-index.js';
 /** A read spans gaps of other partitions' frames up to this size, which is cheaper than another read. */
 const gapBytesMax = 16 * 1024;
 const spanBytesMax = 4 * 1024 * 1024;
-/** Disk reads per call. The remaining entries are left to the next call. */
+/** The limit on disk reads per call. The remaining entries are left to the next call. */
 const spansMax = 256;
 /** Smaller data is copied out of the span, so that one small entry does not keep a large buffer alive. */
 const copiedBytesMax = 16 * 1024;
@@ -75,8 +75,8 @@ export class EntryReader {
   }
 
   /**
-   * Entries of [from, to), cut at `maxBytes` of data, but at least one. Stops early at an entry whose position is not
-   * in memory. All entries must be in the index, and the first one's position must be in memory.
+   * Reads the entries of [from, to), cut at `maxBytes` of data, but at least one. Stops early at an entry whose
+   * position is not in memory. All entries must be in the index, and the first one's position must be in memory.
    *
    * @throws LogboomError DATA_CORRUPT naming file and offset
    */
@@ -135,7 +135,7 @@ export class EntryReader {
   }
 }
 
-/** Not a Buffer, whose `slice` means something else. */
+/** Entry data must not be a Buffer, because a Buffer's `slice` shares memory instead of copying. */
 function plainView(bytes: Buffer): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -1,5 +1,5 @@
 /**
- * Frames, the units of the write-ahead log. A pure codec; docs/formats/wal.md draws the whole file.
+ * The codec of frames, the units of the write-ahead log. docs/formats/wal.md draws the whole file.
  *
  * All numbers are little-endian. `u64` holds a safe integer. A frame begins at a multiple of 8 in its file:
  *
@@ -15,7 +15,8 @@
  *   group      number of the commit group within its segment, from 1
  *   tag        the same in every frame of one segment file, new each time a file is used again
  *
- *   entry            | lsn u64 | term u64 | commit u64 | data ...                 commit: known when it was written, <= lsn
+ *   entry            | lsn u64 | term u64 | commit u64 | data ...                 commit: known when it was written, <=
+ *   lsn
  *   hard state       | term u64 | vote u64 | commit u64 |
  *   trim point       | lsn u64 | term u64 | configuration |
  *   created          | replica id u64 | configuration |
@@ -28,7 +29,8 @@
  *   group end        | segment id u64 | bytes u32 | frames u32 | crc u32 | 0 u32 |
  *                      bytes: of the group before this frame; frames: their number; crc: CRC-32 of their crc fields in
  *                      order, seeded with the segment's seed
- *   configuration    | voters u16 | outgoing u16 | learners u16 | learners next u16 | auto leave u32 | 0 u32 | ids u64 ... |
+ *   configuration    | voters u16 | outgoing u16 | learners u16 | learners next u16 | auto leave u32 | 0 u32 | ids u64
+ *   ... |
  * ```
  */
 import { assert } from '../../lib/base/assert.js';
@@ -38,7 +40,7 @@ import { joinWords } from '../../lib/base/whole-numbers.js';
 import type { ConfState, EntryKind, HardState } from '../raft/types.js';
 
 export const frameHeaderBytes = 24;
-/** Fixed part of an entry's body, before its data. */
+/** The fixed part of an entry's body, before its data. */
 export const entryBodyBytes = 24;
 export const groupEndBytes = frameHeaderBytes + 24;
 
@@ -60,9 +62,9 @@ export type FrameType = (typeof FrameType)[keyof typeof FrameType];
  * together they keep stale frames in a recycled file from being mistaken for current ones.
  */
 export interface SegmentId {
-  /** Start value of every CRC: under another seed the same bytes always have another CRC. */
+  /** The start value of every CRC: under another seed the same bytes always have another CRC. */
   readonly seed: number;
-  /** In every frame; never 0. */
+  /** Every frame of the segment carries this tag, which is never 0. */
   readonly tag: number;
 }
 
@@ -90,7 +92,7 @@ export interface PartitionState {
 
 export interface SegmentStart {
   readonly sequence: number;
-  /** Where the previous segment ends. It must be intact up to there. Zeros in the first segment. */
+  /** Where the previous segment ends. It must be intact up to there. All fields are 0 in the first segment. */
   readonly previous: { readonly id: SegmentId; readonly lastGroup: number; readonly endOffset: number };
   readonly partitions: number;
 }
@@ -114,7 +116,7 @@ export function writeUint64(target: Buffer, value: number, offset: number): numb
   return offset + 8;
 }
 
-/** NaN when the number is not a safe integer. */
+/** Returns NaN if the number is not a safe integer. */
 export function readUint64(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4);
   return high < 0x20_0000 ? joinWords(high, source.readUInt32LE(offset)) : Number.NaN;
@@ -148,7 +150,7 @@ export interface RawFrame {
   readonly endOffset: number;
 }
 
-/** The frame at `offset`, or undefined when no intact frame of this segment lies there. */
+/** Returns the frame at `offset`, or undefined when no intact frame of this segment lies there. */
 export function readFrame(source: Buffer, offset: number, id: SegmentId, crc32: Crc32): RawFrame | undefined {
   if (offset + frameHeaderBytes > source.length) return undefined;
   if (source.readUInt32LE(offset + 20) !== id.tag) return undefined;
@@ -202,7 +204,7 @@ export function decodeEntryHead({ source, bodyOffset, bodyLength, kind }: RawFra
   };
 }
 
-/** Reads a body field by field; `complete` when every field was in range and nothing is left over. */
+/** Reads a body field by field. `complete` is true if every field was in range and nothing is left over. */
 class BodyReader {
   private readonly frame: RawFrame;
   private at: number;

@@ -40,7 +40,7 @@ export interface GroupCommitHost {
 const uncachedBytesMin = 256 * 1024;
 const uncached = { uncached: true } as const;
 
-/** Kept free in every segment, for the group end frame and for the empty group of a clean stop. */
+/** These bytes are kept free in every segment, for the group end frame and for the empty group of a clean stop. */
 const reservedBytes = 2 * groupEndBytes;
 
 export class GroupCommit {
@@ -56,7 +56,7 @@ export class GroupCommit {
   private lazyTimer: Timer | undefined;
   private flushing = false;
   private ended = false;
-  /** The sequence number of a segment that takes no more groups, although it has room. */
+  /** The sequence number of a segment that takes no more groups, although it has free space. */
   private leftSequence = 0;
   /** When the write in progress began. */
   private writingSinceMs: number | undefined;
@@ -65,9 +65,7 @@ export class GroupCommit {
   /** Whether the newest group is empty, so that truncating it as a torn write would lose nothing. */
   private tailGuarded: boolean;
 
-  /**
-   * @param tailGuarded whether the last group of `segment` is empty; a segment reserves room for only one such group
-   */
+  /** @param tailGuarded whether the last group of `segment` is empty; a segment reserves space for only one such group */
   constructor(host: GroupCommitHost, segment: Segment | undefined, tailGuarded: boolean) {
     this.host = host;
     this.zerosAhead = new ZerosAhead(host.options);
@@ -89,7 +87,7 @@ export class GroupCommit {
     return this.queuedBytes;
   }
 
-  /** Age of the group write in progress; 0 when there is none. */
+  /** The age of the group write in progress, or 0 if there is none. */
   get writeAgeMs(): number {
     return this.writingSinceMs === undefined ? 0 : this.host.environment.clock.monotonicMs() - this.writingSinceMs;
   }
@@ -111,7 +109,7 @@ export class GroupCommit {
     }
   }
 
-  /** Goes on to the next segment, unless this one has been left already. */
+  /** Rolls to the next segment, unless the segment with this sequence number was already left. */
   rollFrom(sequence: number): void {
     this.leftSequence = sequence;
     this.start();
@@ -155,7 +153,7 @@ export class GroupCommit {
       // Everything appended in the same turn of the event loop goes into the same group.
       await Promise.resolve();
       while (this.hasWork()) await this.writeGroup();
-      // At once, not a microtask later: an operation enqueued in between would start no loop.
+      // Clear this at once, not a microtask later: an operation enqueued in between would start no loop.
       this.running = undefined;
     } catch (error) {
       this.failed(error);
@@ -182,7 +180,7 @@ export class GroupCommit {
     return this.queuedUrgent > 0 || this.flushing;
   }
 
-  /** Deliberately not `async`: promises are a main cost of a small group. */
+  /** This method is deliberately not `async`: promises are a main cost of a small group. */
   private writeGroup(): Promise<void> {
     const { segment } = this;
     const pieces = segment === undefined || this.mustRoll ? [] : this.plan(segment.room - reservedBytes);
@@ -337,7 +335,7 @@ export class GroupCommit {
     partition.onOperationDurable(operation);
   }
 
-  /** Room for the state that a segment begins with. */
+  /** Returns the size of the partition state with which a segment begins. */
   private snapshotBytes(): number {
     let bytes = frameBytes(bodyBytes.segmentStart);
     for (const { written } of this.host.writtenPartitions()) {

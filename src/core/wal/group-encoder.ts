@@ -22,7 +22,7 @@ export const copiedDataBytesMax = 8 * 1024;
 
 const zeros = new Uint8Array(8);
 
-/** Arena bytes needed for an entry. */
+/** Returns the arena bytes needed for an entry. */
 export function arenaBytesOfEntry(dataBytes: number): number {
   return dataBytes <= copiedDataBytesMax ? frameBytes(entryBodyBytes + dataBytes) : frameHeaderBytes + entryBodyBytes;
 }
@@ -37,7 +37,7 @@ export class GroupEncoder {
   private readonly group: number;
   private readonly arena: Buffer;
   private arenaUsed = 0;
-  /** Start of the arena's bytes that are not in `parts` yet. */
+  /** The start of the arena's bytes that are not in `parts` yet. */
   private arenaTaken = 0;
   private readonly parts: Uint8Array[] = [];
   private readonly crcs: number[] = [];

@@ -1,4 +1,4 @@
-/** Finds commit groups in the bytes of a segment. Pure. */
+/** Finds commit groups in the bytes of a segment. */
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { decodeGroupEnd, frameHeaderBytes, FrameType, readFrame, type RawFrame, type SegmentId } from './frame.js';
 
@@ -8,8 +8,8 @@ export interface ScannedGroup {
 }
 
 /**
- * The commit group `number` at `offset`. If the group is invalid, the offset of the first frame that is not intact or
- * does not belong to it.
+ * Returns the commit group `number` at `offset`. If the group is invalid, returns the offset of the first frame that is
+ * not intact or does not belong to it.
  */
 export function scanGroup(
   source: Buffer,
@@ -48,7 +48,7 @@ function groupEndFits(
 }
 
 /**
- * The first intact frame at or after `offset` that belongs to a later group than `number`. It proves that group
+ * Returns the first intact frame at or after `offset` that belongs to a later group than `number`. It proves that group
  * `number` was synced, because no byte of a group is written before the sync of the group before it returned.
  *
  * The search needs no frame boundaries: every frame header carries the segment's random tag.

@@ -2,23 +2,29 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { headerBlockBytes } from './segment-format.js';
 
 export interface WalOptions {
-  /** Size of a segment file; may differ from one start to the next. */
+  /** The size of a segment file. It may differ from one start to the next. */
   readonly segmentBytes: number;
   /** A commit group ends at about this size. */
   readonly maxGroupBytes: number;
-  /** Limit on bytes submitted and not yet durable, over all partitions. At the limit, `canAccept` is false. */
+  /** The limit on bytes submitted and not yet durable, over all partitions. At the limit, `canAccept` is false. */
   readonly maxPendingBytes: number;
-  /** Newest entries kept in memory, over all partitions. Those not yet durable are kept even beyond this limit. */
+  /**
+   * The size of the cache of newest entries, over all partitions. Entries that are not yet durable are kept even beyond
+   * it.
+   */
   readonly recentEntriesCacheBytes: number;
-  /** Older entries brought into memory for `entriesInMemory`, over all partitions. */
+  /** The size of the cache of older entries loaded for `entriesInMemory`, over all partitions. */
   readonly loadedEntriesCacheBytes: number;
-  /** Positions of entries in sealed segments kept in memory, 8 bytes per entry; others are read from the footers. */
+  /**
+   * The memory for the positions of entries in sealed segments, at 8 bytes per entry. Other positions are read from the
+   * footers.
+   */
   readonly positionBytesMax: number;
-  /** Dropped segment files kept for reuse; more are deleted. */
+  /** The number of dropped segment files kept for reuse; more are deleted. */
   readonly spareSegments: number;
   /** A new segment file is made only if this much stays free on the file system. */
   readonly minFreeBytes: number;
-  /** Interval between attempts to create a segment on a full disk. */
+  /** The interval between attempts to create a segment on a full disk. */
   readonly spaceRetryMs: number;
   /**
    * How long hard states that need no sync, and trim points, wait for another write's commit group before they get
@@ -26,8 +32,8 @@ export interface WalOptions {
    */
   readonly lazySyncDelayMs: number;
   /**
-   * Rate at which the next segment is zero-filled, unless appends need it sooner. The fill competes for the disk with
-   * commit groups and state store flushes, so a fast fill delays both.
+   * The rate at which the next segment is zero-filled, unless appends need it sooner. The fill competes for the disk
+   * with commit groups and state store flushes, so a fast fill delays both.
    */
   readonly zeroFillBytesPerSecond: number;
   /**
@@ -35,7 +41,7 @@ export interface WalOptions {
    * its sync commit file system metadata too. For larger groups that extra cost is negligible.
    */
   readonly zeroedGroupBytes: number;
-  /** Segment files that stay open for reading. */
+  /** The number of segment files that stay open for reading. */
   readonly openFilesMax: number;
 }
 
@@ -57,12 +63,15 @@ export const defaultWalOptions: WalOptions = {
   openFilesMax: 64,
 };
 
-/** The largest entry: with its frame and the state of the partitions it must fit into an empty segment. */
+/**
+ * Returns the size limit of an entry. With its frame and the partitions' state, an entry must fit into an empty
+ * segment.
+ */
 export function maxEntryBytes(options: WalOptions): number {
   return Math.floor(options.segmentBytes / 2);
 }
 
-/** Room for the partitions' state at the start of a segment. */
+/** Returns the size limit of the partitions' state at the start of a segment. */
 export function maxStateBytes(options: WalOptions): number {
   return Math.floor(options.segmentBytes / 4);
 }

@@ -16,7 +16,7 @@ export interface PartitionHost {
   readonly maxEntryBytes: number;
   /** @throws LogboomError WAL_FAILED, SHUTTING_DOWN */
   enqueue(operation: Operation): void;
-  /** Like `enqueue`. Resolves when the operation is durable, and rejects if the WAL fails or stops first. */
+  /** Works like `enqueue`. Resolves when the operation is durable, and rejects if the WAL fails or stops first. */
   durably(operation: (onDurable: () => void) => Operation): Promise<void>;
   /** A segment may have become droppable. */
   onDroppable(): void;
@@ -37,10 +37,13 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
   private readonly terms: TermRuns;
   private handed: { hardState: HardState; trimPoint: Lsn; trimTerm: Term; lastLsn: Lsn };
   private persistedLsn = asLsn(0);
-  /** LSN of the last reset. Entries that the index still holds at or below it are void. */
+  /** The LSN of the last reset. Entries that the index still holds at or below it are void. */
   private resetLsn = asLsn(0);
   private isRemoved = false;
-  /** Incremented whenever entries are replaced. A disk read that began earlier may return the old entries. */
+  /**
+   * This counter is incremented whenever entries are replaced. A disk read that began earlier may return the old
+   * entries.
+   */
   private cuts = 0;
   /** Operations with entries that are not durable yet, in order. */
   private readonly pendingPersists: PersistOperation[] = [];

@@ -10,7 +10,7 @@ import type { Segment } from './segment.js';
 import { entryPositionBytes, sectionHeadBytes, sectionOf, termRunBytes } from './segment-index.js';
 
 export interface PieceCost {
-  /** Upper bound on the piece's space in a segment: its frames, and their share of the footer. */
+  /** An upper bound on the piece's space in a segment: its frames, and their share of the footer. */
   readonly roomBytes: number;
   readonly arenaBytes: number;
 }
@@ -24,7 +24,7 @@ export interface PartitionTarget {
   isWritten: boolean;
   /** The commit LSN as of the last operation that was encoded; `written.hardState.commit` follows it. */
   commitToWrite: Lsn;
-  /** Indexes synced entries only, so a truncation removes entries from it only once the truncation is durable. */
+  /** The index holds synced entries only, so a truncation removes entries from it only once the truncation is durable. */
   readonly index: EntryIndex;
   durableLsn: Lsn;
   pendingBytes: number;
@@ -33,10 +33,10 @@ export interface PartitionTarget {
   onResetDurable(lsn: Lsn): void;
 }
 
-/** Part of an operation that goes into one group. Frames are encoded in the order of the pieces. */
+/** The part of an operation that goes into one group. Frames are encoded in the order of the pieces. */
 export interface Piece extends PieceCost {
   readonly operation: Operation;
-  /** The last piece of its operation. */
+  /** Whether this is the last piece of its operation. */
   readonly last: boolean;
   readonly entries: number;
   encode(encoder: GroupEncoder): void;
@@ -51,7 +51,7 @@ export interface Operation {
   /** False if the operation may wait for a group that another operation triggers. */
   readonly urgent: boolean;
   readonly onDurable: (() => void) | undefined;
-  /** The next piece that fits, or undefined when none does. A piece ends at about `softBytes`. */
+  /** Returns the next piece that fits, or undefined when none does. A piece ends at about `softBytes`. */
   nextPiece(roomBytes: number, softBytes: number): Piece | undefined;
 }
 
@@ -62,9 +62,9 @@ export const operationBytes = 256;
 export const commitFrameBytes = frameBytes(bodyBytes.hardState);
 
 /**
- * Hard state and entries. Each entry carries the commit LSN, capped at its own LSN. If the entries span two groups and
- * a crash loses the second, the recovered commit LSN therefore covers no entry that is missing or was about to be
- * overwritten.
+ * A write of hard state and entries. Each entry carries the commit LSN, capped at its own LSN. If the entries span two
+ * groups and a crash loses the second, the recovered commit LSN therefore covers no entry that is missing or was about
+ * to be overwritten.
  */
 export class PersistOperation implements Operation {
   readonly partition: PartitionTarget;
@@ -97,7 +97,7 @@ export class PersistOperation implements Operation {
 
   nextPiece(roomBytes: number, softBytes: number): Piece | undefined {
     const withHardState = !this.hardStateTaken;
-    // Room for the hard state now and for a commit LSN at the end of the group.
+    // Reserve space for the hard state now, and for a commit LSN at the end of the group.
     let room = 2 * commitFrameBytes + sectionHeadBytes;
     let arenaBytes = 2 * commitFrameBytes;
     if (room > roomBytes) return undefined;

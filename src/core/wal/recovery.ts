@@ -48,11 +48,11 @@ export interface RecoveredLog {
 
 export interface Recovered {
   /**
-   * In ascending order; writing continues in the last one. Empty on an empty directory, or when nothing was ever
+   * The segments in use, in ascending order. Writing continues in the last one. The list is empty if nothing was ever
    * synced.
    */
   readonly segments: Segment[];
-  /** Prepared by the previous process, and not in use yet. */
+  /** A segment that the previous process prepared and did not use. */
   readonly next: Segment | undefined;
   readonly spares: string[];
   readonly partitions: ReadonlyMap<PartitionId, RecoveredLog>;
@@ -103,7 +103,7 @@ class Recovery {
     let tail = last === undefined ? undefined : await this.scanTail(last);
     let next: Segment | undefined;
     if (last !== undefined && last.lastGroup === 0) {
-      // Prepared by the previous process and not in use yet: its first group was never synced.
+      // The previous process prepared this segment and did not use it: its first group was never synced.
       next = last;
       const attempted = tail?.start;
       last = found.pop();
@@ -126,7 +126,7 @@ class Recovery {
     // Directory entries may also exist only in the page cache.
     await this.environment.disk.syncDirectory(this.directory);
     if (next !== undefined && next.sizeBytes !== segmentBytes) {
-      // Prepared with another segment size: writes accepted under the current setting might not fit.
+      // The segment was prepared with another size, so writes accepted under the current setting might not fit.
       await this.openSegments.close(next);
       await this.environment.disk.removeFile(next.path);
       await this.environment.disk.syncDirectory(this.directory);

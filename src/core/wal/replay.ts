@@ -24,7 +24,7 @@ export class Replay {
   private readonly segment: Segment;
   start: SegmentStart | undefined;
   readonly partitions = new Map<PartitionId, MutablePartitionState>();
-  /** Last LSN of each partition as the segment began. */
+  /** The last LSN of each partition at the start of the segment. */
   readonly atStart = new Map<PartitionId, Lsn>();
 
   constructor(segment: Segment) {
@@ -152,7 +152,7 @@ export function withCommit({ term, vote }: HardState, commit: Lsn): HardState {
   return { term, vote, commit };
 }
 
-/** The state of a partition that was just created. */
+/** Returns the state of a partition that was just created. */
 export function initialState(
   replicaId: PartitionState['replicaId'],
   confState: PartitionState['confState'],

@@ -56,7 +56,7 @@ export function encodeHeaderBlock(header: Omit<SegmentHeader, 'version'>, crc32:
   return block;
 }
 
-/** Undefined if the block is corrupt. The caller checks the version; all versions share the first 48 bytes. */
+/** Returns undefined if the block is corrupt. The caller checks the version; all versions share the first 48 bytes. */
 export function decodeHeaderBlock(block: Buffer, crc32: Crc32): SegmentHeader | undefined {
   if (block.length !== headerBlockBytes || block.toString('latin1', 0, 8) !== headerMagic) return undefined;
   if (block.readUInt32LE(headerBlockBytes - 4) !== crc32(block.subarray(0, -4))) return undefined;
@@ -77,7 +77,7 @@ export interface FooterTrailer {
   readonly sectionsCrc: number;
 }
 
-/** Sections and trailer; belongs at the very end of the file. */
+/** Encodes the sections and the trailer, which must be written at the very end of the file. */
 export function encodeFooter(
   index: SegmentIndex,
   end: { readonly lastGroup: number; readonly endOffset: number },
@@ -102,7 +102,7 @@ export function encodeFooter(
   return footer;
 }
 
-/** Undefined when the segment was not sealed, or its trailer is corrupt or left from the file's previous use. */
+/** Returns undefined when the segment was not sealed, or its trailer is corrupt or left from the file's previous use. */
 export function decodeTrailer(trailer: Buffer, id: SegmentId, crc32: Crc32): FooterTrailer | undefined {
   if (trailer.length !== trailerBytes || trailer.toString('latin1', 0, 8) !== trailerMagic) return undefined;
   if (trailer.readUInt32LE(8) !== id.seed || trailer.readUInt32LE(12) !== id.tag) return undefined;
@@ -116,7 +116,7 @@ export function decodeTrailer(trailer: Buffer, id: SegmentId, crc32: Crc32): Foo
   };
 }
 
-/** Undefined when the sections are corrupt. */
+/** Returns undefined when the sections are corrupt. */
 export function decodeSections(
   bytes: Buffer,
   trailer: FooterTrailer,

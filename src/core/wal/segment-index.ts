@@ -116,7 +116,7 @@ export class SegmentSection {
     return at;
   }
 
-  /** Undefined if the bytes are not a valid section. The caller verifies their checksum. */
+  /** Returns undefined if the bytes are not a valid section. The caller verifies their checksum. */
   static decode(
     source: Buffer,
     start: number,
@@ -215,7 +215,7 @@ export function sectionOf(index: SegmentIndex, partition: PartitionId): SegmentS
 export class PositionMemory {
   private readonly maxBytes: number;
   private usedBytes = 0;
-  /** In the order of their last use. */
+  /** The sections are ordered from least to most recently used. */
   private readonly sections = new Set<SegmentSection>();
 
   constructor(maxBytes: number) {

@@ -18,13 +18,12 @@ export interface SupplyHost {
   readonly directory: string;
   readonly metrics: WalMetrics;
   readonly openSegments: OpenSegments;
-  /** How much of the segment being written is used, from 0 to 1: paces the filling of the next. */
+  /** Returns the used fraction of the current segment, from 0 to 1. It determines how fast the next segment is filled. */
   usedFraction(): number;
-  /** Mean group size in the segment being written; 0 when there is no such segment. */
+  /** Returns the mean group size in the current segment, or 0 if there is no such segment. */
   meanGroupBytes(): number;
-  /** The space state changed. */
   onSpace(space: 'ok' | 'low'): void;
-  /** Any error other than a full disk. The failure is permanent. */
+  /** Reports any error other than a full disk. The failure is permanent. */
   onFailure(error: unknown): void;
 }
 
@@ -33,7 +32,10 @@ const fillChunkBytes = 1024 * 1024;
 const fillLead = 1.25;
 /** How often a paused fill checks how full the current segment is. */
 const fillLookMs = 20;
-/** Bytes of zeros per sync; the WAL's own syncs may queue behind that much. Larger when the segment is needed soon. */
+/**
+ * The bytes of zeros per sync. The WAL's own syncs may queue behind that much, so the larger size is used only when the
+ * segment is needed soon.
+ */
 const fillSyncBytes = { calm: fillChunkBytes, hurried: 4 * fillChunkBytes };
 
 export class SegmentSupply {
@@ -44,7 +46,7 @@ export class SegmentSupply {
   private readonly spares: string[];
   /** Names of the files that are about to become spares, and of the spare that is about to become a segment. */
   private readonly moving = new Set<string>();
-  /** Those of the spare and the moving files that a purge has yet to delete or to fill with zeros. */
+  /** The spare and moving files that a purge has yet to delete or to fill with zeros. */
   private readonly old = new Set<string>();
   private ready: Segment | undefined;
   private waiter: ((segment: Segment | undefined) => void) | undefined;
@@ -54,9 +56,9 @@ export class SegmentSupply {
   private currentSpace: 'ok' | 'low' = 'ok';
   /** When the last step in preparing the awaited segment finished, or when the commit group began to wait. */
   private steppedMs = 0;
-  /** The preparation in progress. */
+  /** Only one segment is prepared at a time. */
   private readonly preparing = new Semaphore(1);
-  /** Directory changes, one after another. */
+  /** Directory changes run one after another. */
   private readonly directoryChanges = new Semaphore(1);
 
   constructor(host: SupplyHost, spares: readonly string[], ready: Segment | undefined) {
@@ -73,7 +75,7 @@ export class SegmentSupply {
     return this.ready !== undefined;
   }
 
-  /** Age of the current step in preparing a segment that a commit group is waiting for; 0 when none is waiting. */
+  /** The age of the current step in preparing a segment that a commit group is waiting for; 0 when none is waiting. */
   get stepAgeMs(): number {
     return this.waiter === undefined ? 0 : this.host.environment.clock.monotonicMs() - this.steppedMs;
   }
@@ -89,7 +91,7 @@ export class SegmentSupply {
       });
   }
 
-  /** The next segment, as soon as there is one; undefined when the supply is stopped or has failed. */
+  /** Resolves with the next segment as soon as there is one, or with undefined if the supply has stopped or failed. */
   take(): Promise<Segment | undefined> {
     const { ready } = this;
     if (ready !== undefined || this.stopping.signal.aborted) {
@@ -124,7 +126,11 @@ export class SegmentSupply {
     }).catch((error: unknown) => this.host.onFailure(error));
   }
 
-  /** @param sequence at least that of the segment which is ready or being prepared */
+  /**
+   * Marks the segments up to `sequence`, and all spares, for a purge.
+   *
+   * @param sequence at least the sequence number of the segment that is ready or being prepared
+   */
   markOld(sequence: number): void {
     this.oldThrough = sequence;
     for (const name of [...this.spares, ...this.moving]) this.old.add(name);
@@ -134,12 +140,15 @@ export class SegmentSupply {
     return this.old.size > 0;
   }
 
-  /** Until the next segment is ready, it may need a spare, because a full disk has no room for a new file. */
+  /** Deletes the spares that a purge has marked; see `deleteSpares`. */
   deleteOldSpares(): void {
     this.deleteSpares((name) => this.old.has(name));
   }
 
-  /** As for the old ones, only once the next segment is ready. */
+  /**
+   * Does nothing until the next segment is ready. That segment may need a spare, because a full disk has no space for a
+   * new file.
+   */
   deleteSpares(isUnwanted: (name: string) => boolean = () => true): void {
     if (!this.isReady || this.stopping.signal.aborted) return;
     const { environment, directory } = this.host;
@@ -201,7 +210,7 @@ export class SegmentSupply {
     }
   }
 
-  /** Undefined when stopped meanwhile. */
+  /** Returns undefined if the supply was stopped meanwhile. */
   private async make(sequence: number): Promise<Segment | undefined> {
     const { environment, directory, metrics, openSegments } = this.host;
     const path = `${directory}/${fileNames.segment(sequence)}`;
@@ -227,7 +236,7 @@ export class SegmentSupply {
       }
       await environment.disk.syncDirectory(directory);
     });
-    // If it was marked too late to be filled with zeros, it is old as a segment now.
+    // If a purge marked the file too late for it to be filled with zeros, `oldThrough` now covers it as a segment.
     this.moving.delete(staging);
     this.old.delete(staging);
     await openSegments.with(segment, () => Promise.resolve());

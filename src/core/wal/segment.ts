@@ -54,19 +54,19 @@ export class Segment {
   readonly sequence: number;
   readonly id: SegmentId;
   readonly sizeBytes: number;
-  /** End of the last synced group. */
+  /** The end of the last synced group. */
   endOffset = headerBlockBytes;
-  /** Number of the last synced group; 0 when there is none, and then the segment is not in use yet. */
+  /** The number of the last synced group. It is 0 while the segment is not in use yet. */
   lastGroup = 0;
   /**
    * Blocks from this offset on may be reserved but never written. Recovery cannot tell, and assumes that of all blocks.
-   * Affects only speed.
+   * The value affects only speed.
    */
   reservedFrom = 0;
   index: SegmentIndex = new Map();
-  /** Bytes of the sections of `index`. */
+  /** The bytes of the sections of `index`. */
   indexBytes = 0;
-  /** Reads and writes in progress. The segment is not recycled while there are any. */
+  /** The number of reads and writes in progress. The segment is not recycled while there are any. */
   users = 0;
   file: DiskFile | undefined;
 
@@ -77,7 +77,7 @@ export class Segment {
     this.sizeBytes = sizeBytes;
   }
 
-  /** Bytes left for frames and for what they add to the footer. */
+  /** The bytes left for frames and for their index entries in the footer. */
   get room(): number {
     return this.sizeBytes - this.endOffset - this.indexBytes - trailerBytes;
   }
@@ -87,7 +87,7 @@ export class Segment {
   }
 }
 
-/** Corruption found at startup. The advice to the operator is the same in all cases. */
+/** Returns the error for corruption found at startup. The advice to the operator is the same in all cases. */
 export function walCorrupt(path: string, offset: number, what: string): LogboomError {
   return new LogboomError(
     'WAL_CORRUPT',
@@ -103,7 +103,7 @@ export function walCorrupt(path: string, offset: number, what: string): LogboomE
 export class OpenSegments {
   private readonly disk: Disk;
   private readonly max: number;
-  /** In the order of their last use. */
+  /** The segments are ordered from least to most recently used. */
   private readonly open = new Set<Segment>();
   /** The most recently used segment. Nearly every use is another write to the current segment. */
   private lastUsed: Segment | undefined;
@@ -126,8 +126,8 @@ export class OpenSegments {
   }
 
   /**
-   * The segment's file, which stays open and is not recycled until `letGo`. Call `letGo` exactly once, even if opening
-   * fails. Returns an open file directly, to spare the hot path a promise.
+   * Returns the segment's file, which stays open and is not recycled until `letGo`. Call `letGo` exactly once, even if
+   * opening fails. Returns an open file directly, to spare the hot path a promise.
    */
   hold(segment: Segment): DiskFile | Promise<DiskFile> {
     if (this.ended) throw new LogboomError('SHUTTING_DOWN', 'the write-ahead log has stopped');
@@ -135,7 +135,7 @@ export class OpenSegments {
     return segment.file ?? this.openFile(segment);
   }
 
-  /** A promise only when there is something to wait for. */
+  /** Returns a promise only if files may have to be closed. */
   letGo(segment: Segment): Promise<void> | undefined {
     segment.users--;
     if (this.lastUsed !== segment) {

@@ -13,9 +13,9 @@ export interface PartitionLog extends LogReader {
   /** A restart recovers at least this trim point, so this is the one to report to others. */
   readonly durableTrimPoint: Lsn;
   /**
-   * The lowest LSN that `read` can return. At or below `firstLsn` as long as entries at or below the trim point are
-   * kept for this replica's own replay, because it has not persisted them (safety rule
-   * "A replica keeps what it must replay").
+   * The lowest LSN that `read` can return. It is at or below `firstLsn` as long as entries at or below the trim point
+   * are kept for this replica's own replay, because it has not persisted them (safety rule "A replica keeps what it
+   * must replay").
    */
   readonly oldestLsn: Lsn;
   /**
@@ -26,24 +26,24 @@ export interface PartitionLog extends LogReader {
    * @throws LogboomError WAL_FAILED, SHUTTING_DOWN, PARTITION_NOT_FOUND (removed)
    */
   append(persist: Persist, onDurable: () => void): void;
-  /** Bytes submitted and not yet durable. The caller uses it for backpressure. */
+  /** The bytes submitted and not yet durable. The caller uses it for backpressure. */
   readonly pendingBytes: number;
   /**
-   * Entries of [from, to), from memory or disk: at least one, and up to `maxBytes` of data. May return fewer to save
-   * disk reads. Empty when `from` is beyond the last LSN. Checks each frame's checksum.
+   * Returns the entries of [from, to), from memory or disk: at least one, and up to `maxBytes` of data. May return
+   * fewer to save disk reads. The result is empty when `from` is beyond the last LSN. Checks each frame's checksum.
    *
    * @throws LogboomError DATA_CORRUPT naming file and offset; RECORD_TRIMMED below `oldestLsn`
    */
   read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly Entry[]>;
-  /** Brings entries into memory for `entriesInMemory`; bounded. */
+  /** Loads entries into a bounded cache, where `entriesInMemory` finds them. */
   load(from: Lsn, to: Lsn, maxBytes: number): Promise<void>;
   /**
-   * The log now begins at `lsn + 1`, with this configuration in force at `lsn`. Durable with the next group. Never
-   * decreases.
+   * Makes the log begin at `lsn + 1`, with this configuration in force at `lsn`. The trim point becomes durable with
+   * the next group, and never decreases.
    */
   setTrimPoint(lsn: Lsn, confState: ConfState): void;
   /**
-   * The replica's persisted LSN: entries above it are never dropped (safety rule
+   * Reports the replica's persisted LSN: entries above it are never dropped (safety rule
    * "A replica keeps what it must replay").
    */
   setPersistedLsn(lsn: Lsn): void;
@@ -74,41 +74,41 @@ export interface WalStats {
 }
 
 export interface WalPurge {
-  /** No file has any byte of an entry that was written before the purge began. */
+  /** Whether no file has any byte of an entry that was written before the purge began. */
   readonly isDone: boolean;
-  /** The partitions that it waits for, and the LSN that each must trim and persist. */
+  /** The partitions that the purge waits for, and the LSN that each must trim and persist. */
   readonly holders: ReadonlyMap<PartitionId, Lsn>;
 }
 
 export interface WriteAheadLog {
-  /** The log of a partition that was recovered at startup or created since. */
+  /** Returns the log of a partition that was recovered at startup or created since. */
   partition(id: PartitionId): PartitionLog | undefined;
   createPartition(id: PartitionId, replicaId: ReplicaId, confState: ConfState): Promise<PartitionLog>;
-  /** Removes a partition, so that its frames no longer keep segments from being dropped. Durable when resolved. */
+  /** Removes a partition, so that its frames no longer keep segments from being dropped. Resolves when that is durable. */
   removePartition(id: PartitionId): Promise<void>;
   readonly partitionIds: readonly PartitionId[];
   readonly stats: WalStats;
   /** The partitions that still need a segment before the newest one. */
   readonly oldSegmentHolders: readonly PartitionId[];
   /**
-   * 'low' while the disk is too full for another segment. Appends should then be rejected with DISK_FULL. Writes that
-   * were already accepted still fit, and there is room for many votes and configuration changes. Returns to 'ok' by
-   * itself when space is freed or a segment is dropped.
+   * The state is 'low' while the disk is too full for another segment. Appends should then be rejected with DISK_FULL.
+   * Writes that were already accepted still fit, and there is space for many votes and configuration changes. It
+   * returns to 'ok' by itself when space is freed or a segment is dropped.
    */
   readonly space: 'ok' | 'low';
-  /** The bytes that can still be written: what is left of the last segment while `space` is low, and otherwise Infinity. */
+  /** The bytes that can still be written: the rest of the last segment while `space` is low, and otherwise Infinity. */
   readonly roomBytes: number;
   readonly segmentBytes: number;
   /** Deletes the segment files that are kept for reuse, in the background. */
   deleteSpares(): void;
-  /** False while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */
+  /** This is false while `space` is low or pending bytes are at their limit. New proposals should then be rejected. */
   readonly canAccept: boolean;
-  /** Bytes submitted and not yet durable, over all partitions. */
+  /** The bytes submitted and not yet durable, over all partitions. */
   readonly pendingBytes: number;
-  /** Bytes of the entries in memory, including those that are not durable yet. */
+  /** The bytes of the entries in memory, including those that are not durable yet. */
   readonly cacheBytes: number;
   /**
-   * Age of the disk write, including its sync, that commit groups are waiting for; 0 when there is none. Time spent
+   * The age of the disk write, including its sync, that commit groups are waiting for; 0 when there is none. Time spent
    * waiting for disk space does not count; see `space`.
    */
   readonly writeAgeMs: number;
@@ -119,7 +119,7 @@ export interface WriteAheadLog {
   readonly failed: Promise<Error>;
   /** Marks all files as old. They are deleted or overwritten with zeros when no partition needs them. A restart forgets this. */
   beginPurge(): void;
-  /** Takes the next step of the purge. To be called until it is done. */
+  /** Takes the next step of the purge. Call it until the result has `isDone`. */
   continuePurge(): WalPurge;
   /** Writes and syncs pending operations, then closes. Operations that are waiting for disk space are abandoned. */
   stop(): Promise<void>;

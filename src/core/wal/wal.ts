@@ -44,7 +44,7 @@ export class Wal implements WriteAheadLog {
   private readonly reader: EntryReader;
   private readonly supply: SegmentSupply;
   private readonly groupCommit: GroupCommit;
-  /** In use, ascending; the last one is being written. */
+  /** The segments in use, in ascending order. The last one is being written. */
   private readonly segments: Segment[];
   private readonly partitions = new Map<PartitionId, WalPartition>();
   /** Partitions whose creation or removal is not durable yet. */
@@ -58,7 +58,7 @@ export class Wal implements WriteAheadLog {
   /** Resolves when the WAL has failed or stopped. Nothing becomes durable after that. */
   private readonly ended: Promise<void>;
   private reportEnd: () => void = () => {};
-  /** Footers being written. */
+  /** Footers are written one at a time. */
   private readonly sealing = new Semaphore(1);
 
   /**
@@ -252,7 +252,8 @@ export class Wal implements WriteAheadLog {
     if (newest <= oldThrough && this.supply.isReady) this.groupCommit.rollFrom(newest);
     this.dropSegments();
     this.supply.deleteOldSpares();
-    // Partitions that trim before the last roll must do so twice, which only the space for that roll is worth.
+    // A partition that trims before the last roll must trim again after it. So holders are reported earlier only if the
+    // roll needs their space.
     if (newest > oldThrough || this.space === 'low') {
       for (const { partitionId, index } of this.partitions.values()) {
         const lsn = index.lastBelow(Math.min(newest, oldThrough + 1));
@@ -331,7 +332,7 @@ export class Wal implements WriteAheadLog {
 
   private *writtenPartitions(): Iterable<WalPartition> {
     for (const partition of this.partitions.values()) if (partition.isWritten) yield partition;
-    // Removed partitions whose `removed` frame is not encoded yet.
+    // A removed partition still counts until its `removed` frame is encoded.
     for (const partition of this.changing) {
       if (partition.isWritten && this.partitions.get(partition.partitionId) !== partition) yield partition;
     }
@@ -404,7 +405,7 @@ export class Wal implements WriteAheadLog {
     if (dropped) this.reportSegments();
   }
 
-  /** The partitions that hold the oldest and the second oldest segment. */
+  /** Returns each partition with the oldest segment that it needs, oldest first. */
   private oldestHolders(): { readonly partitionId: PartitionId; readonly segment: Segment }[] {
     const holders: { partitionId: PartitionId; segment: Segment }[] = [];
     for (const { partitionId, index } of this.partitions.values()) {

@@ -9,7 +9,10 @@
 import type { WalOptions } from './options.js';
 import type { Segment } from './segment.js';
 
-/** Consecutive small groups before zeros are written. Occasional small groups under heavy load need no zeros. */
+/**
+ * The number of consecutive small groups before zeros are written. Occasional small groups under heavy load need no
+ * zeros.
+ */
 const smallInRowMin = 16;
 
 export class ZerosAhead {
@@ -22,7 +25,7 @@ export class ZerosAhead {
     this.zeros = Buffer.alloc(4 * zeroedGroupBytes);
   }
 
-  /** The zeros to write after the next group of `segment`, if anything. Call for every group. */
+  /** Returns the zeros to write after the next group of `segment`, if any. Call it for every group. */
   after(segment: Segment, groupBytes: number): Uint8Array | undefined {
     this.smallInRow = groupBytes < this.smallBytes ? this.smallInRow + 1 : 0;
     const end = segment.endOffset + groupBytes;
