@@ -11,38 +11,46 @@ import type { ClusterPermission, Requirement, StreamPermission } from './permiss
 import type { TokenTable } from './token-table.js';
 import type { TokenEntry } from './tokens-file.js';
 
-/** Whoever makes one call. */
+/** The authenticated caller of one call. */
 export interface Caller {
-  /** Tokens are off: nothing needs to be looked at, for everything is allowed. */
+  /** Whether tokens are off, so that everything is allowed and no check is needed. */
   readonly isUnlimited: boolean;
   /** The token's name; undefined when tokens are off. */
   readonly name?: string;
-  /** These two are the token's limits as the tokens file has them now. */
+  /** `rateLimit` and `concurrentQueries` are the token's limits in the current tokens file. */
   readonly rateLimit?: number | undefined;
   readonly concurrentQueries?: number | undefined;
-  /** Checks what the method requires. `stream`: or group, where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
+  /**
+   * Checks a method's requirement. For a requirement on an agent group, `stream` is the group's name.
+   *
+   * @throws LogboomError PERMISSION_DENIED
+   */
   require(requirement: Requirement, stream: string): void;
-  /** Whether the caller has one of the rights on the stream. Those on a shard are those on its topic. */
+  /** Whether the caller has one of the permissions on the stream. A shard has the permissions of its topic. */
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean;
   mayOnCluster(anyOf: readonly ClusterPermission[]): boolean;
-  /** To be called when nothing is left of the call. */
+  /** Call this when the call has completely ended. */
   leave(): void;
 }
 
 export interface Authenticator {
-  /** Tokens are off. */
+  /** Whether tokens are off. */
   readonly isOpen: boolean;
-  /** This and the next are for alerts and erasures, and missing while tokens are off. */
+  /** Alerts and erasures use `passes` and `readRightsOf`. Both are absent while tokens are off. */
   readonly passes?: NodePasses;
-  /** What the token of this name may read now; undefined if there is none, or if it has expired. */
+  /**
+   * Returns a test for the topics that the named token may read now, or undefined if the token is unknown or has
+   * expired.
+   */
   readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
   /** Calls back for each token whose limits a reload of the tokens file changes. */
   watchLimits?(onChange: (before: TokenEntry, after: TokenEntry) => void): void;
-  /** The error for a caller with this header; undefined if authentication succeeds. */
+  /** Returns the error for a caller with this header, or undefined if authentication succeeds. */
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined;
   /**
-   * @param authorization the header of that name
-   * @param end ends the call with an error, when its token is withdrawn, expires, or loses a permission that the call needs
+   * @param authorization the value of the `authorization` header
+   * @param end ends the call with an error, when its token is revoked, expires, or loses a permission that the call
+   *   needs
    * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED
    */
   enter(method: string, authorization: string | undefined, end: (error: LogboomError) => void): Caller;
@@ -56,14 +64,14 @@ export const anyone: Caller = {
   leave: () => {},
 };
 
-/** Tokens are off: everybody may do everything. */
+/** The authenticator of a node without tokens, which allows everything. */
 export const openAuthenticator: Authenticator = { isOpen: true, refusalOf: () => undefined, enter: () => anyone };
 
 /** A refusal of the same reason is logged at most this often. */
 const logIntervalMs = 10_000;
-/** How many of the streams that a session appends to it remembers. It looks the others up again. */
+/** The limit on the streams for which a session caches its permission. When the cache is full, it is cleared. */
 const rememberedStreamsMax = 1000;
-/** How much a message shows of a name that nobody has checked yet. */
+/** Error messages cut a name to this length, because it has not been validated yet. */
 const shownNameMax = 300;
 
 export class TokenAuthenticator implements Authenticator {
@@ -126,7 +134,7 @@ export class TokenAuthenticator implements Authenticator {
     this.#onLimitsChange = onChange;
   }
 
-  /** Another tokens file is in force: calls in progress that it does not allow any more end at once. */
+  /** Switches to a new tokens file. Calls in progress that it no longer allows end at once. */
   replace(table: TokenTable): void {
     for (const after of table.entries) {
       const before = this.#table.named(after.name) ?? after;
@@ -142,7 +150,7 @@ export class TokenAuthenticator implements Authenticator {
     }
   }
 
-  /** Ends the calls whose tokens have expired since; to be called about once a second. */
+  /** Ends the calls whose tokens have expired. Call it about once per second. */
   endExpired(): void {
     for (const caller of this.#callers) {
       if (this.#hasExpired(caller.entry)) this.#end(caller, tokenExpired(caller.entry));
@@ -151,7 +159,7 @@ export class TokenAuthenticator implements Authenticator {
 
   #end(caller: TokenCaller, error: LogboomError): void {
     this.#callers.delete(caller);
-    // What the call has asked for may be done by now.
+    // The outcome is unknown, because the request may already have been executed.
     caller.end(outcomeUnknown(caller.refused(error)));
   }
 
@@ -159,7 +167,7 @@ export class TokenAuthenticator implements Authenticator {
     return expiresUnixMs !== undefined && expiresUnixMs <= this.#environment.clock.wallMs();
   }
 
-  /** Counts and logs it. */
+  /** Counts and logs the rejection, and returns the error. */
   #refuse(error: LogboomError, method: string): LogboomError {
     const { clock, logger } = this.#environment;
     const { reason } = error;
@@ -179,8 +187,8 @@ interface CallerParts {
 }
 
 /**
- * A call with a valid token. What it was allowed is remembered: a call lasts as long as its token allows that, and a
- * session asks about each of its streams once.
+ * A call with a valid token. It remembers its requirement, so that it can be ended when the token loses that
+ * permission. A session checks each of its streams only once.
  */
 class TokenCaller implements Caller {
   readonly isUnlimited = false;
@@ -234,7 +242,7 @@ class TokenCaller implements Caller {
     return this.entry.cluster.some((right) => anyOf.includes(right));
   }
 
-  /** Takes over what another file says of the token; answers why the call cannot go on, if so. */
+  /** Switches to the token's entry in a reloaded file. Returns an error if the call is no longer allowed. */
   become(entry: TokenEntry): LogboomError | undefined {
     this.entry = entry;
     this.#allowed.clear();
@@ -266,7 +274,7 @@ function isGranted({ grants }: TokenEntry, topic: string, anyOf: readonly Stream
   );
 }
 
-/** The token of `Bearer TOKEN` (RFC 6750, section 2.1); undefined when there is none. */
+/** Returns the token of `Bearer TOKEN` (RFC 6750, section 2.1), or undefined if there is none. */
 function bearerOf(authorization: string | undefined): string | undefined {
   return authorization === undefined ? undefined : /^Bearer +([^\s]+) *$/i.exec(authorization)?.[1];
 }

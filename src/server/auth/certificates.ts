@@ -1,4 +1,4 @@
-/** Certificates and keys as files have them: PEM, checked before anybody relies on them. */
+/** Parses and validates PEM certificates and keys before the node uses them. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
@@ -6,10 +6,10 @@ import type { SecureContextOptions } from 'node:tls';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { NamedFile } from './watched-files.js';
 
-/** What a node shows of itself: its certificate, those between it and its authority, and its key. */
+/** A node's certificate chain (leaf first, then intermediates) and its private key. */
 export interface OwnCertificate {
   readonly chain: readonly X509Certificate[];
-  /** PEM. */
+  /** The certificate and the key are in PEM format. */
   readonly certificate: Buffer;
   readonly key: Buffer;
 }
@@ -45,7 +45,7 @@ export function readOwnCertificate(
   return { chain, certificate: bytes.certificate, key: bytes.key };
 }
 
-/** Certificates of authorities. One that has expired does no harm beside one that has not. */
+/** Reads CA certificates. Expired ones are accepted if at least one has not expired. */
 export function readAuthorities(file: NamedFile, bytes: Buffer, nowMs: number): readonly X509Certificate[] {
   const authorities = readCertificates(file, bytes);
   if (!authorities.some((authority) => nowMs <= expiryOf(authority)))
@@ -53,7 +53,7 @@ export function readAuthorities(file: NamedFile, bytes: Buffer, nowMs: number): 
   return authorities;
 }
 
-/** @throws LogboomError CONFIGURATION_INVALID when the others, who trust these authorities, would refuse the certificate */
+/** @throws LogboomError CONFIGURATION_INVALID if peers that trust these CAs would refuse the certificate */
 export function requireIssuedBy(
   file: NamedFile,
   own: OwnCertificate,
@@ -76,11 +76,11 @@ export function requireIssuedBy(
 }
 
 /**
- * A certificate without an extended key usage allows everything. One with it allows only what it lists, and so does each CA
- * above it; OpenSSL does not count anyExtendedKeyUsage.
+ * A certificate without an extended key usage allows everything. One with it allows only what it lists, and so does
+ * each CA above it; OpenSSL does not count anyExtendedKeyUsage.
  *
- * @param candidates the node's certificate, and then those that may be above it
- * @param refusers who checks it, for the message
+ * @param candidates the node's certificate, and then its possible issuers
+ * @param refusers the parties that verify the certificate, for the message
  */
 export function findMissingUsage(
   { setting, path }: NamedFile,
@@ -107,7 +107,10 @@ export function findMissingUsage(
   return undefined;
 }
 
-/** What OpenSSL refuses, such as a key that is too short, is told now and not at the first connection. */
+/**
+ * Reports a configuration that OpenSSL refuses, such as a key that is too short, now instead of at the first
+ * connection.
+ */
 export function requireUsable(file: NamedFile, options: SecureContextOptions): void {
   try {
     createSecureContext(options);

@@ -1,15 +1,16 @@
 /**
- * A node that searches for an alert or an erasure has no caller's token that may read. It makes up one of its own, a pass, and tells the
- * other nodes its digest over the links, which carry all records anyway. A pass is never stored, and ends with its process.
+ * A node that searches for an alert or an erasure has no caller's token with read permission. So it generates an
+ * internal token, called a pass, and sends its digest to the other nodes over the peer connections, which carry all
+ * records anyway. A pass is never stored, and is lost when its process exits.
  */
 import { digestOf, newToken, TokenTable } from './token-table.js';
 import type { TokenEntry } from './tokens-file.js';
 
-/** A node renews its pass while it evaluates. */
+/** How long a peer's pass is trusted. A node renews its pass while it evaluates. */
 const validMs = 10 * 60_000;
 
 const entryOf = (sha256: string, expiresUnixMs: number | undefined): TokenEntry => ({
-  // No name in a tokens file begins so.
+  // No name in a tokens file can begin with `@`.
   name: '@alerts',
   sha256,
   expiresUnixMs,
@@ -18,7 +19,7 @@ const entryOf = (sha256: string, expiresUnixMs: number | undefined): TokenEntry 
 });
 
 export class NodePasses {
-  /** This node's. */
+  /** The `authorization` header that carries this node's pass. */
   readonly authorization: string;
   readonly sha256: string;
   readonly #others = new Map<number, TokenEntry>();

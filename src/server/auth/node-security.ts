@@ -1,4 +1,4 @@
-/** What secures a node's listeners, from its files: read at the start, and again as they change. */
+/** Loads the tokens and certificates of a node's listeners at startup, and reloads them when their files change. */
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
@@ -27,7 +27,7 @@ import type { Authenticator } from './authenticator.js';
 import type { NamedFile } from './watched-files.js';
 import { tlsCredentials } from '../../client/common/tls-credentials.js';
 
-/** What is withdrawn is out at the latest this long, and a moment, after the file was replaced. */
+/** The interval for polling the files. A revocation takes effect within about this time after a file is replaced. */
 const checkEveryMs = 1000;
 const renewalWarningMs = 14 * 24 * 3600 * 1000;
 
@@ -35,11 +35,11 @@ type SecurityEnvironment = Pick<Environment, 'clock' | 'disk' | 'logger' | 'metr
 
 interface CheckedCertificate {
   readonly own: OwnCertificate;
-  /** No reason to refuse it: a single node works with a certificate that other nodes would not take. */
+  /** A problem causes only a warning, because a single node works with a certificate that other nodes would refuse. */
   readonly problem: CertificateProblem | undefined;
 }
 
-/** Files of gRPC: certificate, key, authorities of clients, authorities of other nodes. */
+/** The TLS files of the gRPC listener: its certificate and key, the CAs of clients, and the CAs of other nodes. */
 interface GrpcTls extends CheckedCertificate {
   readonly clientCa: Buffer | undefined;
   readonly nodeCa: Buffer | undefined;
@@ -49,7 +49,7 @@ interface LinkCertificates extends CheckedCertificate {
   readonly certificateAuthority: Buffer;
 }
 
-/** Credentials of gRPC that can be replaced while it listens; connections that are open stay as they are. */
+/** gRPC credentials that can be replaced while the server listens. Open connections are not affected. */
 class ReplaceableCredentials extends ServerCredentials {
   constructor(context: SecureContextOptions, requireCertificate: boolean) {
     super({ requestCert: requireCertificate, rejectUnauthorized: requireCertificate }, context);
@@ -98,7 +98,7 @@ export class NodeSecurity {
     return security;
   }
 
-  /** Looks for changes until `stop`. */
+  /** Polls the files for changes until `stop`. */
   run(): void {
     this.#rounds.run('later');
   }
@@ -115,7 +115,10 @@ export class NodeSecurity {
     return this.#grpc?.server ?? ServerCredentials.createInsecure();
   }
 
-  /** For the listeners beside gRPC, which show the same certificate; undefined: plain. `onGrpcRenewal` tells of a change. */
+  /**
+   * The TLS options for the other listeners, which present the same certificate as gRPC, or undefined without TLS.
+   * `onGrpcRenewal` reports changes.
+   */
   get serverTlsOptions(): TlsOptions | undefined {
     if (this.#grpc === undefined) return undefined;
     const { tls } = this.#grpc;
@@ -123,7 +126,7 @@ export class NodeSecurity {
     return { ...contextOf(tls), requestCert, rejectUnauthorized: requestCert };
   }
 
-  /** For calls to the gRPC of other nodes. Where clients need a certificate, the node shows its own. */
+  /** Returns the credentials for gRPC calls to other nodes. If clients need a certificate, the node presents its own. */
   channelCredentials(): ChannelCredentials {
     if (this.#grpc === undefined) return credentials.createInsecure();
     const { own, nodeCa, clientCa } = this.#grpc.tls;
@@ -131,12 +134,12 @@ export class NodeSecurity {
     return tlsCredentials(nodeCa ?? null, own.key, own.certificate);
   }
 
-  /** What is wrong with the certificates that are in force. */
+  /** The problems of the certificates that are in use. */
   get certificateProblems(): CertificateProblem[] {
     return [this.#grpc?.tls.problem, this.#link?.problem].filter((problem) => problem !== undefined);
   }
 
-  /** Undefined when links are not encrypted. */
+  /** Returns undefined when links are not encrypted. */
   get linkTls(): LinkTls | undefined {
     if (this.#link === undefined) return undefined;
     const current = (): LinkCertificates => this.#link as LinkCertificates;
@@ -159,7 +162,10 @@ export class NodeSecurity {
     };
   }
 
-  /** The nodes of the cluster, as the metadata has them: from here on they are known by their hosts, beside those of the list. */
+  /**
+   * Updates the hosts against which peers' certificates are checked: those of the nodes in the metadata, and of
+   * `cluster.nodes`.
+   */
   followNodes(nodes: readonly ListedNode[]): void {
     const all = [...this.#configuration.cluster.nodes, ...nodes];
     this.#linkHosts = all.map(({ id, linkAddress }) => ({ id, host: hostOf(linkAddress) }));
@@ -170,7 +176,7 @@ export class NodeSecurity {
     this.#onLinkRenewal.push(callback);
   }
 
-  /** Calls back after what `channelCredentials` answers has changed. */
+  /** Calls back after the result of `channelCredentials` has changed. */
   onGrpcRenewal(callback: () => void): void {
     this.#onGrpcRenewal.push(callback);
   }
@@ -256,7 +262,10 @@ export class NodeSecurity {
     this.#noteInForce('links', this.#link);
   }
 
-  /** Otherwise the other nodes would refuse this one, each with a line in a log that nobody looks at. */
+  /**
+   * Rejects a certificate that does not cover this node's name. Otherwise the other nodes would refuse this one, and
+   * the cause would be easy to miss in their logs.
+   */
   #requireOwnName({ setting, path }: NamedFile, { chain }: OwnCertificate): void {
     const { cluster, nodeId } = this.#configuration;
     const address = isListed(this.#configuration) ? advertisedLinkAddress(this.#configuration) : '';
@@ -320,7 +329,7 @@ export class NodeSecurity {
     });
   }
 
-  /** What is allowed, and may still be a mistake. */
+  /** Warns about settings that are allowed, but may be a mistake. */
   #warn(): void {
     const { advertisedAddresses } = this.#configuration;
     const { logger } = this.#environment;
@@ -351,5 +360,5 @@ function contextOf({ own, clientCa }: GrpcTls): SecureContextOptions {
   return { cert: own.certificate, key: own.key, ...(clientCa === undefined ? {} : { ca: clientCa }) };
 }
 
-/** The host of `HOST:PORT`. An IPv6 address keeps its brackets. */
+/** Returns the host of `HOST:PORT`. An IPv6 address keeps its brackets. */
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'));

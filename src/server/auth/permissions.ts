@@ -1,25 +1,33 @@
-/** Rights, and what a method may require; api/method-table.ts says which does what. */
+/**
+ * The permissions of tokens, and the requirements that a method can have. api/method-table.ts gives each method's
+ * requirement.
+ */
 
-/** `admin` on a stream: to create, change and delete it. `erase`: to erase single records. None of them includes another. */
+/**
+ * `admin` allows creating, changing and deleting a stream, and `erase` allows erasing single records. No permission
+ * includes another.
+ */
 export const streamPermissions = ['append', 'read', 'admin', 'erase'] as const;
 export type StreamPermission = (typeof streamPermissions)[number];
 
 /**
- * `read`: to look at nodes and partitions; `admin`: to look, and to change them. `pipelines`: to see and change what agents
- * collect, which reaches into other machines, so `admin` does not include it. `alerts`: to see and change alerting rules, as `admin`
- * may too.
+ * - `read` allows viewing nodes and partitions.
+ * - `admin` allows viewing and changing them.
+ * - `pipelines` allows viewing and changing the agents' pipelines. They affect other machines, so `admin` does not
+ *   include this.
+ * - `alerts` allows viewing and changing alerting rules, which `admin` allows too.
  */
 export const clusterPermissions = ['read', 'admin', 'pipelines', 'alerts'] as const;
 export type ClusterPermission = (typeof clusterPermissions)[number];
 
-/** What a call must be allowed. */
+/** The permission that a call needs. */
 export type Requirement =
-  /** Any valid token; what is told to whom is the method's business. */
+  /** Any valid token is enough. The method itself decides which data the caller may see. */
   | { readonly on: 'token' }
   | { readonly on: 'cluster'; readonly anyOf: readonly ClusterPermission[] }
-  /** To be an agent of the group that the request names in field 1. */
+  /** The token must belong to an agent of the group that the request names in field 1. */
   | { readonly on: 'group' }
-  /** On the stream that the request names in field 1. */
+  /** The token needs a permission on the stream that the request names in field 1. */
   | { readonly on: 'stream'; readonly anyOf: readonly StreamPermission[] }
-  /** On the stream that each message of the session names. */
+  /** The token needs a permission on the stream that each message of the session names. */
   | { readonly on: 'each-message'; readonly anyOf: readonly StreamPermission[] };

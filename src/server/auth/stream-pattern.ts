@@ -1,17 +1,20 @@
-/** Patterns of stream names, as grants have them: `*` stands for any characters, also none, also `/`; all else for itself. */
+/**
+ * The patterns of stream names in grants. `*` matches zero or more characters, including `/`. Any other character
+ * matches itself.
+ */
 
 const charactersMax = 255;
-/** What a name may consist of (streams/common/stream-name.ts), and `*`. */
+/** A pattern may contain the characters of a name (streams/common/stream-name.ts), and `*`. */
 const allowedPattern = /^[\p{L}\p{M}\p{Nd}._\-/:*]+$/u;
 
-/** What is wrong with a pattern; undefined when nothing is. */
+/** Returns the reason why a pattern is invalid, or undefined if it is valid. */
 export function patternFault(pattern: string): string | undefined {
   if (pattern.length < 1 || pattern.length > charactersMax) return `must have 1 to ${charactersMax} characters`;
   if (allowedPattern.test(pattern)) return undefined;
   return 'may consist of letters, digits, . _ - / : and *, which stands for any characters';
 }
 
-/** Goes back to the last `*` only, so that it takes at most the product of both lengths. */
+/** Backtracks only to the last `*`, so the time is bounded by the product of the two lengths. */
 export function matchesPattern(pattern: string, name: string): boolean {
   let inPattern = 0;
   let inName = 0;

@@ -1,10 +1,10 @@
-/** Tokens by their digests. */
+/** Looks up tokens by their SHA-256 digests. */
 import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { TokenEntry } from './tokens-file.js';
 
 export const digestOf = (token: string): Buffer => hash('sha256', token, 'buffer');
 
-/** A new token: 256 random bits, behind a word by which scanners for secrets know it. */
+/** Generates a token: 256 random bits, after a prefix that secret scanners can recognize. */
 export const newToken = (): string => `logboom_${randomBytes(32).toString('base64url')}`;
 
 interface Known {
@@ -12,14 +12,14 @@ interface Known {
   readonly digest: Buffer;
 }
 
-/** Hexadecimal digits of a digest by which entries are found. */
+/** The number of leading hexadecimal digits of a digest that form the lookup key. */
 const keyDigits = 16;
 
 /**
- * Finds the entry of a token without telling, by the time it takes, how near a guess was. A part of the digest finds the
- * candidates, and the whole of it is compared in constant time. What the time of the look-up could tell is whether that
- * part occurs: nobody can choose a digest, and knowing all of one does not help to find its token, which has 256 random
- * bits.
+ * Finds a token's entry without revealing, through timing, how close a guess was. A prefix of the digest selects the
+ * candidates, and the whole digest is compared in constant time. The timing can reveal only whether that prefix exists.
+ * That is harmless: an attacker cannot choose a digest, and even a whole digest does not help to find its token, which
+ * has 256 random bits.
  */
 export class TokenTable {
   readonly size: number;

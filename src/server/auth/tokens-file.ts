@@ -27,23 +27,26 @@ import { patternFault } from './stream-pattern.js';
 import type { ClusterPermission, StreamPermission } from './permissions.js';
 
 export interface StreamGrant {
-  /** See stream-pattern.ts. */
+  /** Patterns of stream names; see stream-pattern.ts. */
   readonly streams: readonly string[];
   readonly rights: readonly StreamPermission[];
 }
 
-/** A token as the file has it. */
+/** A token's entry in the tokens file. */
 export interface TokenEntry {
   readonly name: string;
   /** The hash of the token's bytes, in lower-case hexadecimal digits. */
   readonly sha256: string;
-  /** Undefined: never. */
+  /** Undefined means that the token never expires. */
   readonly expiresUnixMs: number | undefined;
   readonly grants: readonly StreamGrant[];
   readonly cluster: readonly ClusterPermission[];
-  /** Patterns of the groups whose agent it may be: it sends heartbeats, and gets their pipelines. */
+  /** Patterns of the agent groups for which the token may send heartbeats and fetch pipelines. */
   readonly agentGroups?: readonly string[] | undefined;
-  /** The bytes a second that it may append on each node. This and the next are undefined without a limit. */
+  /**
+   * The bytes per second that the token may append on each node. Here and in `concurrentQueries`, undefined means no
+   * limit.
+   */
   readonly rateLimit?: number | undefined;
   readonly concurrentQueries?: number | undefined;
 }
@@ -74,7 +77,7 @@ const grantSchema = z.strictObject({
 });
 
 const expirySchema = z.string().transform((text, context) => {
-  // No local zone: it may differ from node to node.
+  // The local time zone is not used, because it may differ between nodes.
   const atMs = parseCalendarTime(text);
   if (typeof atMs === 'number') return atMs;
   context.addIssue({
@@ -124,7 +127,7 @@ export function parseTokensFile(path: string, text: string): readonly TokenEntry
   return repetitions.length === 0 ? entries : refuse(path, repetitions);
 }
 
-/** What a node would refuse of one entry, by the names of its fields; empty when it is valid. */
+/** Returns the problems for which a node would refuse the entry. Each names its field. */
 export function entryProblems(entry: TokenEntry): string[] {
   const parsed = entrySchema.safeParse(plainEntry(entry), { reportInput: true });
   return parsed.success ? [] : parsed.error.issues.flatMap(problemsOf);
@@ -198,7 +201,7 @@ function repeated(entries: readonly TokenEntry[], field: 'name' | 'sha256'): str
   });
 }
 
-/** The entry as YAML: an item of `tokens`, indented as one. */
+/** Formats the entry as YAML, indented as an item of `tokens`. */
 export function formatTokenEntry(entry: TokenEntry): string {
   return stringify([plainEntry(entry)], { lineWidth: 0 })
     .trimEnd()
@@ -207,9 +210,10 @@ export function formatTokenEntry(entry: TokenEntry): string {
 }
 
 /**
- * The file with one entry more; comments and everything else stay. `text` is empty for a new file.
+ * Returns the file's text with the entry added, keeping comments and all other content. `text` is empty for a new file.
  *
- * @throws LogboomError CONFIGURATION_INVALID also for an entry that is none, or does not fit to what is there
+ * @throws LogboomError CONFIGURATION_INVALID if the file or the entry is invalid, or the entry conflicts with an
+ *   existing one
  */
 export function withTokenEntry(path: string, text: string, entry: TokenEntry): string {
   const changed = text.trim() === '' ? `version: 1\ntokens:\n${formatTokenEntry(entry)}` : addedTo(path, text, entry);

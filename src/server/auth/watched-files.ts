@@ -5,17 +5,17 @@ import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
 
-/** A file, and what names it: a setting. */
+/** A file, and the setting that names it. */
 export interface NamedFile {
   readonly setting: string;
   readonly path: string;
 }
 
 export interface WatchedFilesOptions<Content> {
-  /** What they are, in logs and metrics: `tokens`, `tls`, `links`. */
+  /** The label of these files in logs and metrics: `tokens`, `tls` or `links`. */
   readonly what: string;
   readonly files: readonly NamedFile[];
-  /** Throws LogboomError CONFIGURATION_INVALID for what must not come into force. */
+  /** Throws LogboomError CONFIGURATION_INVALID if the content must not take effect. */
   readonly parse: (bytes: readonly Buffer[]) => Content;
 }
 
@@ -23,13 +23,14 @@ type WatchEnvironment = Pick<Environment, 'logger' | 'metrics'> & {
   readonly disk: Pick<Environment['disk'], 'readFile'>;
 };
 
-/** Larger ones are no such files. */
+/** No real token or certificate file is larger than this. */
 const fileBytesMax = 4 * 1024 * 1024;
 
 /**
- * Files that come into force together. They are read and compared as a whole: modification times miss changes, and watching
- * misses renames and mounts. What is refused, or cannot be read, leaves in force what was there; that is logged and counted
- * once it was seen twice, because files that belong together are not replaced at one moment.
+ * A set of files that take effect together. Each poll reads and compares their whole content, because modification
+ * times miss changes, and file watchers miss renames and mounts. If the files are invalid or unreadable, the previous
+ * content stays in effect. Such a failure is logged and counted only when it is seen twice, because related files are
+ * not replaced at the same instant.
  */
 export class WatchedFiles<Content> {
   readonly #environment: WatchEnvironment;
@@ -55,7 +56,7 @@ export class WatchedFiles<Content> {
     return content;
   }
 
-  /** Answers the content when it has changed and is sound; never rejects. */
+  /** Returns the content if it has changed and is valid. Never rejects. */
   async reload(): Promise<Content | undefined> {
     let bytes: readonly Buffer[] | undefined;
     try {
@@ -64,7 +65,7 @@ export class WatchedFiles<Content> {
         this.#refused = undefined;
         return undefined;
       }
-      // Also what was refused before: a certificate may not have been valid yet.
+      // Content that was refused before is parsed again, because a certificate may have become valid since.
       const content = this.#options.parse(bytes);
       this.#inForce = bytes;
       this.#refused = undefined;
