@@ -56,10 +56,11 @@ export interface ClusterMemberParts {
   /** The addresses advertised to clients and other nodes. */
   readonly advertisedAddresses: readonly string[];
   /**
-   * Called for each stream replica, found at startup or created later. Returns a function that stops the work on it.
+   * Starts the node's work on a stream replica, found at startup or created later. Returns a function that stops that
+   * work.
    */
   readonly onReplica: (replica: OwnStreamsReplica) => () => Promise<void>;
-  /** Called if the node cannot host its assigned replicas, or is no longer a member. */
+  /** This is called if the node cannot host its assigned replicas, or is no longer a member. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -67,7 +68,7 @@ export class ClusterMember {
   readonly view: ClusterView;
   readonly enrollment: Enrollment;
   readonly leadership: NodeLeadership;
-  /** Where the requests for a partition go. */
+  /** Routes the requests for a partition to its leader. */
   readonly leaders: Leaders;
   /** The partitions of this node, as the API sees them. */
   readonly partitions: Partitions;
@@ -156,17 +157,17 @@ export class ClusterMember {
     );
   }
 
-  /** The node was removed from the cluster, and exits in a moment. */
+  /** Whether the node was removed from the cluster, and exits in a moment. */
   get isRemoved(): boolean {
     return this.#tables.isRemoved;
   }
 
-  /** No other node has confirmed since the start that this one is still a member. */
+  /** Whether no other node has confirmed since the start that this one is still a member. */
   get isUnconfirmed(): boolean {
     return this.#tables.isUnconfirmed;
   }
 
-  /** For calls between nodes that no client has asked for, and that therefore have no token. */
+  /** The channel for calls between nodes that no client has requested, and that therefore have no token. */
   get peerCalls(): PeerCalls {
     return this.#links;
   }
@@ -187,11 +188,11 @@ export class ClusterMember {
     };
   }
 
-  /** Options for opening the node's partitions, between `enrollment.join` and `attach`. */
+  /** Returns the options for opening the node's partitions, between `enrollment.join` and `attach`. */
   partitionOptions(record: FormationRecord): MemberOptions {
     return {
       clusterId: record.clusterId,
-      // The one replica that the node has whatever the metadata says.
+      // The node always has its metadata replica, whatever the table says.
       replicas: [metadataPlacement(record, this.enrollment.self.id)],
       transport: this.#links,
       nodeHeartbeats: this.#links.nodeHeartbeats,
@@ -263,7 +264,7 @@ export class ClusterMember {
     await this.#links.stop();
   }
 
-  /** Only the initial members do; a node that has joined finds the metadata initialized. */
+  /** Only the initial members initialize the metadata. A node that joins later finds it initialized. */
   async #initializeMetadata(record: FormationRecord): Promise<void> {
     const replica = this.#replicas.metadata;
     if (record.seat !== undefined || replica === undefined) return;

@@ -19,7 +19,7 @@ export interface ClusterViewParts {
   readonly leadership: {
     /** Whether this node leads the partition and has applied all that earlier leaders acknowledged. */
     leads(partitionId: PartitionId): boolean;
-    /** The other node that says it leads the partition. */
+    /** Gossip gives the other node that claims to lead a partition. */
     readonly gossip: { leaderOf(partitionId: PartitionId): NodeId | undefined };
   };
 }
@@ -34,7 +34,7 @@ export class ClusterView {
     this.#parts = parts;
   }
 
-  /** Only `TableFollower` calls it, with a table that is newer than the one before. */
+  /** Only `TableFollower` calls this, with a table that is newer than the one before. */
   update(state: ClusterState): void {
     if (state.slots !== this.#state?.slots) this.#slotPartitions = partitionsOfSlots(state.slots);
     this.#state = state;
@@ -90,7 +90,7 @@ export class ClusterView {
     return this.#state && presentNodes(this.#state);
   }
 
-  /** False before there is a table. */
+  /** Returns false before there is a table. */
   get isSingleNode(): boolean {
     return this.presentNodes?.length === 1;
   }
@@ -106,7 +106,7 @@ export class ClusterView {
     return this.#parts.links.directory?.nodeOf(partitionId, replicaId);
   }
 
-  /** The id of the snapshot repository that the node of a replica has verified its access to; empty: none. */
+  /** Returns the id of the snapshot repository to which the replica's node has verified its access, or an empty string. */
   repositoryOf(partitionId: PartitionId, replicaId: ReplicaId): string {
     const nodeId = this.nodeOf(partitionId, replicaId);
     return (nodeId === undefined ? undefined : this.#state?.nodes.get(nodeId)?.repositoryId) ?? '';

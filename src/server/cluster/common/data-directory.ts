@@ -11,7 +11,7 @@
  * DIR/wal/            write-ahead log
  * DIR/partitions/     state stores and sealed segments
  * DIR/search-index/   derived from those; may be deleted at any time (query/index)
- * DIR/cold-cache/     pieces of segments that only the repository has
+ * DIR/cold-cache/     byte ranges of segments that only the repository has
  * ```
  *
  * Invariant: all data in the directory was written by the node that node.json identifies. The first start writes that
@@ -36,10 +36,10 @@ const formatVersions = { alone: 1, member: 2 } as const;
 const advice = 'Restore it, or replace the node';
 
 export interface NodeIdentity {
-  /** 14 hexadecimal digits. Layout 1 only: from layout 2 on, the cluster id is in cluster.json. */
+  /** The cluster's id, as 14 hexadecimal digits. Only layout 1 stores it here; later layouts store it in cluster.json. */
   readonly clusterId: string | undefined;
   readonly nodeId: NodeId;
-  /** New on every fresh directory; 14 hexadecimal digits. */
+  /** An id of 14 hexadecimal digits, which is new for every fresh directory. */
   readonly incarnation: string;
   readonly partitionCount: number;
   readonly createdUnixMs: number;
@@ -54,7 +54,7 @@ export interface DataDirectory {
 }
 
 export interface DataDirectoryOptions {
-  /** Absolute. */
+  /** The path is absolute. */
   readonly path: string;
   readonly nodeId: NodeId;
   readonly partitionCount: number;
@@ -166,7 +166,7 @@ async function readHolder(disk: Disk, path: string): Promise<{ pid: number; host
     const { pid, hostname } = holder;
     return typeof pid === 'number' && typeof hostname === 'string' ? { pid, hostname } : undefined;
   } catch {
-    // Only for the message: the lock, not this file, says that the directory is in use.
+    // The file serves only the error message. The lock decides whether the directory is in use.
     return undefined;
   }
 }
@@ -227,7 +227,7 @@ async function readIdentity(environment: Parts, path: string): Promise<NodeIdent
   return { clusterId: clusterId as string | undefined, ...common };
 }
 
-/** The stored identity. It is updated to match the configuration only while the directory holds no data. */
+/** Returns the stored identity. It is updated to match the configuration only while the directory holds no data. */
 async function ownIdentity(
   environment: Parts,
   stored: NodeIdentity,

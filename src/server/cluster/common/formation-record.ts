@@ -24,14 +24,14 @@ const adviceOnTwins =
   'This cluster never started and holds no data: correct nodeId, and give all of its nodes empty data directories';
 
 export interface FormationRecord {
-  /** 14 hexadecimal digits. */
+  /** The cluster's id, as 14 hexadecimal digits. */
   readonly clusterId: string;
   readonly formedUnixMs: number;
   readonly partitionCount: number;
   readonly replicationFactor: number;
-  /** Ascending by id. The position, from 1, is the member's replica id in the metadata group. */
+  /** The initial members, in id order. A member's position, from 1, is its replica id in the metadata group. */
   readonly members: readonly NodeDescription[];
-  /** Undefined on an initial member that still has its first metadata replica. */
+  /** This is undefined on an initial member that still has its first metadata replica. */
   readonly seat?: MetadataSeat | undefined;
 }
 
@@ -92,7 +92,7 @@ export function hasFormationRecord({ disk }: Pick<Parts, 'disk'>, directory: str
 }
 
 /**
- * Undefined while the node belongs to no cluster.
+ * Returns undefined while the node belongs to no cluster.
  *
  * @throws LogboomError DATA_CORRUPT, DATA_DIRECTORY_MISMATCH (a newer format)
  */
@@ -114,26 +114,26 @@ function parseRecord(file: string, fields: unknown): FormationRecord {
   const parsed = formationRecordSchema.safeParse(fields);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  // Written by an older build that allowed duplicate ids. Such clusters never had partitions.
+  // The file was written by an older build that allowed duplicate ids. Such clusters never had partitions.
   if (issue?.code === 'custom' && issue.params?.['twins'] === true)
     throw damaged(file, `${issue.path.join('.')}: ${twins}`, adviceOnTwins);
   throw damaged(file, `${issue?.path.join('.')} is not valid`, advice);
 }
 
-/** Durable when it resolves. */
+/** Resolves when the record is durable. */
 export async function writeFormationRecord(parts: Parts, directory: string, record: FormationRecord): Promise<void> {
   const formatVersion = record.seat === undefined ? formatVersions.founder : formatVersions.seat;
   await writeChecksummedJson(parts, fileOf(directory), { formatVersion, ...record });
 }
 
-/** The nodes that are known without the metadata. */
+/** Returns the nodes that are known without the metadata. */
 export const nodesOf = ({ members, seat }: FormationRecord): readonly NodeDescription[] => seat?.nodes ?? members;
 
 export function memberOf(record: FormationRecord, nodeId: NodeId): NodeDescription | undefined {
   return nodesOf(record).find(({ id }) => id === nodeId);
 }
 
-/** A node's metadata replica assignment according to the table; undefined if it has none. */
+/** Returns a node's metadata replica assignment according to the table, or undefined if it has none. */
 export function seatIn({ nodes, partitions }: ClusterState, nodeId: NodeId): MetadataSeat | undefined {
   const partition = partitions.get(metadataPartition);
   const own = partition && ownReplica(partition, nodeId);

@@ -22,13 +22,13 @@ export class LocalReplicas {
     return this.#manager?.findReplica(partitionId);
   }
 
-  /** Undefined when this node has none, or it has stopped. */
+  /** Returns undefined if this node has no metadata replica, or if the replica has stopped. */
   get metadata(): MetadataReplica | undefined {
     const replica = this.find(metadataPartition);
     return replica === undefined || replica.stopped !== undefined ? undefined : asMetadataReplica(replica);
   }
 
-  /** Those that have stopped with STATE_DIVERGED. */
+  /** The replicas that have stopped with STATE_DIVERGED. */
   get diverged(): readonly NodeReplica[] {
     return this.#manager?.divergedReplicas ?? [];
   }
@@ -38,7 +38,7 @@ export class LocalReplicas {
   }
 }
 
-/** Undefined before the first entry, and while the store is unreadable. Watchers are called when it recovers. */
+/** Returns undefined before the first entry, and while the store is unreadable. Watchers are called when it recovers. */
 export function appliedState(metadata: MetadataReplica): ClusterState | undefined {
   try {
     return metadata.machine.state;

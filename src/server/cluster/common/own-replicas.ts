@@ -17,7 +17,7 @@ export interface ReplicaWork {
 }
 
 /**
- * Which replicas a node must delete and create. Pure, and safe with metadata of any age:
+ * Returns the replicas that a node must delete and create. The result is safe with metadata of any age:
  *
  * - A replica is deleted only if the metadata marks it as lost, or has allocated its id and no longer lists it. Older
  *   metadata has not allocated the id yet, and so leaves the replica alone.
@@ -48,14 +48,14 @@ function isDropped({ replicas, nextReplicaId }: PartitionView, replicaId: Replic
   return found === undefined ? replicaId < nextReplicaId : found.state === 'lost';
 }
 
-/** The node's newest replica that is not lost. After a rebuild, the previous one may still be in the table. */
+/** Returns the node's newest replica that is not lost. After a rebuild, the previous one may still be in the table. */
 export function ownReplica({ replicas }: PartitionView, nodeId: NodeId): ReplicaView | undefined {
   return replicas
     .filter((replica) => replica.nodeId === nodeId && replica.state !== 'lost')
     .toSorted((one, other) => other.replicaId - one.replicaId)[0];
 }
 
-/** The partitions of which the node has a settled replica. */
+/** Returns the partitions of which the node has a settled replica. */
 export function settledOn({ partitions }: ClusterState, nodeId: NodeId): ReadonlySet<PartitionId> {
   const settled = [...partitions.values()].filter((partition) => ownReplica(partition, nodeId)?.state === 'settled');
   return new Set(settled.map(({ id }) => id));
@@ -65,7 +65,7 @@ function placementOf({ id, initialVoters }: PartitionView, { replicaId }: Replic
   return { partitionId: id, replicaId, confState: confStateOf(initialVoters) };
 }
 
-/** A group's configuration before its first entry. Later changes come from its log or from a snapshot. */
+/** Returns a group's configuration before its first entry. Later changes come from its log or from a snapshot. */
 export function confStateOf(voters: readonly ReplicaId[]): ConfState {
   return { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 }

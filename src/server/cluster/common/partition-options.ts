@@ -35,14 +35,14 @@ export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLi
 
 export function sealingOptionsOf({ sealing, query, disk }: Configuration): SealingOptions {
   const { enabled: isEnabled, ...sizes } = sealing;
-  // Sealing frees space in the end, so it goes on for a while when appends are refused.
+  // Sealing eventually frees space, so its reserve is below the mark at which appends are refused.
   return {
     ...sizes,
     isEnabled,
     blockBytes: query.blockBytes,
     builds: query.threads,
     reserveBytes: Math.ceil(disk.lowWaterMarkBytes / 4),
-    // The margin is for what is sealed in the half minute that an unhurried release takes.
+    // The margin covers the data that is sealed during the half minute that a normal release of local files takes.
     shortBelowBytes: 2 * resumeMarkBytes(disk.lowWaterMarkBytes),
   };
 }
@@ -104,7 +104,7 @@ export function partitionManagerOptions(
     // replicas from this node and so free space.
     importReserveBytes: (partitionId) =>
       partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
-    // The cache gives way well before a full disk refuses appends.
+    // The cache shrinks well before a full disk refuses appends.
     cold: { ...configuration.coldReads, freeBytesMin: 2 * appendsNeedBytes(configuration) },
     tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
     storeProvider,
@@ -133,7 +133,8 @@ export function partitionManagerOptions(
     replica: {
       electionTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
       heartbeatTicks: ticksPerHeartbeat,
-      // One election timeout, so that a group with more frequent traffic does not quiesce and wake all the time.
+      // The delay is one election timeout, so that a group with more frequent traffic does not quiesce and wake all the
+      // time.
       quietAfterTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
       reads:
         cluster.leaseDriftBound === undefined ? {} : { readMode: 'lease', clockDriftBound: cluster.leaseDriftBound },
@@ -151,8 +152,8 @@ export function partitionManagerOptions(
 }
 
 /**
- * Free space at which a full node accepts appends again. It is a quarter above the low-water mark, so that the node
- * does not flap with every file that a compaction writes and deletes.
+ * Returns the free space at which a full node accepts appends again. It is a quarter above the low-water mark, so that
+ * the node does not flap with every file that a compaction writes and deletes.
  */
 export function resumeMarkBytes(lowWaterMarkBytes: number): number {
   return Math.ceil(lowWaterMarkBytes * 1.25);
@@ -163,7 +164,10 @@ export interface SpaceSettings {
   readonly wal: Pick<Configuration['wal'], 'segmentBytes'>;
 }
 
-/** Free space that indexes and caches leave to appends. With a low mark, a new WAL segment needs more than the mark does. */
+/**
+ * Returns the free space that indexes and caches must leave for appends. If the low-water mark is small, a new WAL
+ * segment needs more than the mark.
+ */
 export function appendsNeedBytes({ disk, wal }: SpaceSettings): number {
   return Math.max(resumeMarkBytes(disk.lowWaterMarkBytes), wal.segmentBytes + defaultWalOptions.minFreeBytes);
 }

@@ -11,11 +11,11 @@ export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine
 /** The part of a replica that operators see, for stream and metadata partitions alike. */
 export type ShownReplica = Pick<StreamsReplica, 'partitionId' | 'status' | 'storeBytes' | 'verify'>;
 
-/** What the services need of a node's partitions. */
+/** The services' access to a node's partitions. */
 export interface Partitions {
-  /** Partition of each hash slot. */
+  /** The partition of each hash slot. */
   readonly slotPartitions: readonly PartitionId[];
-  /** Ascending. */
+  /** The stream partitions that have a replica on this node, in ascending order. */
   readonly partitionIds: readonly PartitionId[];
   replicaOf(partitionId: PartitionId): StreamsReplica | undefined;
   /** Partition 0, which holds no streams; undefined as long as this node has no replica of it. */

@@ -26,7 +26,7 @@ export class ReplicaDirectory {
     return this.#nodes.get(partitionId)?.get(replicaId);
   }
 
-  /** Every replica of a node, by partition. */
+  /** Yields the partition id and replica id of every replica on a node. */
   *replicasOn(nodeId: NodeId): Iterable<readonly [PartitionId, ReplicaId]> {
     for (const [partitionId, replicas] of this.#nodes) {
       for (const [replicaId, holder] of replicas) if (holder === nodeId) yield [partitionId, replicaId];
@@ -39,7 +39,7 @@ function metadataReplicas({ members, seat }: FormationRecord): (readonly [Replic
   return members.map(({ id }, index) => [asReplicaId(index + 1), id] as const);
 }
 
-/** The replica of the metadata group that a member begins with. */
+/** Returns the replica of the metadata group that a member begins with. */
 export function metadataPlacement({ members, seat }: FormationRecord, nodeId: NodeId): ReplicaPlacement {
   if (seat !== undefined) {
     return { partitionId: metadataPartition, replicaId: seat.replicaId, confState: confStateOf(seat.initialVoters) };

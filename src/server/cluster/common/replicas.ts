@@ -18,7 +18,7 @@ export type OwnStreamsReplica = Replica<StreamsResult, StreamsStateMachine>;
 
 export const metadataPartition: PartitionId = asPartitionId(metadataPartitionId);
 
-/** The only place that picks a partition's state machine. The casts below rely on it. */
+/** This is the only place that picks a partition's state machine. The casts below rely on it. */
 export function createMachine(partitionId: PartitionId): NodeMachine {
   return partitionId === metadataPartition ? new MetadataMachine() : new StreamsStateMachine();
 }

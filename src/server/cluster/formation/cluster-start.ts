@@ -29,7 +29,7 @@ export interface ClusterStartParts {
   readonly isEmpty: () => boolean;
   /** The other initial members. */
   readonly others: readonly NodeDescription[];
-  /** Rejects when the node does not answer. */
+  /** Rejects when the node does not respond. */
   readonly ask: (node: NodeDescription) => Promise<FormationState>;
   readonly signal: AbortSignal;
 }
@@ -64,7 +64,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
       }
       if (missing?.length === 0 && replica.isLeader) expectApplied((await replica.propose(command)).result);
     } catch (error) {
-      // Transient: a leader change, a full queue, or a store that is reopening.
+      // Retry after a transient error: a leader change, a full queue, or a store that is reopening.
       if (!isLogboomError(error) || !error.retryable) throw error;
       logger.debug('cluster metadata not initialized yet', { error });
     }
@@ -72,7 +72,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
   }
 }
 
-/** The members that do not report the formation record, each with the reason. */
+/** Returns the members that do not report the formation record, each with the reason. */
 async function missingMembers({ record, others, ask }: ClusterStartParts): Promise<readonly MissingMember[]> {
   const answers = await Promise.all(
     others.map(async (node): Promise<MissingMember | undefined> => {
@@ -96,7 +96,7 @@ function explain(missing: readonly MissingMember[], isEmpty: boolean): string {
   return isLost ? `${because}. ${neverBegan}` : because;
 }
 
-/** Depends only on the record, so every member builds the same command. */
+/** The command depends only on the record, so every member builds the same command. */
 export function initialCommand(record: FormationRecord): InitializeClusterCommand {
   const { clusterId, partitionCount, replicationFactor, members } = record;
   const slotPattern = initialSlotPattern(partitionCount);

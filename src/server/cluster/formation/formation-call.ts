@@ -90,7 +90,7 @@ export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => enco
 export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
   decode(outcomeSchema, answer, 'cluster init response');
 
-/** `HOST:PORT`, which the configuration has checked. */
+/** Parses `HOST:PORT`, which the configuration has already validated. */
 export function nodeAddress(address: string): NodeAddress {
   const colon = address.lastIndexOf(':');
   return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
@@ -100,7 +100,7 @@ export function nodeAddress(address: string): NodeAddress {
 export type InitOutcome = { readonly record: FormationRecord } | { readonly because: string };
 
 interface Init {
-  /** Ids of listed nodes. */
+  /** The ids of the listed nodes that the operator chose as initial members. */
   readonly chosen: readonly number[];
   readonly settle: (outcome: InitOutcome) => void;
 }
@@ -134,7 +134,7 @@ export class InitRequests {
     });
   }
 
-  /** The next request to try. */
+  /** Returns the next request to try. */
   next(): Init | undefined {
     const [first] = this.#waiting;
     return first;

@@ -23,7 +23,7 @@ import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationAnswer } from './formation-verdict.js';
 
 const pollTimeoutMs = 2000;
-/** Allows for the founder's two rounds of calls to the other nodes, each of which may run into its timeout. */
+/** The timeout allows for the founder's two rounds of calls to the other nodes, each of which may run into its timeout. */
 const initTimeoutMs = 15_000;
 
 export class FormationOperator {
@@ -36,7 +36,8 @@ export class FormationOperator {
   }
 
   /**
-   * @param configuration that of any listed node; supplies the node list and the certificate for peer connections
+   * @param configuration the configuration of any listed node, which supplies the node list and the certificate for
+   *   peer connections
    * @throws LogboomError CONFIGURATION_INVALID
    */
   static async open(configuration: Configuration): Promise<FormationOperator> {
@@ -59,7 +60,7 @@ export class FormationOperator {
     return new FormationOperator(configuration.cluster.nodes, links);
   }
 
-  /** The state of each listed node, in list order. */
+  /** Returns the state of each listed node, in list order. */
   poll(): Promise<FormationAnswer[]> {
     return Promise.all(
       this.#listed.map(async (node): Promise<FormationAnswer> => {

@@ -26,7 +26,10 @@ export interface PromiseState {
   readonly isFounding: boolean;
 }
 
-/** Whether a node may promise `founder`. `ask`: only if the current holder of the promise has yielded. Pure. */
+/**
+ * Decides whether a node may promise `founder`. `ask` means that it may only if the current holder of the promise has
+ * yielded.
+ */
 export function judgePromise({ id, promisedTo, isFounding }: PromiseState, founder: NodeId): 'give' | 'ask' | 'refuse' {
   if (promisedTo === undefined || promisedTo === founder) return 'give';
   if (founder > promisedTo) return 'refuse';
@@ -36,7 +39,7 @@ export function judgePromise({ id, promisedTo, isFounding }: PromiseState, found
 
 /**
  * Whether a founder has yielded to a node with a lower id, and so will never found a cluster itself. One that has
- * forgotten its promise does not count. Pure.
+ * forgotten its promise does not count.
  */
 export function hasGivenWay({ self, record, promisedTo }: FormationState): boolean {
   return record === undefined && promisedTo !== undefined && promisedTo < self.id;
@@ -44,11 +47,11 @@ export function hasGivenWay({ self, record, promisedTo }: FormationState): boole
 
 export interface FormationPromiseParts {
   readonly environment: Pick<Environment, 'disk' | 'crc32'>;
-  /** Absolute; locked by this node. */
+  /** The absolute path of the data directory, which this node has locked. */
   readonly directory: string;
   readonly id: NodeId;
   readonly listed: readonly ListedNode[];
-  /** Rejects when the node does not answer. */
+  /** Rejects when the node does not respond. */
   readonly ask: (node: ListedNode) => Promise<FormationState>;
 }
 

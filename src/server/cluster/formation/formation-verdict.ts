@@ -1,4 +1,4 @@
-/** Decides what a node without a cluster does next, given the responses of the listed nodes. Pure. */
+/** Decides what a node without a cluster does next, given the responses of the listed nodes. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { memberOf } from '../common/formation-record.js';
 import type { NodeId } from '../../../lib/base/ids.js';
@@ -12,13 +12,16 @@ export interface FormationState {
   readonly listed: readonly ListedNode[];
   readonly partitionCount: number;
   readonly replicationFactor: number;
-  /** Set only once it is durable. Undefined while the node belongs to no cluster, and so has an empty directory. */
+  /**
+   * The record is set only once it is durable. It is undefined while the node belongs to no cluster, and so has an
+   * empty directory.
+   */
   readonly record: FormationRecord | undefined;
   /** The founder that holds this node's promise. Undefined if there is none, or if the build predates promises. */
   readonly promisedTo?: NodeId | undefined;
 }
 
-/** The answer of a listed node, or why there is none. */
+/** The response of a listed node, or the reason why there is none. */
 export type FormationAnswer =
   | { readonly node: ListedNode; readonly state: FormationState }
   | { readonly node: ListedNode; readonly failure: string };
@@ -37,7 +40,7 @@ export type FormationVerdict =
 /** Any two subsets of this size have a node in common. */
 export const majorityOf = (listed: readonly ListedNode[]): number => Math.floor(listed.length / 2) + 1;
 
-/** Why a cluster cannot be formed of these nodes of the list; undefined when it can. */
+/** Returns the reason why the chosen nodes cannot form a cluster, or undefined if they can. */
 export function choiceProblem(listed: readonly ListedNode[], chosen: readonly number[]): string | undefined {
   const ids = listed.map(({ id }) => id);
   const unlisted = chosen.find((id) => !ids.includes(id));
@@ -51,8 +54,9 @@ export function choiceProblem(listed: readonly ListedNode[], chosen: readonly nu
 }
 
 /**
- * @param answers from all listed nodes except `own`
- * @param chosen ids of the nodes that an operator chose as initial members, a majority of the list; undefined: all
+ * @param answers the responses of all listed nodes except `own`
+ * @param chosen ids of the nodes that an operator chose as initial members, a majority of the list, or undefined for
+ *   all
  */
 export function judgeFormation(
   own: FormationState,
@@ -94,7 +98,7 @@ export function judgeFormation(
  * Describes the listed nodes that report a different id than the list gives them; undefined if there are none. Two
  * nodes with one id would count as one member, and a node with another's id would be contacted at the wrong address.
  *
- * @param incarnation of the node that asks, which may have reached itself
+ * @param incarnation the incarnation of the node that asks, which may have reached itself
  */
 export function misnumberedNodes(answers: readonly FormationAnswer[], incarnation?: string): string | undefined {
   const problems = answers.flatMap((answer) => {
@@ -135,7 +139,7 @@ function judgeRecord(own: FormationState, holder: FormationState, record: Format
   return { type: 'refuse', error };
 }
 
-/** How another empty node's configuration differs from this node's; undefined if they match. */
+/** Describes how another empty node's configuration differs from this node's. Returns undefined if they match. */
 function differenceOf(own: FormationState, other: FormationState): string | undefined {
   const list = listText(other.listed);
   if (list !== listText(own.listed)) return `has a different list of nodes in cluster.nodes: ${list}`;

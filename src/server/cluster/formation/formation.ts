@@ -44,11 +44,11 @@ const waitingLogMs = 5000;
 
 export interface FormationParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32' | 'logger'>;
-  /** Absolute; locked by this node, with node.json. */
+  /** The absolute path of the data directory, which this node has locked and which has its node.json. */
   readonly directory: string;
   /** This node's state, which has no record. */
   readonly own: FormationState;
-  /** Rejects when the node does not answer. */
+  /** Rejects when the node does not respond. */
   readonly ask: (node: ListedNode) => Promise<FormationState>;
   readonly promise: FormationPromise;
   /** Asks a node for its promise. Resolves with the reason if it declines, and rejects if it does not respond. */

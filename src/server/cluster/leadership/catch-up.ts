@@ -10,7 +10,7 @@ const tryAgainMs = 200;
 export class CatchUp {
   readonly #clock: Clock;
   readonly #behind = new Set<PartitionId>();
-  /** One for each replica, because Node.js warns of more than ten listeners on one signal. */
+  /** Each replica has its own controller, because Node.js warns of more than ten listeners on one signal. */
   readonly #stops: AbortController[] = [];
   readonly #loops: Promise<void>[] = [];
   #isStopped = false;
@@ -27,7 +27,7 @@ export class CatchUp {
     this.#loops.push(this.#untilCaughtUp(replica, stop.signal));
   }
 
-  /** Called when the replica is removed. */
+  /** Call this when the replica is removed. */
   forget(partitionId: PartitionId): void {
     this.#behind.delete(partitionId);
   }

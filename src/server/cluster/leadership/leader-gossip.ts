@@ -11,21 +11,27 @@ import type { CallMethod } from '../../../core/transport/index.js';
 
 export const leadersMethod = 'leaders';
 
-/** Polled, because a changed wait reason triggers no event, and a newly connected peer has been told nothing yet. */
+/**
+ * The announcement is also checked periodically, because a changed wait reason triggers no event, and a newly connected
+ * peer has received nothing yet.
+ */
 const checkEveryMs = 2000;
 /** Announcements are repeated, in case one was lost. */
 const repeatMs = 10_000;
 const requestBytesMax = 256 * 1024;
-/** Sentinel partition id: the node must get no more leaderships. Older builds treat it as an unused partition. */
+/**
+ * This sentinel partition id means that the node must get no more leaderships. Older builds treat it as an unused
+ * partition.
+ */
 const leadsNoMore = asPartitionId(-1);
-/** Another sentinel: the node rejects appends for lack of disk space. */
+/** This sentinel means that the node rejects appends for lack of disk space. */
 const shortOfSpace = asPartitionId(-2);
 
 export interface Led {
   readonly partitionId: PartitionId;
   /** The Raft term. If two nodes claim to lead, the higher term wins. */
   readonly term: number;
-  /** What the group's reconciliation is waiting for; empty if nothing. */
+  /** The reason why the group's reconciliation is waiting, or empty if it is not. */
   readonly waitsFor: string;
 }
 
@@ -33,7 +39,7 @@ export interface LeaderGossipParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   /** The partitions that this node leads. */
   readonly led: () => readonly Led[];
-  /** Whether it may be given leaderships. */
+  /** Whether this node may be given leaderships. */
   readonly mayLead: () => boolean;
   readonly isShortOfSpace: () => boolean;
   /** The connected nodes, each with a value that identifies the current connection. */
@@ -86,7 +92,7 @@ export class LeaderGossip {
     this.#wake?.();
   }
 
-  /** The other node that claims to lead the partition in the highest term. */
+  /** Returns the other node that claims to lead the partition in the highest term. */
   leaderOf(partitionId: PartitionId): NodeId | undefined {
     return this.#newest(partitionId)?.nodeId;
   }
@@ -99,12 +105,12 @@ export class LeaderGossip {
     return this.#newest(partitionId)?.waitsFor ?? '';
   }
 
-  /** True for a node that has announced nothing yet. */
+  /** Returns true for a node that has announced nothing yet. */
   mayLead(nodeId: NodeId): boolean {
     return this.#heard.get(nodeId)?.mayLead ?? true;
   }
 
-  /** False for a node that has announced nothing yet. */
+  /** Returns false for a node that has announced nothing yet. */
   isShortOfSpace(nodeId: NodeId): boolean {
     return this.#heard.get(nodeId)?.isShortOfSpace ?? false;
   }
@@ -166,7 +172,7 @@ export class LeaderGossip {
       const isTold = told?.text === text && told.connection === connection && nowMs - told.atMs < repeatMs;
       if (isTold) continue;
       this.#told.set(nodeId, { text, connection, atMs: nowMs });
-      // Not awaited: an unresponsive node must not delay the next announcement to the others.
+      // The call is not awaited, because an unresponsive node must not delay the next announcement to the others.
       call(nodeId, request).catch((error: unknown) => {
         this.#told.delete(nodeId);
         if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { peer: nodeId, error });

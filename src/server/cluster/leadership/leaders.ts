@@ -3,9 +3,9 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 
-/** How long a request waits for a leader before it is rejected. Covers a few elections, in case of split votes. */
+/** How long a request waits for a leader before it is rejected. This covers a few elections, in case of split votes. */
 export const leaderWaitMs = 3000;
-/** Poll interval, for changes that trigger no notification. */
+/** The poll interval, for changes that trigger no notification. */
 const pollMs = 50;
 const refusedRetryAfterMs = 100;
 /** How long a forwarded request waits for a newly elected local replica to become ready to serve. */
@@ -16,26 +16,29 @@ export const lateAnswerMs = 250;
 /** The part of a local replica that routing uses. */
 export interface LeadingReplica {
   readonly isLeader: boolean;
-  /** Elected, but not serving until it has applied all entries that earlier leaders acknowledged. */
+  /**
+   * Whether the replica is elected, but cannot serve until it has applied all entries that earlier leaders
+   * acknowledged.
+   */
   readonly isBecomingLeader: boolean;
-  /** 0 when none is known. */
+  /** The leader's replica id, or 0 if no leader is known. */
   readonly leader: ReplicaId;
   watchLeadership(onChange: () => void): () => void;
 }
 
-/** What routing needs to know of the cluster. */
+/** The part of the cluster's state that routing uses. */
 export interface RoutingView {
   readonly nodeId: NodeId;
-  /** False if the cluster has no such partition. Always true until this node has a table. */
+  /** Returns false if the cluster has no such partition, and always true until this node has a table. */
   hasPartition(partitionId: PartitionId): boolean;
-  /** Undefined if the partition has no replica here, or none yet. */
+  /** Returns undefined if the partition has no replica here, or none yet. */
   replicaOf(partitionId: PartitionId): LeadingReplica | undefined;
-  /** The node that claims to lead the partition. Used when there is no local replica. */
+  /** Returns the node that claims to lead the partition. Routing uses it when there is no local replica. */
   leaderOf(partitionId: PartitionId): NodeId | undefined;
   /** Calls back when the result of `leaderOf` may have changed. Returns a function that unsubscribes. */
   watchLeaders(onChange: () => void): () => void;
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined;
-  /** The node's gRPC `HOST:PORT`; undefined for an unknown node. */
+  /** Returns the node's gRPC `HOST:PORT`, or undefined for an unknown node. */
   addressOf(nodeId: NodeId): string | undefined;
 }
 
@@ -71,12 +74,12 @@ export class Leaders {
     this.#clock = clock;
   }
 
-  /** Undefined for an unknown replica. */
+  /** Returns undefined for an unknown replica. */
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined {
     return this.#view.nodeOf(partitionId, replicaId);
   }
 
-  /** Undefined if no leader is known. */
+  /** Returns undefined if no leader is known. */
   routeOf(partitionId: PartitionId): Route | undefined {
     const replica = this.#view.replicaOf(partitionId);
     if (replica?.isLeader === true) return { type: 'local' };
@@ -88,7 +91,7 @@ export class Leaders {
     return address === undefined ? undefined : { type: 'remote', nodeId, address };
   }
 
-  /** The node that leads a partition, this one included; undefined when none is known. */
+  /** Returns the node that leads a partition, which may be this one, or undefined if none is known. */
   leaderOf(partitionId: PartitionId): NodeId | undefined {
     const route = this.routeOf(partitionId);
     return route?.type === 'local' ? this.#view.nodeId : route?.nodeId;
@@ -108,7 +111,7 @@ export class Leaders {
    * Executes a request at the partition's leader. A rejection that certainly changed nothing is retried at the current
    * leader, for as long as an election may take.
    *
-   * @throws LogboomError NOT_LEADER with a hint; PARTITION_NOT_FOUND; whatever the carriers throw
+   * @throws LogboomError NOT_LEADER with a hint; PARTITION_NOT_FOUND; any error of the executors
    */
   async run<Answer>(partitionId: PartitionId, call: RoutedCall, carriers: Carriers<Answer>): Promise<Answer> {
     // An unknown partition never gets a leader, so do not wait for an election.
@@ -136,7 +139,7 @@ export class Leaders {
   /**
    * Waits until a leader is known.
    *
-   * @param untilMs monotonic
+   * @param untilMs the deadline on the monotonic clock
    * @throws LogboomError NOT_LEADER; the signal's reason
    */
   async await(
@@ -157,7 +160,7 @@ export class Leaders {
    * Waits until this node, if it was just elected, is ready to serve as leader. Forwarded requests use this, because a
    * rejection would cost them a retry delay that is much longer than the wait.
    *
-   * @param untilMs monotonic
+   * @param untilMs the deadline on the monotonic clock
    * @throws LogboomError NOT_LEADER; the signal's reason
    */
   async arrived(
@@ -175,7 +178,7 @@ export class Leaders {
     }
   }
 
-  /** The NOT_LEADER error for a caller, with the leader's address if it is known. */
+  /** Returns the NOT_LEADER error for a caller, with the leader's address if it is known. */
   notLeader(partitionId: PartitionId): LogboomError {
     const route = this.routeOf(partitionId);
     const hint = route?.type === 'remote' ? { leader_node: route.nodeId, leader_address: route.address } : {};

@@ -32,7 +32,7 @@ export class LedPartitions {
     lead.watchLeadership(this.#onChange);
   }
 
-  /** Called when the replica is removed. */
+  /** Call this when the replica is removed. */
   remove(partitionId: PartitionId): void {
     this.#leads.get(partitionId)?.stop();
     this.#leads.delete(partitionId);
@@ -95,7 +95,7 @@ class Lead implements LeadingReplica {
   }
 
   watchLeadership(onChange: () => void): () => void {
-    // A wrapper of its own, so that one callback may watch twice.
+    // Each call gets its own wrapper, so that one callback may watch twice.
     const watcher = (): void => onChange();
     this.#watchers.add(watcher);
     return () => void this.#watchers.delete(watcher);

@@ -25,7 +25,7 @@ export interface NodeLeadershipParts {
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
-  /** What the reconciliation of a group that this node leads is waiting for; empty if nothing. */
+  /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
 }
 
@@ -78,14 +78,14 @@ export class NodeLeadership {
 
   /** Transfers all leaderships of this node, before it stops. */
   resign(): Promise<void> {
-    // Otherwise the placement controller would give them back for as long as it sees this node.
+    // Without this flag, the placement controller would give the leaderships back for as long as it sees this node.
     this.#isLeaving = true;
     this.gossip.changed();
     const { environment, replicas } = this.#parts;
     return transferAllLeaderships(replicas.all, { clock: environment.clock, timeoutMs: shutdownTransferMs });
   }
 
-  /** What `Leaders` routes requests by. */
+  /** Returns the view by which `Leaders` routes requests. */
   routingView(view: ClusterView): RoutingView {
     return {
       nodeId: this.#parts.nodeId,

@@ -1,7 +1,7 @@
 /**
- * A follower stores whatever its leader sends, also below the low-water mark. A leader with a larger disk would so use
- * up the reserve of a majority, and then not even a deletion could be committed. It therefore rejects appends as soon as
- * it could not commit them without the nodes that are short of space.
+ * A follower stores every entry that its leader sends, even below the low-water mark. A leader with a larger disk could
+ * thus use up the reserve of a majority, and then not even a deletion could be committed. So the leader rejects appends
+ * as soon as it could not commit them without the nodes that are short of space.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';

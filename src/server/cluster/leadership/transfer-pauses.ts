@@ -1,4 +1,4 @@
-/** Backoff for replicas that were asked to lead and did not take over, so that another replica gets its turn. */
+/** Backoff for replicas that were asked to lead and did not take over, so that another replica is tried. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -26,7 +26,7 @@ export class TransferPauses {
     this.#pauseMsMax = pauseMsMax;
   }
 
-  /** The partition's replicas that must not be asked now. */
+  /** Returns the partition's replicas that must not be asked now. */
   of(partitionId: PartitionId): ReadonlySet<ReplicaId> {
     const pauses = this.#pauses.get(partitionId);
     if (pauses === undefined) return nobody;

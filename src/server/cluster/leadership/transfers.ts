@@ -14,7 +14,7 @@ import type { NodeReplica } from '../common/replicas.js';
 export const transferMethod = 'transfer-leader';
 
 const requestBytesMax = 1024;
-/** Shorter than the timeout of the peer call. */
+/** This must be shorter than the timeout of the peer call. */
 const transferTimeoutMs = 1500;
 
 const requestSchema = z.object({

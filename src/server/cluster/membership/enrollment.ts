@@ -44,7 +44,7 @@ export class Enrollment {
     return this.#self;
   }
 
-  /** Undefined until the node belongs to a cluster. */
+  /** Returns undefined until the node belongs to a cluster. */
   get record(): FormationRecord | undefined {
     return this.#record;
   }
@@ -91,7 +91,7 @@ export class Enrollment {
     this.#self = { ...this.#self, advertisedAddresses };
   }
 
-  /** The node starts with another metadata replica from now on. Durable when it resolves. */
+  /** Stores the metadata replica with which the node starts from now on. Resolves when that is durable. */
   async changeSeat(seat: MetadataSeat): Promise<void> {
     const { environment, directory } = this.#parts;
     if (this.#record === undefined) return;

@@ -25,7 +25,7 @@ const finalReasons: readonly Reason[] = [
 
 export interface JoinClientParts {
   readonly environment: Pick<Environment, 'clock' | 'disk' | 'crc32' | 'logger'>;
-  /** Absolute; locked by this node, with node.json. */
+  /** The absolute path of the data directory, which this node has locked and which has its node.json. */
   readonly directory: string;
   readonly self: NodeDescription;
   /** The peer addresses of any members, as `HOST:PORT`. */
@@ -60,7 +60,7 @@ export async function joinCluster(parts: JoinClientParts): Promise<FormationReco
   throw new LogboomError('SHUTTING_DOWN', 'the node was stopped before it joined a cluster');
 }
 
-/** The record; or why there is none yet. */
+/** Returns the record, or the reason why there is none yet. */
 async function askAny({ addresses, ask, self }: JoinClientParts, sinceMs: number): Promise<FormationRecord | string> {
   let because = 'there is no address of a cluster member to contact';
   for (const address of addresses) {

@@ -57,14 +57,17 @@ export interface JoinHandlerParts {
   readonly view: Pick<ClusterView, 'leaderState' | 'metadataLeader'>;
   readonly enrollment: Pick<Enrollment, 'record'>;
   readonly links: Pick<ClusterLinks, 'connected' | 'call'>;
-  /** The name in every node's peer certificate, and in no other certificate. Empty: each certificate names its host. */
+  /**
+   * The name in every node's peer certificate, and in no other certificate. If it is empty, each certificate names its
+   * host.
+   */
   readonly sharedName: string;
   readonly scaleOut: Pick<ScaleOut, 'prepare'>;
 }
 
 export class JoinHandler {
   readonly #parts: JoinHandlerParts;
-  /** Keyed by incarnation, to tell apart two nodes that ask for the same id. */
+  /** The map is keyed by incarnation, to distinguish two nodes that ask for the same id. */
   readonly #pending = new Map<string, PendingNode & { readonly seenMs: number }>();
 
   /** The time of each arriving node's last request. */
@@ -74,7 +77,7 @@ export class JoinHandler {
     this.#parts = parts;
   }
 
-  /** Known only on the metadata leader. */
+  /** Only the metadata leader knows the pending nodes. */
   get pending(): readonly PendingNode[] {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [key, { seenMs }] of this.#pending) if (nowMs - seenMs > pendingMs) this.#pending.delete(key);
@@ -288,7 +291,7 @@ export class JoinHandler {
     return { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' };
   }
 
-  /** The member that is already registered with this data directory, if any. */
+  /** Returns the member that is already registered with this data directory, if any. */
   #otherNodeOf({ incarnation }: NodeDescription): NodeView | undefined {
     const state = this.#parts.view.leaderState;
     return state && presentNodes(state).find((known) => known.incarnation === incarnation);

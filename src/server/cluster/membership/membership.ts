@@ -8,7 +8,7 @@ export interface Membership {
   readonly state: () => ClusterState;
   /** Nodes that have asked to join and have not been admitted. */
   readonly pending: () => readonly PendingSketch[];
-  /** What a group's reconciliation is waiting for; empty if nothing. */
+  /** Returns the reason why a group's reconciliation is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
   /** @throws LogboomError the reason why the command was rejected */
   readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;

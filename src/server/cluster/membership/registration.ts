@@ -54,7 +54,7 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
   }
 }
 
-/** On the metadata leader: proposes the description that another member sends. */
+/** Returns the handler with which the metadata leader proposes the description that another member sends. */
 export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'> | undefined): CallMethod {
   return {
     kind: 'unary',

@@ -23,14 +23,15 @@ export interface RepositoryAccessCheck {
   /** The repository id in the metadata. */
   readonly recorded: string;
   /**
-   * The id that the node sees now. Empty: the repository is unreachable or incomplete. Undefined: none is configured.
+   * The id that the node sees now. It is empty if the repository is unreachable or incomplete, and undefined if none is
+   * configured.
    */
   readonly seen: string | undefined;
   /** How long `seen` has been empty. */
   readonly unreachableForMs: number;
 }
 
-/** The repository id that the metadata should record. */
+/** Returns the repository id that the metadata should record. */
 export function verifiedRepository({ recorded, seen, unreachableForMs }: RepositoryAccessCheck): string {
   if (seen !== '') return seen ?? '';
   return unreachableForMs < withdrawAfterMs ? recorded : '';

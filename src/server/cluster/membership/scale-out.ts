@@ -51,7 +51,7 @@ export class ScaleOut {
     return this.#parts.clock.monotonicMs() - this.#askedAtMs < askedMs;
   }
 
-  /** The number of nodes, including one that is about to join a single node. Two until there is a table. */
+  /** The number of nodes, including one that is about to join a single node. The count is 2 until there is a table. */
   get nodesKnown(): number {
     const known = this.#parts.view.presentNodes?.length ?? 2;
     return Math.max(known, this.hasBegun ? 2 : 1);
@@ -65,7 +65,7 @@ export class ScaleOut {
     if (!this.#parts.view.isSingleNode) this.#askedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Returns what a second node must wait for, or undefined if it can join. Starts any snapshots that are needed. */
+  /** Returns the reason why a second node must wait, or undefined if it can join. Starts any snapshots that are needed. */
   prepare(): string | undefined {
     const { replicas, view, hasRepository, clock } = this.#parts;
     if (!view.isSingleNode) return undefined;

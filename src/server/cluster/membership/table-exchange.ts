@@ -1,7 +1,7 @@
 /**
  * Fetches the cluster metadata from other nodes when this node's own replica cannot supply the newest version: there is
- * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node answers with
- * the version that it has. Every version is committed state, so an answer can be outdated but never wrong.
+ * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node responds
+ * with the version that it has. Every version is committed state, so a response can be outdated but never wrong.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { Rounds } from '../../../lib/async/rounds.js';
@@ -40,7 +40,7 @@ export interface TableExchangeParts {
   readonly addresses: () => readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
   readonly onTable: (state: ClusterState) => void;
-  /** Called when a peer reports that this node was removed. */
+  /** This is called when a peer reports that this node was removed. */
   readonly onRemoved: (error: LogboomError) => void;
 }
 
@@ -55,7 +55,7 @@ export class TableExchange {
     this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
   }
 
-  /** Whether any node has answered since the start. */
+  /** Whether any node has responded since the start. */
   get wasAnswered(): boolean {
     return this.#wasAnswered;
   }

@@ -25,7 +25,7 @@ export interface TableFollowerParts {
   readonly links: Pick<ClusterLinks, 'addresses' | 'callAt' | 'follow' | 'handle'>;
   /** The setting `cluster.join`. */
   readonly joinAddresses: readonly string[];
-  /** Called with every newer table that lists this node with its current incarnation. */
+  /** Receives every newer table that lists this node with its current incarnation. */
   readonly onTable: (state: ClusterState) => void;
   /** The node was removed, or its build is too old for the cluster. */
   readonly onFatal: (error: Error) => void;
@@ -56,13 +56,14 @@ export class TableFollower {
     links.handle(tableMethod, tableHandler(view));
   }
 
-  /** The node is no longer a member, and exits in a moment. */
+  /** Whether the node is no longer a member, and exits in a moment. */
   get isRemoved(): boolean {
     return this.#isRemoved;
   }
 
   /**
-   * The table dates from before this start, and no other node has confirmed it. This node may have been removed since.
+   * Whether the table dates from before this start, and no other node has confirmed it. This node may have been removed
+   * since.
    */
   get isUnconfirmed(): boolean {
     return this.#parts.view.isStale && !this.#exchange.wasAnswered;

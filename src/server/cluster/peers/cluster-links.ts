@@ -103,7 +103,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     this.#manager = manager;
   }
 
-  /** The metadata has changed. */
+  /** Updates the peers and the replica directory from a new table. */
   follow(state: ClusterState): void {
     this.#state = state;
     if (this.#record) this.#directory = new ReplicaDirectory(this.#record, state);
@@ -123,7 +123,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     for (const { id, address } of this.#addresses.known(peers)) this.#links.setPeer(id, nodeAddress(address));
   }
 
-  /** Switches unreachable nodes to their other known address. Called every few seconds. */
+  /** Switches unreachable nodes to their other known address. Call it every few seconds. */
   tryOtherAddresses(): void {
     for (const { nodeId, state } of this.#links.status) {
       const other = state === 'connected' ? undefined : this.#addresses.other(nodeId);
@@ -135,7 +135,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#links.status.map(({ nodeId }) => nodeId);
   }
 
-  /** Peers that answer. */
+  /** The peers to which this node has an open connection. */
   get connected(): readonly NodeId[] {
     return [...this.hellos.keys()];
   }

@@ -10,7 +10,7 @@ import type { ClusterLinks } from './cluster-links.js';
 type Links = Pick<ClusterLinks, 'handle' | 'call' | 'hellos'>;
 
 interface Known {
-  /** Undefined if the node did not answer. */
+  /** The address is undefined if the node did not respond. */
   address: string | undefined;
   answeredMs: number;
   asking: Promise<void> | undefined;
@@ -24,7 +24,7 @@ export class ListenerAddresses {
   readonly #method: string;
   readonly #links: Links;
   readonly #clock: Clock;
-  /** Keyed by the connection's hello, because a node that restarts may listen elsewhere. */
+  /** The cache is keyed by the connection's hello, because a node that restarts may listen elsewhere. */
   readonly #known = new WeakMap<object, Known>();
 
   constructor(listener: string, links: Links, clock: Clock) {
@@ -39,7 +39,7 @@ export class ListenerAddresses {
     });
   }
 
-  /** The addresses of the connected nodes that have one. */
+  /** Returns the addresses of the connected nodes that have one. */
   async others(): Promise<Map<NodeId, string>> {
     const found = new Map<NodeId, string>();
     const find = async ([nodeId, hello]: [NodeId, object]): Promise<void> => {

@@ -17,7 +17,10 @@ export class PeerAddresses {
     this.#listed = new Map(listed.map(({ id, linkAddress }) => [id, linkAddress]));
   }
 
-  /** The address to use for each node. If a node's address in the metadata changes at run time, the new one wins. */
+  /**
+   * Returns the address to use for each node. If a node's address in the metadata changes at run time, the new one
+   * wins.
+   */
   known(nodes: readonly Pick<NodeDescription, 'id' | 'linkAddress'>[]): { id: NodeId; address: string }[] {
     const known = nodes.map(({ id, linkAddress }) => {
       const before = this.#told.get(id);
@@ -30,7 +33,7 @@ export class PeerAddresses {
     return known;
   }
 
-  /** Switches to the node's other address and returns it; undefined if only one is known. */
+  /** Switches to the node's other address and returns it. Returns undefined if only one is known. */
   other(nodeId: NodeId): string | undefined {
     const [listed, told] = [this.#listed.get(nodeId), this.#told.get(nodeId)];
     const used = this.#used.get(nodeId);

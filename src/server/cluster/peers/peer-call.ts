@@ -1,4 +1,4 @@
-/** The call by which a replica asks another one of its group for a snapshot of its state. docs/formats/links.md */
+/** The call by which a replica asks another one of its group for a snapshot of its state. See docs/formats/links.md. */
 import { readUint32, writeUint32 } from '../../../lib/base/bytes.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
@@ -11,7 +11,7 @@ export const peerSnapshotMethod = 'peer-snapshot';
 const headerBytes = 4;
 const requestBytesMax = 4096;
 
-/** `u32 partition`, big-endian, followed by the request for its replica. */
+/** The layout is `u32 partition`, big-endian, followed by the request for its replica. */
 export function encodePeerCall(partitionId: PartitionId, request: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(headerBytes + request.length);
   writeUint32(bytes, 0, partitionId);
@@ -19,7 +19,7 @@ export function encodePeerCall(partitionId: PartitionId, request: Uint8Array): U
   return bytes;
 }
 
-/** @param manager of this node */
+/** @param manager returns this node's partition manager, or undefined while the node is starting */
 export function peerSnapshotHandler(manager: () => NodeManager | undefined): CallMethod {
   return {
     kind: 'unary',

@@ -73,7 +73,7 @@ export class GroupReconciler {
     return this.#rounds.stop();
   }
 
-  /** What the reconciliation of a group that this node leads is waiting for; empty if nothing. */
+  /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   waitReason(partitionId: PartitionId): string {
     const waitsFor = this.#groups.get(partitionId)?.waitsFor;
     if (waitsFor === undefined) return '';
@@ -93,7 +93,8 @@ export class GroupReconciler {
         if (replica.isLeader) this.#isSettled = this.#check(replica) && this.#isSettled;
         else this.#groups.delete(replica.partitionId);
       } catch (error) {
-        // A leader change, a full queue, a reopening store or a stopping replica. The next check sees the outcome.
+        // The cause is a leader change, a full queue, a reopening store or a stopping replica. The next check sees the
+        // outcome.
         if (!isLogboomError(error)) throw error;
         this.#isSettled = false;
         environment.logger.debug('Raft membership change failed', { partition: replica.partitionId, error });

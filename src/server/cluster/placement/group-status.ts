@@ -66,8 +66,8 @@ export class MemberActivity {
 }
 
 /**
- * The group's status at the leader's applied LSN. A replica with a full or hung disk still answers heartbeats, so a
- * voter counts as healthy only if it also stores entries.
+ * Returns the group's status at the leader's applied LSN. A replica with a full or hung disk still answers heartbeats,
+ * so a voter counts as healthy only if it also stores entries.
  */
 export function groupStatus(
   status: RaftStatus,

@@ -25,7 +25,7 @@ export class NodeLiveness {
       const mayLead = alive.get(nodeId)?.mayLead !== false;
       if (before === undefined) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
       else if (!alive.has(nodeId)) this.#seen.set(nodeId, { ...before, upSinceMs: nowMs, mayLead });
-      // Short of disk space or about to stop: treat it like a node that has just returned.
+      // A node that is short of disk space or about to stop is treated like one that has just returned.
       else if (!mayLead) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
       else this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: before.upSinceMs, mayLead });
     }

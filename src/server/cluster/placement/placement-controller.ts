@@ -34,7 +34,7 @@ export interface PlacementControllerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
   readonly nodeId: NodeId;
   readonly proposals: MetadataProposals;
-  /** The highest that this node's build supports. */
+  /** The highest feature level that this node's build supports. */
   readonly featureLevel: number;
   readonly view: Pick<ClusterView, 'leaderState'>;
   /** The other nodes that are connected now, and the feature level that each supports. */

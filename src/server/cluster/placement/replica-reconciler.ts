@@ -20,9 +20,9 @@ export interface ReplicaReconcilerParts {
   readonly manager: NodeManager;
   readonly enrollment: Pick<Enrollment, 'record' | 'changeSeat'>;
   readonly onAdded: (replica: NodeReplica) => void;
-  /** Called before a replica is removed. */
+  /** This is called before a replica is removed. */
   readonly onRemoving: (partitionId: PartitionId) => Promise<void> | void;
-  /** Called if the node cannot host its assigned replicas. */
+  /** This is called if the node cannot host its assigned replicas. */
   readonly onFatal: (error: Error) => void;
 }
 
