@@ -1,14 +1,15 @@
-/** The file of `logboom pipeline apply`. */
+/** Parses the file that `logboom pipeline apply` takes. */
 import { readGroups } from './central.js';
 import { Field } from './field.js';
 import { readPipelines } from './schema.js';
 import { readYaml } from './yaml-file.js';
 
 /**
- * A list under `pipelines`, a bare list, or one pipeline. They are checked, and answered as they were written.
+ * Accepts a list under `pipelines`, a bare list, or one pipeline. Validates the pipelines, and returns them as they
+ * were written.
  *
- * @param file for messages
- * @param groups in place of those that the file names
+ * @param file the file's name, for error messages
+ * @param groups overrides the groups that the file names
  * @throws LogboomError CONFIGURATION_INVALID, which names the line
  */
 export function parseCentralFile(file: string, bytes: Uint8Array, groups?: readonly string[]): object[] {

@@ -1,10 +1,10 @@
-/** The check of central pipelines when they are applied. */
+/** Validates central pipelines when they are applied. */
 import { Field } from './field.js';
 import { readPipelines } from './schema.js';
 import { readName } from './values.js';
 
 export interface NewPipeline {
-  /** JSON. */
+  /** The pipeline as JSON text. */
   readonly definition: string;
   readonly groups: readonly string[];
 }
@@ -15,14 +15,18 @@ export interface CheckedPipeline extends NewPipeline {
 
 const groupsMax = 32;
 
-/** Sorted, each once. */
+/** Returns the groups sorted and without duplicates. */
 export function readGroups(field: Field): string[] {
   const groups = [...new Set(field.items().map(readName))].toSorted();
   if (groups.length < 1 || groups.length > groupsMax) field.refuse(`a pipeline has 1 to ${groupsMax} groups`);
   return groups;
 }
 
-/** It compiles users' patterns, so the server runs it in a worker thread. @throws LogboomError CONFIGURATION_INVALID */
+/**
+ * This function compiles users' patterns, so the server runs it in a worker thread.
+ *
+ * @throws LogboomError CONFIGURATION_INVALID
+ */
 export function checkPipelines(given: readonly NewPipeline[]): CheckedPipeline[] {
   const fields = given.map(({ definition }, index) => {
     const path = ['pipelines', index];

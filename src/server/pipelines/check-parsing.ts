@@ -1,4 +1,7 @@
-/** Checks how a pipeline's lines become records by compiling it, so that what the server accepts is what an agent can run. */
+/**
+ * Validates a pipeline's parsing options by compiling them, so that an agent can run every pipeline that the server
+ * accepts.
+ */
 import { accessLogFields } from '../../lib/parsers/access-log.js';
 import { readApacheFormat } from '../../lib/parsers/apache-format.js';
 import { FormatError } from '../../lib/parsers/common/fields.js';
@@ -32,7 +35,7 @@ export interface CompiledTime {
 
 export interface CompiledParsing {
   readonly rule: LineRule | undefined;
-  /** Undefined also for CSV, whose parser depends on the file, and for a module. */
+  /** This is undefined without a parser, and also for a module and for CSV, whose parser depends on the file. */
   readonly parser: FieldParser | undefined;
   readonly time: CompiledTime | undefined;
   /** In release 0.2.0, `time: ymd` named a field. A field that is named like the mode therefore still gives the time. */
@@ -42,9 +45,9 @@ export interface CompiledParsing {
 
 interface CompiledParser {
   readonly parser?: FieldParser;
-  /** Where they are known before a line is seen. */
+  /** The field names, if they are known before any line is parsed. */
   readonly names?: readonly string[] | undefined;
-  /** What the format itself says. */
+  /** The time field and layout that the format itself defines. */
   readonly time?: EventTime | undefined;
 }
 
@@ -56,7 +59,7 @@ export function checkParsing(parsing: Parsing): void {
   compileRedaction(parsing);
 }
 
-/** Undefined for a pipeline that neither drops nor masks. @throws FieldError */
+/** Returns undefined for a pipeline that neither drops nor masks. @throws FieldError */
 export function compileRedaction({ drop = [], mask = [] }: Parsing): CompiledRedaction | undefined {
   if (drop.length + mask.length === 0) return undefined;
   return {
@@ -164,7 +167,7 @@ function compileTime(
 }
 
 function zoneNamed(name: string | undefined): TimeZone {
-  // Its tables take memory, and most times name their zone.
+  // The local zone is loaded lazily, because its tables take memory and most timestamps name their own zone.
   let zone = name === undefined ? undefined : findTimeZone(name);
   if (name !== undefined && zone === undefined)
     throw new FieldError(

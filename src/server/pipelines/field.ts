@@ -1,4 +1,7 @@
-/** Reads plain data that a person wrote. Not zod, which would cost every agent more memory than its sources do. */
+/**
+ * Validates hand-written configuration data. This module avoids zod, which would cost every agent more memory than its
+ * sources do.
+ */
 import { LogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
@@ -6,7 +9,7 @@ import { nearestName } from '../../lib/base/suggest.js';
 
 export type FieldPath = readonly (string | number)[];
 
-/** Its reason is CONFIGURATION_INVALID. */
+/** A CONFIGURATION_INVALID error that names the path of the invalid field. */
 export class FieldError extends LogboomError {
   readonly path: FieldPath;
   readonly problem: string;
@@ -27,7 +30,7 @@ function printable(text: string): string {
 const textLengthMax = 8192;
 const itemsMax = 1000;
 
-/** One value, and where it stands. Every method throws `FieldError`. */
+/** A configuration value and its path. The methods throw `FieldError` if the value is invalid. */
 export class Field {
   readonly value: unknown;
   readonly path: FieldPath;
@@ -41,7 +44,7 @@ export class Field {
     return typeof this.value === 'object' && this.value !== null && !Array.isArray(this.value);
   }
 
-  /** Another value in the same place. */
+  /** Returns a field with another value at the same path. */
   with(value: unknown): Field {
     return new Field(value, this.path);
   }
@@ -58,7 +61,7 @@ export class Field {
     this.refuse(`${text.length > 100 ? `${text.slice(0, 100)}...` : text} ${problem}`);
   }
 
-  /** A map of any keys. */
+  /** Reads a map with arbitrary keys. */
   entries(): [string, Field][] {
     if (!this.isMap) this.refuseValue('is not a map: write "key: value", with a space after the colon');
     const entries = Object.entries(this.value as object).filter(([, value]) => value !== undefined);
@@ -67,9 +70,9 @@ export class Field {
   }
 
   /**
-   * A map of these keys.
+   * Reads a map that may have only the `known` keys.
    *
-   * @param hints what to say of keys that belong elsewhere, or that other programs have
+   * @param hints advice for keys that belong elsewhere, or that other programs use
    */
   fields<const Key extends string>(
     known: readonly Key[],
@@ -101,7 +104,7 @@ export class Field {
     return value;
   }
 
-  /** Text without control characters. */
+  /** Reads text without control characters. */
   line(options?: { mayBeEmpty: boolean }): string {
     const text = this.text(options);
     return /\p{Cc}/u.test(text) ? this.refuseValue('has a control character') : text;

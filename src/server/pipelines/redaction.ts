@@ -1,12 +1,15 @@
-/** For those who hand out or run central pipelines without reading them. */
+/** Compares redaction rules, for code that distributes or runs central pipelines without parsing them fully. */
 
-/** What a pipeline's definition drops and masks, as a text to compare; undefined if it does neither. @param definition JSON */
+/**
+ * Returns the `drop` and `mask` rules of a JSON definition as text that can be compared, or undefined if it has
+ * neither.
+ */
 export function redactionOf(definition: string): string | undefined {
   try {
     const { drop, mask } = JSON.parse(definition) as Record<string, unknown>;
     return drop === undefined && mask === undefined ? undefined : JSON.stringify([drop, mask]);
   } catch {
-    // No agent runs it.
+    // No agent can run a malformed definition.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** The written form of pipelines (docs/send/agent.md): from plain data to `Pipeline`. */
+/** Parses the written form of pipelines (docs/send/agent.md) from plain data to `PipelineSpec`. */
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
@@ -23,14 +23,15 @@ const pipelineHints = {
 };
 
 /**
- * @param place of an agent's own configuration. Without one, paths must be absolute and no module can be named.
+ * @param place the location of an agent's own configuration. Without one, paths must be absolute and no module can be
+ *   named.
  * @throws LogboomError CONFIGURATION_INVALID, whose message begins with the field
  */
 export function parsePipeline(value: unknown, place?: LocalPlace): PipelineSpec {
   return readPipeline(new Field(value), place);
 }
 
-/** Pipelines that are to run together. */
+/** Reads pipelines that will run together, and rejects duplicate names and listen addresses. */
 export function readPipelines(fields: readonly Field[], place?: LocalPlace): PipelineSpec[] {
   const pipelines: PipelineSpec[] = [];
   for (const field of fields) {
@@ -110,7 +111,7 @@ function readPattern(field: Field): string {
   return pattern;
 }
 
-/** A pattern, or `{pattern, with}`. */
+/** Accepts a pattern, or `{pattern, with}`. */
 function readMask(field: Field): Mask {
   const hints = { regex: 'did you mean pattern?', replace: 'did you mean with?', replacement: 'did you mean with?' };
   const given = field.isMap ? field.fields(['pattern', 'with'], hints) : { pattern: field };
@@ -138,7 +139,7 @@ function readMultiline(field: Field): Multiline {
 
 const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'syslog', 'module'] as const;
 
-/** `json`, or `{nginx: FORMAT}`. */
+/** Accepts a parser's name, such as `json`, or a map with its options, such as `{nginx: FORMAT}`. */
 function readParser(field: Field, place: LocalPlace | undefined): Parser {
   const hint = 'write "parser: json", or "parser: {regex: PATTERN}"';
   const given = field.isMap ? field.fields(parserTypes, { type: hint }) : undefined;
@@ -176,7 +177,7 @@ function readParser(field: Field, place: LocalPlace | undefined): Parser {
   }
 }
 
-/** `auto`, the name of a field, or `{mode, field, layout, zone}`. */
+/** Accepts `auto`, the name of a field, or `{mode, field, layout, zone}`. */
 function readTime(time: Field): EventTime {
   const hints = { format: 'did you mean layout?', timezone: 'did you mean zone?' };
   const isMode = timeChoices.some((word) => word === time.value);
@@ -189,7 +190,7 @@ function readTime(time: Field): EventTime {
   return { mode: mode?.word(timeChoices), field: field?.line(), layout: layout?.text(), zone: zone?.line() };
 }
 
-/** The same text for pipelines that are the same, however they were written. */
+/** Returns the same text for equal pipelines, however they were written. */
 export function canonicalJson(pipeline: PipelineSpec): string {
   // The readers above give every object its keys in one order.
   return JSON.stringify(pipeline);

@@ -3,7 +3,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 
 const fileBytesMax = 1 << 20;
 
-/** A file of configuration, which may be a pipe. @throws LogboomError CONFIGURATION_INVALID */
+/** Reads a configuration file, which may be a pipe. @throws LogboomError CONFIGURATION_INVALID */
 export async function readSmallFile(file: string): Promise<Buffer> {
   const chunks: Buffer[] = [];
   try {

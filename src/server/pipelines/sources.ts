@@ -1,4 +1,4 @@
-/** The written form of a pipeline's source. */
+/** Parses the written form of a pipeline's source. */
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { Field } from './field.js';
 import type { ContainerSelector, ContainersSource, FilesSource, JournaldSource, ListenerSource } from './pipeline.js';
@@ -101,7 +101,7 @@ function readPriority(field: Field): number {
   return /^\d+$/.test(field.text()) ? field.count(0, 7) : priorities.indexOf(field.word(priorities, prioritySynonyms));
 }
 
-/** A list of `FIELD=value`, as journalctl takes them, or a map. */
+/** Accepts a list of `FIELD=value`, as journalctl takes them, or a map. */
 function readMatches(field: Field): Record<string, string[]> {
   const split = (item: Field): [string, Field] => {
     const [, name, value] = /^([^=]+)=(.*)$/.exec(item.line()) ?? [];

@@ -5,14 +5,14 @@ import { validateStreamName } from '../../lib/base/stream-name.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
 import type { Field } from './field.js';
 
-/** Where an agent's own configuration is. A central pipeline has no such place. */
+/** The location of an agent's own configuration. A central pipeline has none. */
 export interface LocalPlace {
-  /** Relative paths begin here. */
+  /** Relative paths are resolved against this directory. */
   readonly directory: string;
   readonly home: string;
 }
 
-/** The name of a pipeline, a group or an agent. */
+/** Reads the name of a pipeline, a group or an agent. */
 export function readName(field: Field): string {
   const name = field.text();
   if (/^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._-]{0,99}$/u.test(name)) return name;
@@ -30,7 +30,7 @@ export function readTopic(field: Field): string {
   return topic;
 }
 
-/** They tell sources apart, so a fixed value would mix the sources in a search for context. */
+/** These labels identify a source, so a fixed value would mix different sources in a context search. */
 const sourceLabels = ['file', 'container', 'container_id', 'stream'];
 const labelsMax = 64;
 const labelBytesMax = 8192;
@@ -65,18 +65,18 @@ export function readEncoding(field: Field): string {
   );
 }
 
-/** An absolute path. */
+/** Returns an absolute path. */
 export function readPath(field: Field, place: LocalPlace | undefined): string {
   return resolve(field, place, (directory) => directory);
 }
 
-/** An absolute glob. */
+/** Returns an absolute glob. */
 export function readGlob(field: Field, place: LocalPlace | undefined): string {
   if (field.line().endsWith('/')) field.refuseValue(`is a directory; name its files, as in ${field.line()}*.log`);
   return resolve(field, place, escapeGlob);
 }
 
-/** One without a slash is for a file's name in any directory. */
+/** A glob without a slash matches a file name in any directory. */
 export function readExclusion(field: Field, place: LocalPlace | undefined): string {
   const glob = withoutVariables(field);
   if (!glob.includes('/')) return `/**/${glob}`;
@@ -84,7 +84,7 @@ export function readExclusion(field: Field, place: LocalPlace | undefined): stri
   return whole.startsWith('**/') ? `/${whole}` : resolve(field, place, escapeGlob, whole);
 }
 
-/** The glob that matches this path alone. */
+/** Returns a glob that matches only this path. */
 export function escapeGlob(literal: string): string {
   return literal.replaceAll(/[\\*?[\]{}()!]/g, '\\$&');
 }
@@ -102,7 +102,7 @@ function resolve(
   return path.join(escape(place.directory), written);
 }
 
-/** `HOST:PORT`; a port alone is on 127.0.0.1. */
+/** Returns `HOST:PORT`. The host defaults to 127.0.0.1. */
 export function readListenAddress(field: Field): string {
   const [, host = '127.0.0.1', port] = /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{1,5})$/i.exec(field.text().trim()) ?? [];
   if (port === undefined || Number(port) > 65_535) field.refuseValue('is not HOST:PORT, such as 127.0.0.1:5514');

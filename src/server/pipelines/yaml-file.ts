@@ -1,4 +1,4 @@
-/** Files of YAML or JSON, with errors that name the line. */
+/** Reads YAML or JSON files, with errors that name the line. */
 import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
 import type { Document, YAMLError } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -6,7 +6,7 @@ import { decodeTextFile } from '../../lib/base/text-file.js';
 import { Field, FieldError } from './field.js';
 import type { FieldPath } from './field.js';
 
-/** A file of pipelines. @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
+/** Reads a file of pipelines. @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
 export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {
   const { documents, at } = parse(file, bytes, 'pipeline');
   const second = documents.slice(1).find(hasContent);
@@ -15,9 +15,9 @@ export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: F
 }
 
 /**
- * A result for each document that is not empty.
+ * Returns a result for each document that is not empty.
  *
- * @param item what the file's lists hold, for messages
+ * @param item the noun by which error messages refer to a list item
  * @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read`
  */
 export function readYamlDocuments<Result>(
@@ -61,7 +61,7 @@ function readDocument<Result>(
   let value: unknown = null;
   if (document) {
     visit(document, {
-      // As written: the label 1.10 is not 1.1, and 007 not 7.
+      // Scalars keep their source text, so that the label 1.10 does not become 1.1, nor 007 become 7.
       Scalar(_, node) {
         if (typeof node.value === 'number' || typeof node.value === 'boolean') node.value = node.source;
       },
@@ -96,7 +96,7 @@ function syntaxProblem({ code, message }: YAMLError, item: string): string {
   return `${message.replaceAll(/\p{Cc}/gu, ' ').slice(0, 200)}; check the indentation, and quote values that have : or #, or begin with {`;
 }
 
-/** Where the field begins, or else the nearest field above it that the file has. */
+/** Returns the offset at which the field begins, or that of its nearest ancestor if the file lacks the field. */
 function offsetOf(document: Document.Parsed | undefined, path: FieldPath): number {
   let node: unknown = document?.contents;
   let offset = document?.contents?.range[0] ?? 0;
