@@ -13,7 +13,7 @@ import { metadataPartition } from '../cluster/common/replicas.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
 
 export interface PlanOptions {
-  /** May be undefined if the repository has snapshots of only one cluster. */
+  /** The id may be undefined if the repository has snapshots of only one cluster. */
   readonly sourceClusterId: string | undefined;
   /** Names of manifests to exclude. */
   readonly without: readonly string[];
@@ -54,9 +54,9 @@ export async function makePlan(
 }
 
 /**
- * The error with which a restore would refuse the snapshots of a cluster, or undefined when it would take them.
+ * Returns the error with which a restore would refuse the snapshots of a cluster, or undefined if it would accept them.
  *
- * @param configuredPartitions asked only when no snapshot of the metadata says how many partitions the cluster had
+ * @param configuredPartitions called only when no snapshot of the metadata says how many partitions the cluster had
  */
 export async function findRestoreRefusal(
   repository: SnapshotRepository,
@@ -115,7 +115,7 @@ async function planPartitions(
   return partitions;
 }
 
-/** The nodes of the new cluster: the configured list, or only this node. */
+/** Returns the nodes of the new cluster: the configured list, or only this node. */
 export function nodesOf({ cluster, nodeId }: Configuration): Configuration['cluster']['nodes'] {
   return cluster.nodes.length > 0 ? cluster.nodes : [{ id: nodeId, linkAddress: '' }];
 }
@@ -226,7 +226,7 @@ async function clusterStateOf(
   return machine.state;
 }
 
-/** An in-memory reader for a small state. */
+/** Returns an in-memory reader for a small state. */
 function readerOf(entries: readonly IndexEntry[], { lsn }: Manifest): StateReader {
   const isIn = (key: Uint8Array, from: Uint8Array, to: Uint8Array): boolean =>
     Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0;

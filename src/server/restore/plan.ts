@@ -20,15 +20,14 @@ const lsn = z.int().min(1).transform(asLsn);
 
 const partitionSchema = z.object({
   id: z.int().min(1).transform(asPartitionId),
-  /** Undefined if the partition has no usable snapshot, and starts empty. */
+  /** The snapshot is undefined if the partition has no usable snapshot, and starts empty. */
   snapshot: z
     .object({
       manifest: z.string(),
-      /** `sha256` of the manifest. */
       manifestSha256: z.string(),
       lsn,
       term: z.int().min(0).transform(asTerm),
-      /** By the clock of the node that took it. */
+      /** This time is from the clock of the node that took the snapshot. */
       createdUnixMs: z.number(),
       bytes: z.number(),
     })
@@ -38,16 +37,16 @@ const partitionSchema = z.object({
 });
 
 export const planSchema = z.object({
-  /** Id of the new cluster. */
+  /** The id of the new cluster. */
   clusterId: identity,
   sourceClusterId: z.string(),
   repositoryId: z.string(),
   createdUnixMs: z.number(),
-  /** Derives each stream's new epoch from its old one. In [1, 2^53). */
+  /** The salt, in [1, 2^53), with which each stream's new epoch is derived from its old one. */
   salt: z.int().min(1),
   partitionCount: z.int().min(1),
   replicationFactor: z.int().min(1),
-  /** Ascending by id. A single node has an empty address. */
+  /** The nodes are in id order. A single node has an empty address. */
   nodes: z
     .array(z.object({ id: z.int().min(1).transform(asNodeId), linkAddress: z.string(), incarnation: identity }))
     .min(1),
@@ -93,7 +92,7 @@ export function parsePlan(object: string, bytes: Uint8Array): RestorePlan {
 
 const checksum = (fields: object): string => createHash('sha256').update(JSON.stringify(fields)).digest('hex');
 
-/** The new cluster's cluster.json, as if it had formed normally. Members report their names and addresses later. */
+/** Returns the new cluster's cluster.json, as if it had formed normally. Members report their names and addresses later. */
 export function recordOf(plan: RestorePlan): FormationRecord {
   const { clusterId, createdUnixMs, partitionCount, replicationFactor, nodes } = plan;
   return {

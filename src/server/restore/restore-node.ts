@@ -52,18 +52,18 @@ import { claimName, encodePlan, parsePlan, planSchema, recordOf } from './plan.j
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
 
 export interface RestoreOptions extends PlanOptions {
-  /** Id of the new cluster, when another node has made the plan. */
+  /** The id of the new cluster, when another node has made the plan. */
   readonly joinPlan: string | undefined;
-  /** Called once, before anything is restored. */
+  /** This is called once, before anything is restored. */
   readonly onPlan?: (plan: RestorePlan, isResumed: boolean) => Promise<void>;
   readonly onProgress?: (partition: PartitionId, progress: SnapshotProgress) => void;
   readonly onRestored?: (partition: RestoredPartition) => Promise<void>;
 }
 
 export interface RestoredPartition extends PlannedPartition {
-  /** Number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
+  /** The number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
   readonly streams: number | undefined;
-  /** The objects of segments that only the repository had, and that it has lost. Left out if there are none. */
+  /** The names of lost objects whose segments existed only in the repository. The field is absent if there are none. */
   readonly lostObjects?: readonly string[];
 }
 
@@ -73,7 +73,7 @@ const advice = 'Empty the directory, and start the restore again';
 interface Held {
   readonly plan: RestorePlan;
   readonly nodeId: NodeId;
-  /** Random id of this directory; 14 hexadecimal digits. */
+  /** The random id of this directory, as 14 hexadecimal digits. */
   readonly mark: string;
 }
 
@@ -332,7 +332,7 @@ class NodeRestore {
     });
   }
 
-  /** Answers the objects that are lost. */
+  /** Returns the names of the objects that are lost. */
   async #copyRemoteSegments(source: PartitionArchive, manifest: Manifest): Promise<string[]> {
     const { plan, nodeId } = this.#held;
     const { signal, onProgress } = this.#options;
@@ -363,7 +363,10 @@ class NodeRestore {
   }
 }
 
-/** This node's replica of the partition, as the new cluster's first command will place it; undefined if it has none. */
+/**
+ * Returns this node's replica of the partition, as the new cluster's first command will place it, or undefined if it
+ * has none.
+ */
 function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId): ReplicaPlacement | undefined {
   const partition = initialCommand(recordOf(plan)).partitions.find(({ id }) => id === partitionId);
   const own = partition?.replicas.find((replica) => replica.nodeId === nodeId);
@@ -390,7 +393,7 @@ async function readPlanned(
 
 const claimSchema = z.object({ formatVersion: z.literal(1), nodeId: z.int(), mark: z.string() });
 
-/** The mark of the directory that has claimed the node; undefined if none has. */
+/** Returns the mark of the directory that has claimed the node, or undefined if none has. */
 async function readClaim(
   repository: SnapshotRepository,
   { plan, nodeId }: Held,

@@ -8,7 +8,7 @@ import { readBatches, StreamsStateMachine, type StreamView } from '../../core/st
 
 export interface SnapshotStreams {
   readonly streams: readonly StreamView[];
-  /** The batches of one of the streams, as they are stored. */
+  /** Yields the batches of one of the streams, as they are stored. */
   payloadsOf(stream: StreamView): AsyncIterable<Uint8Array>;
 }
 
@@ -39,7 +39,7 @@ export async function readSnapshotStreams(
 
 type Chunk = Manifest['chunks'][number];
 
-/** Fetches one chunk at a time, and keeps the last: reads mostly go on where the one before has ended. */
+/** Fetches one chunk at a time and caches the last one, because reads are mostly sequential. */
 function keepingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: Chunk) => Promise<Entry[]> {
   const turn = new Semaphore(1);
   let last: { readonly chunk: Chunk; readonly entries: Entry[] } | undefined;
@@ -56,7 +56,10 @@ function keepingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: 
 
 const hexOf = (key: Uint8Array): string => Buffer.from(key).toString('hex');
 
-/** `getIndex` cannot wait for a chunk. It knows the first, which has the one key that loading the streams gets. */
+/**
+ * `getIndex` is synchronous, so it sees only the first chunk, which is prefetched. That chunk has the only key that
+ * loading the streams looks up.
+ */
 async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSignal): Promise<StateReader> {
   const indexOf = keepingLast((chunk) => readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }));
   const recordsOf = keepingLast(async (chunk) =>
