@@ -37,11 +37,12 @@ import type { MakeGrpcServer, ServesGrpc } from '../services/protocols/grpc/grpc
 import type { ArchiveService, ArchiveServiceParts } from '../services/export/archive/archive-service.js';
 import type { ExportPorts } from '../services/export/common/ports.js';
 import type { NodeSecurity } from '../server/auth/node-security.js';
-import type { QueryParts } from '../services/query/common/parts.js';
 import type { SearchService } from '../services/query/search-service.js';
 import type { TableParts } from '../services/sql/feed/tables.js';
 import type { SqlService } from '../services/sql/sql-service.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
+import type { NodeServiceName } from '../server/api/common/service-methods.js';
+import type { NodeService, NodeServiceParts } from '../server/api/node-service.js';
 
 /** How long clients that were asked to leave may take before their connections are closed. */
 const leaveMs = 500;
@@ -56,7 +57,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
   /** The simulator has no worker threads, and does without. */
-  readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
+  readonly startSearch?: (parts: NodeServiceParts) => SearchService;
   readonly startArchives?: (parts: Omit<ArchiveServiceParts, 'workers'>) => ArchiveService;
   readonly startSql?: (parts: Omit<TableParts, 'workers'>, search: SearchService) => SqlService;
   /** Only the simulator does without, in the runs that have no export. */
@@ -64,11 +65,14 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** The same for alerts. */
   readonly alertPorts?: AlertPorts | undefined;
   /** Without it the node takes no new erasures, but does its part in those of others. */
-  readonly erasureSearch?: ((parts: Omit<QueryParts, 'workers'>, pass: PassSharing) => ErasureSearch) | undefined;
+  readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
+
+/** The compiler demands an entry for each service of proto/. An entry is undefined only in the simulator. */
+type NodeServices = { readonly [Name in NodeServiceName]: NodeService<Name> | undefined };
 
 export class NodeServer {
   readonly #parts: NodeServerParts;
@@ -80,11 +84,8 @@ export class NodeServer {
   #freeSpace: FreeSpaceMonitor | undefined;
   #services: Services | undefined;
   #api: Api | undefined;
+  #nodeServices: NodeServices | undefined;
   #groups: Groups | undefined;
-  #exports: Exports | undefined;
-  #alerts: Alerts | undefined;
-  #erasures: Erasures | undefined;
-  #search: SearchService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
   #grpc: ServesGrpc | undefined;
@@ -196,19 +197,13 @@ export class NodeServer {
       repository: this.#storage.repository?.connection,
       cluster: cluster.access,
       authenticator: security.authenticator,
-      queries: () => opened(this.#search).methods,
-      sql: () => this.sql.methods,
-      groups: () => this.groups.methods,
-      exports: () => opened(this.#exports).methods,
+      methodsOf: (name) => opened<NodeService<typeof name>>(opened(this.#nodeServices)[name]).methods,
       archives: () => this.#archives ?? noArchives,
-      alerts: () => opened(this.#alerts).methods,
-      erasures: () => opened(this.#erasures).methods,
       serviceFindings: (context) => this.#serviceFindings(context),
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
-    services.streamGrowth.run();
-    this.#stops.push(() => services.streamGrowth.stop());
+    this.#run(services.streamGrowth);
     this.#stops.push(() => services.audit.stop());
     security.authenticator.watchLimits?.((...entries) => services.audit.tokenLimits(this.#parts.name, ...entries));
     const encodedApi = new EncodedApi(services);
@@ -228,59 +223,52 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
-    const peerParts = { ...shared, ...cluster.access };
-    const groups = new Groups(peerParts);
-    this.#groups = groups;
-    groups.run();
-    this.#stops.push(() => groups.stop());
-    const { exportPorts } = this.#parts;
-    this.#exports =
-      exportPorts && new Exports({ ...peerParts, ...groups.shared, ...exportPorts, router: services.router });
-    this.#exports?.run();
-    this.#stops.push(() => this.#exports?.stop());
-    const catalog = this.#exports?.catalog;
-    this.#archives = catalog && this.#parts.startArchives?.({ ...shared, catalog, readBudget: services.readBudget });
-    const queryParts = { ...shared, cluster: cluster.access, api: this.#api, archives: () => opened(this.#archives) };
-    this.#search = this.#parts.startSearch?.(queryParts);
-    this.#storage.addPurgedPart((lsns) => this.#search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
-    this.#stops.push(() => this.#search?.stop());
-    this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);
-    this.#stops.push(() => this.#sql?.stop());
-    this.#startAlertsAndErasures(queryParts, member);
+    this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
     return encodedApi;
   }
 
-  #startAlertsAndErasures(queryParts: Omit<QueryParts, 'workers'>, { peerCalls: peers }: ClusterMember): void {
-    const { alertPorts: ports, erasureSearch, security, environment } = this.#parts;
-    const { authenticator } = security;
+  /** The services start in the order in which they stand here, and stop in reverse. Each may use those before it. */
+  #startNodeServices(parts: NodeServiceParts): NodeServices {
+    const { exportPorts, alertPorts, startArchives, startSearch, startSql, erasureSearch, name } = this.#parts;
+    const { authenticator } = this.#parts.security;
     const { nodeId } = this.#storage.directory.identity;
-    const pass = new PassSharing({
-      clock: environment.clock,
-      authenticator,
-      peers,
-      nodeId,
-      nodes: queryParts.cluster.nodes,
-    });
-    this.#alerts = ports && new Alerts({ ...queryParts, ports, pass, authenticator, peers });
-    this.#alerts?.run();
-    this.#stops.push(() => this.#alerts?.stop());
-    this.#erasures = new Erasures({
-      ...queryParts,
-      peers,
-      node: { id: nodeId, name: this.#parts.name },
-      clusterId: () => this.clusterId,
-      sealing: this.#storage.sealing,
-      purge: (lsns) => this.#storage.purge(lsns),
-      search: erasureSearch?.(queryParts, pass),
-      exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
-    });
-    this.#erasures.run();
-    this.#stops.push(() => this.#erasures?.stop());
+    const { readBudget } = parts.services;
+    const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
+    this.#groups = this.#run(new Groups(parts));
+    const exports = exportPorts && this.#run(new Exports({ ...parts, ...this.#groups.shared, ...exportPorts }));
+    this.#archives = exports && startArchives?.({ ...parts, catalog: exports.catalog, readBudget });
+    const search = startSearch && this.#run(startSearch(parts));
+    this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
+    this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
+    return {
+      GroupService: this.#groups,
+      ExportService: exports,
+      QueryService: search,
+      SqlService: this.#sql,
+      AlertService: alertPorts && this.#run(new Alerts({ ...parts, ports: alertPorts, pass, authenticator })),
+      ErasureService: this.#run(
+        new Erasures({
+          ...parts,
+          node: { id: nodeId, name },
+          clusterId: () => this.clusterId,
+          sealing: this.#storage.sealing,
+          purge: (lsns) => this.#storage.purge(lsns),
+          search: erasureSearch?.(parts, pass),
+          exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
+        }),
+      ),
+    };
+  }
+
+  #run<Service extends Pick<NodeService<NodeServiceName>, 'run' | 'stop'>>(service: Service): Service {
+    service.run?.();
+    this.#stops.push(() => service.stop());
+    return service;
   }
 
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
-    const services = [this.#exports, this.#alerts, this.#erasures];
-    return (await Promise.all(services.map(async (service) => (await service?.findings(context)) ?? []))).flat();
+    const services = Object.values(opened(this.#nodeServices));
+    return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }
 
   async #listen(encodedApi: EncodedApi, otherHandlers: readonly GrpcHandler[]): Promise<string> {

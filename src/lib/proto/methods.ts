@@ -43,6 +43,10 @@ type Named<Name> = Extract<Definition, { readonly name: Name }>;
 type NamesOf<Shape> = Extract<Definition, Shape>['name'];
 
 export type MethodName = Definition['name'];
+export type ServiceName = (typeof services)[number]['name'];
+export type MethodNameOf<Name extends ServiceName> = {
+  [Service in (typeof services)[number] as Service['name']]: Extract<DefinitionsOf<Service>, Definition>['name'];
+}[Name];
 export type HotMethodName = keyof typeof hotCodecs;
 export type UnaryMethodName = NamesOf<{ requestStream: false; responseStream: false }>;
 export type ServerStreamMethodName = NamesOf<{ requestStream: false; responseStream: true }>;

@@ -5,15 +5,30 @@
 import type { Caller } from '../auth/authenticator.js';
 import type { Requirement } from '../auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import type { Method } from '../../lib/proto/methods.js';
+import { allMethods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import type { IncomingCall } from './common/calls.js';
 import type { MessageSink, MessageWriter } from './common/context.js';
+import type { NodeServiceName } from './common/service-methods.js';
 import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
 import type { SessionChannel } from './streams/append-session.js';
 import { decodeColdRequest } from './wire/cold-requests.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
 import { streamNameOf } from './wire/stream-name.js';
+
+/** Returns a `handle` that calls the method in its `NodeService`. `ServiceMethods` guarantees that the function exists. */
+function delegateToService({ service, name }: Method): (services: Services, ...call: unknown[]) => unknown {
+  const serviceName = service.slice(service.lastIndexOf('.') + 1) as NodeServiceName;
+  const key = name.charAt(0).toLowerCase() + name.slice(1);
+  return (services, ...call) => {
+    const methods = services.methodsOf(serviceName);
+    return (Reflect.get(methods, key) as (...call: unknown[]) => unknown).apply(methods, call);
+  };
+}
+
+const rows = new Map<MethodName, unknown>(
+  allMethods.map((method) => [method.name, { handle: delegateToService(method), ...methodTable[method.name] }]),
+);
 
 /** Every method rejects with nothing but LogboomErrors that the caller may see. */
 export class EncodedApi {
@@ -30,7 +45,7 @@ export class EncodedApi {
 
   unary(method: Method, bytes: Buffer, call: IncomingCall): Promise<Buffer> {
     const services = this.#services;
-    const { requires, route, handle } = methodTable[method.name] as UnaryRow<unknown, unknown>;
+    const { requires, route, handle } = rows.get(method.name) as UnaryRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context.caller, bytes);
       const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, context));
@@ -40,7 +55,7 @@ export class EncodedApi {
 
   serverStream(method: Method, bytes: Buffer, writer: MessageWriter, call: IncomingCall): Promise<void> {
     const services = this.#services;
-    const { requires, handle } = methodTable[method.name] as StreamRow<unknown, unknown>;
+    const { requires, handle } = rows.get(method.name) as StreamRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context.caller, bytes);
       return handle(services, request, sinkOf(method, writer, context.signal), context);
@@ -50,7 +65,7 @@ export class EncodedApi {
   /** A right on streams is for the implementation to check, message by message. */
   session(method: Method, channel: SessionChannel, call: IncomingCall): Promise<void> {
     const services = this.#services;
-    const { requires, handle } = methodTable[method.name] as SessionRow;
+    const { requires, handle } = rows.get(method.name) as SessionRow;
     return services.calls.run(method.name, call, (context) => {
       if (requires.on !== 'each-message') context.caller.require(requires, '');
       return handle(services, channel, context);

@@ -4,16 +4,9 @@
  */
 import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { Init } from '../../lib/proto/codec.js';
-import type {
-  HotMethodName,
-  MethodName,
-  RequestOf,
-  ResponseOf,
-  ServerStreamMethodName,
-  UnaryMethodName,
-} from '../../lib/proto/methods.js';
+import type { MethodName, MethodNameOf, ServerStreamMethodName, UnaryMethodName } from '../../lib/proto/methods.js';
 import type { CallContext, MessageSink } from './common/context.js';
+import type { MethodInput, MethodOutput, NodeServiceName } from './common/service-methods.js';
 import * as routes from './routes.js';
 import type { Services } from './services.js';
 import type { SessionChannel } from './streams/append-session.js';
@@ -43,17 +36,15 @@ export interface SessionRow {
   readonly handle: (services: Services, channel: SessionChannel, context: CallContext) => Promise<void>;
 }
 
-/** Methods that carry records take and give bytes: objects were measured to cost a quarter of the throughput. */
-type Input<Name extends MethodName> = Name extends HotMethodName ? Buffer : RequestOf<Name>;
-/** A Buffer is a message that is encoded already. */
-type Output<Name extends MethodName> = Name extends HotMethodName ? Buffer : Init<ResponseOf<Name>> | Buffer;
+type Row<Name extends MethodName> = Name extends UnaryMethodName
+  ? UnaryRow<MethodInput<Name>, MethodOutput<Name>>
+  : Name extends ServerStreamMethodName
+    ? StreamRow<MethodInput<Name>, MethodOutput<Name>>
+    : SessionRow;
 
+/** The row of a `NodeService`'s method has no `handle`, because the service has a function of the method's name. */
 type MethodTable = {
-  readonly [Name in MethodName]: Name extends UnaryMethodName
-    ? UnaryRow<Input<Name>, Output<Name>>
-    : Name extends ServerStreamMethodName
-      ? StreamRow<Input<Name>, Output<Name>>
-      : SessionRow;
+  readonly [Name in MethodName]: Name extends MethodNameOf<NodeServiceName> ? Omit<Row<Name>, 'handle'> : Row<Name>;
 };
 
 const anyToken: Requirement = { on: 'token' };
@@ -95,7 +86,7 @@ export const methodTable: MethodTable = {
   },
   UpdateStream: {
     requires: onStream('admin'),
-    route: routes.checkingConfig<Input<'UpdateStream'>>(
+    route: routes.checkingConfig<MethodInput<'UpdateStream'>>(
       routes.checkingDeletion(routes.streamLeader({ isIdempotent: false })),
     ),
     handle: ({ audit, streams }, request, context) =>
@@ -226,167 +217,135 @@ export const methodTable: MethodTable = {
     // A group has no rights of its own. This and the next rows check those on its topics.
     requires: anyToken,
     route: routes.heartbeatTo(routes.groupCoordinator),
-    handle: ({ groups }, ...call) => groups().heartbeat(...call),
   },
   LeaveGroup: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ groups }, ...call) => groups().leave(...call),
   },
   CommitCheckpoints: {
     requires: anyToken,
     // Not idempotent: a commit without a member, sent again, could undo a later one.
     route: routes.groupCoordinator({ isIdempotent: false }),
-    handle: ({ groups }, ...call) => groups().commit(...call),
   },
   GetCheckpoints: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ groups }, ...call) => groups().getCheckpoints(...call),
   },
   ListGroups: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ groups }, ...call) => groups().list(...call),
   },
   DescribeGroup: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ groups }, ...call) => groups().describe(...call),
   },
   UpdateGroup: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ groups }, ...call) => groups().update(...call),
   },
   ResetGroup: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: false }),
-    handle: ({ groups }, ...call) => groups().reset(...call),
   },
   DeleteGroup: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: false }),
-    handle: ({ groups }, ...call) => groups().delete(...call),
   },
 
   CreateExport: {
     // An export has no rights of its own. This and the next rows check those on its topic.
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: false }),
-    handle: ({ exports }, ...call) => exports().create(...call),
   },
   ListExports: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ exports }, ...call) => exports().list(...call),
   },
   DescribeExport: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ exports }, ...call) => exports().describe(...call),
   },
   PauseExport: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ exports }, ...call) => exports().pause(...call),
   },
   ResumeExport: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: true }),
-    handle: ({ exports }, ...call) => exports().resume(...call),
   },
   FlushExport: {
     requires: anyToken,
     route: routes.heartbeatTo(routes.groupCoordinator),
-    handle: ({ exports }, ...call) => exports().flush(...call),
   },
   DeleteExport: {
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: false }),
-    handle: ({ exports }, ...call) => exports().delete(...call),
   },
 
   Query: {
     // This and the next three leave out the topics that the token may not read.
     requires: anyToken,
-    handle: ({ queries }, ...call) => queries().query(...call),
   },
   FindPatterns: {
     requires: anyToken,
-    handle: ({ queries }, ...call) => queries().findPatterns(...call),
   },
   TailQuery: {
     requires: anyToken,
-    handle: ({ queries }, ...call) => queries().tailQuery(...call),
   },
   ListSources: {
     requires: anyToken,
     route: routes.thisNode,
-    handle: ({ queries }, ...call) => queries().listSources(...call),
   },
   GetSourceContext: {
     requires: onStream('read'),
-    handle: ({ queries }, ...call) => queries().getSourceContext(...call),
   },
   SearchShard: {
     requires: onStream('read'),
-    handle: ({ queries }, ...call) => queries().searchShard(...call),
   },
 
   ExecuteSql: {
     // It checks the right to read on each table.
     requires: anyToken,
-    handle: ({ sql }, ...call) => sql().execute(...call),
   },
   SelectShardRanges: {
     requires: onStream('read'),
     route: routes.streamLeader({ isIdempotent: true }),
-    handle: ({ sql }, ...call) => sql().selectRanges(...call),
   },
   LoadShardRange: {
     requires: onStream('read'),
     route: routes.streamLeader({ isIdempotent: true }),
-    handle: ({ sql }, ...call) => sql().loadRange(...call),
   },
 
   ApplyRuleGroups: {
     requires: onCluster('alerts', 'admin'),
     route: routes.alertsLeader({ isIdempotent: true }),
-    handle: ({ alerts }, ...call) => alerts().apply(...call),
   },
   DeleteRuleGroups: {
     requires: onCluster('alerts', 'admin'),
     route: routes.alertsLeader({ isIdempotent: false }),
-    handle: ({ alerts }, ...call) => alerts().delete(...call),
   },
   ListRuleGroups: {
     // This and the next two leave out what comes from topics that the token may not read.
     requires: anyToken,
     route: routes.alertsLeader({ isIdempotent: true }),
-    handle: ({ alerts }, ...call) => alerts().listGroups(...call),
   },
   ListAlerts: {
     requires: anyToken,
     route: routes.alertsLeader({ isIdempotent: true }),
-    handle: ({ alerts }, ...call) => alerts().listAlerts(...call),
   },
   TestRule: {
     requires: anyToken,
     route: routes.thisNode,
-    handle: ({ alerts }, ...call) => alerts().test(...call),
   },
 
   Erase: {
     // It checks the right to erase on each topic that it covers.
     requires: anyToken,
     route: routes.erasuresLeader({ isIdempotent: false, isLasting: true }),
-    handle: ({ erasures }, ...call) => erasures().erase(...call),
   },
   ListErasures: {
     requires: anyToken,
     route: routes.erasuresLeader({ isIdempotent: true }),
-    handle: ({ erasures }, ...call) => erasures().list(...call),
   },
 
   ApplyPipelines: {

@@ -23,17 +23,12 @@ import { TransferMethod, type TransferredReplica } from './admin/transfer-method
 import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
-import type { AlertMethods } from './common/alert-methods.js';
 import type { ArchiveMethods } from './common/archive-methods.js';
 import { Calls } from './common/calls.js';
-import type { ErasureMethods } from './common/erasure-methods.js';
 import { ErrorReporter } from './common/error-reporter.js';
-import type { ExportMethods } from './common/export-methods.js';
-import type { GroupMethods } from './common/group-methods.js';
 import { QueryLimits } from './common/query-limits.js';
-import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
-import type { SqlMethods } from './common/sql-methods.js';
+import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { allStreams, type ListStreams } from './streams/all-streams.js';
@@ -44,6 +39,7 @@ import { RateLimits } from './streams/rate-limits.js';
 import { ReadBounds } from './streams/read-bounds.js';
 import { Pages, Reads } from './streams/reads.js';
 import { StreamMethods } from './streams/stream-service.js';
+import type { SystemStreamParts } from './streams/system-stream.js';
 import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
@@ -72,14 +68,9 @@ export interface ServicesParts {
   readonly repository: SnapshotParts['repository'];
   readonly cluster: ClusterAccess;
   readonly authenticator: Authenticator;
-  /** This and the next are functions, because they are built on these services. */
-  readonly queries: () => QueryMethods;
-  readonly sql: () => SqlMethods;
-  readonly groups: () => GroupMethods;
-  readonly exports: () => ExportMethods;
+  /** `methodsOf` and `archives` are functions, because their results are built later, on these services. */
+  readonly methodsOf: <Name extends NodeServiceName>(service: Name) => ServiceMethods<Name>;
   readonly archives: () => ArchiveMethods;
-  readonly alerts: () => AlertMethods;
-  readonly erasures: () => ErasureMethods;
   readonly checkPipelines: CheckPipelines;
   readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
@@ -97,12 +88,11 @@ export interface ClusterAccess {
   readonly requireSpace: (partitionId: PartitionId) => void;
 }
 
-interface SharedServices extends Pick<
-  ServicesParts,
-  'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'alerts' | 'erasures' | 'drain'
-> {
+interface SharedServices extends Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
+  /** The dependencies of every `SystemTable`. */
+  readonly tableParts: SystemStreamParts;
   readonly admission: AppendAdmission;
   readonly readBudget: Semaphore;
   readonly remoteReadBudget: Semaphore;
@@ -156,8 +146,7 @@ export type Services = SharedServices &
 export function makeServices(parts: ServicesParts): Services {
   const shared = sharedServices(parts);
   const streams = streamServices(parts, shared);
-  const limits = streamsLimitsOf(parts.configuration);
-  const agents = new AgentMethods({ ...parts, ...shared, limits, featureLevel: parts.cluster.featureLevel });
+  const agents = new AgentMethods({ ...parts, ...shared, ...shared.tableParts });
   return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared), agents };
 }
 
@@ -180,13 +169,9 @@ function sharedServices(parts: ServicesParts): SharedServices {
   const queryLimits = new QueryLimits(environment.metrics);
   return {
     calls: new Calls({ errors, clock, authenticator, queryLimits, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
-    queries: parts.queries,
-    sql: parts.sql,
-    groups: parts.groups,
-    exports: parts.exports,
+    methodsOf: parts.methodsOf,
     archives: parts.archives,
-    alerts: parts.alerts,
-    erasures: parts.erasures,
+    tableParts: { environment, router, featureLevel: cluster.featureLevel, limits: streamsLimitsOf(configuration) },
     drain,
     router,
     admission,
@@ -269,12 +254,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
   const localLimits = new LocalLimits(parts.configuration, local.featureLevel);
   const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
-  const own = {
-    ...parts.cluster,
-    ...shared,
-    environment: parts.environment,
-    limits: streamsLimitsOf(parts.configuration),
-  };
+  const own = { ...parts.cluster, ...shared, ...shared.tableParts };
   const ownTopics = new OwnTopics(own);
   return {
     ownTopics,
@@ -324,7 +304,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
       clock: environment.clock,
       streams: streamGrowth,
       others: nodes,
-      queries: parts.queries,
+      queries: () => parts.methodsOf('QueryService'),
     }),
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),

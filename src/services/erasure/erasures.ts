@@ -1,58 +1,51 @@
 /** Puts erasure together on one node, and coordinates it while the node leads `@erasures`. docs/operate/erasure.md */
 import { orAborted } from '../../lib/async/abort.js';
-import { ifInTime } from '../../lib/async/if-in-time.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { plural } from '../../lib/base/format.js';
-import type { PartitionId } from '../../lib/base/ids.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import { shuttingDown } from '../../server/api/common/admission.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import type { ErasureMethods } from '../../server/api/common/erasure-methods.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
-import type { Services } from '../../server/api/services.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
-import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
-import type { Configuration } from '../../server/config/index.js';
+import { LeaderTerm } from '../../server/api/leader-term.js';
+import {
+  serveLeaderFindings,
+  type FetchFindings,
+  type NodeService,
+  type NodeServiceParts,
+} from '../../server/api/node-service.js';
 import { erasuresOf, isOpen, type StoredErasure, type Value } from './common/table.js';
 import { erase, listErasures, type MethodParts } from './methods.js';
 import { Coordinator, type CoordinatorParts } from './removal/coordinator.js';
 import { serveSteps } from './removal/steps.js';
 
-export interface ErasuresParts extends Omit<CoordinatorParts, 'table' | 'steps'>, Pick<MethodParts, 'search'> {
-  readonly services: Services;
-  readonly configuration: Configuration;
-  readonly drain: AbortSignal;
-}
+export type ErasuresParts = NodeServiceParts & Omit<CoordinatorParts, 'table' | 'steps'> & Pick<MethodParts, 'search'>;
 
 const roundMs = 500;
-const findingsCall = 'erasure-findings';
-/** As long as the other reports of a diagnosis are waited for. */
-const findingsWaitMs = 1000;
 const stuckMs = 10 * 60_000;
 
-export class Erasures {
-  readonly methods: ErasureMethods;
+export class Erasures implements NodeService<'ErasureService'> {
+  readonly methods: ServiceMethods<'ErasureService'>;
+  readonly findings: FetchFindings;
   readonly #parts: ErasuresParts & CoordinatorParts;
   readonly #rounds: Rounds;
   readonly #open: Gauge;
   readonly #oldestSeconds: Gauge;
-  #isStopped = false;
-  #leading: { readonly coordinator: Coordinator; readonly unwatch: () => void } | undefined;
+  readonly #term: LeaderTerm<Coordinator>;
 
   constructor(parts: ErasuresParts) {
-    const { environment, configuration, services, cluster, search } = parts;
+    const { environment, services, cluster, search } = parts;
     const { featureLevel } = cluster;
-    const table = new SystemTable<Value>(
-      systemStreams.erasures,
-      { environment, router: services.router, featureLevel, limits: streamsLimitsOf(configuration) },
-      { newEntries: () => new Map(), waitingMax: 1000 },
-    );
+    const table = new SystemTable<Value>(systemStreams.erasures, services.tableParts, {
+      newEntries: () => new Map(),
+      waitingMax: 1000,
+    });
     this.#parts = { ...parts, table, steps: serveSteps(parts) };
+    this.#term = new LeaderTerm(systemStreams.erasures, parts, { begin: () => new Coordinator(this.#parts) });
     const methodParts: MethodParts = {
       ...{ environment, table, search, clusterId: parts.clusterId },
-      coordinator: () => this.#requireCoordinator(),
+      coordinator: () => this.#term.require(),
       audit: services.audit,
     };
     this.methods = {
@@ -60,7 +53,7 @@ export class Erasures {
         requireFeatureLevel('an erasure', thirdFeatureLevel, featureLevel());
         return erase(methodParts, ...call);
       },
-      list: async (...call) => (featureLevel() < thirdFeatureLevel ? {} : listErasures(methodParts, ...call)),
+      listErasures: async (...call) => (featureLevel() < thirdFeatureLevel ? {} : listErasures(methodParts, ...call)),
     };
     const { metrics, clock } = environment;
     this.#open = metrics.gauge(
@@ -72,11 +65,11 @@ export class Erasures {
       'Age of the oldest erasure whose bytes are not removed yet, on the same node.',
     );
     this.#rounds = new Rounds(clock, roundMs, (signal) => this.#round(signal));
-    parts.peers.handle(findingsCall, {
-      kind: 'unary',
-      access: 'members',
-      requestBytesMax: 0,
-      handle: async () => Buffer.from(JSON.stringify(await this.#ownFindings())),
+    this.findings = serveLeaderFindings(parts, {
+      stream: systemStreams.erasures,
+      name: 'erasure-findings',
+      featureLevel: thirdFeatureLevel,
+      collect: () => this.#ownFindings(),
     });
   }
 
@@ -85,26 +78,12 @@ export class Erasures {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#endTerm();
+    this.#term.stop();
     await this.#rounds.stop();
   }
 
-  /** None while the coordinator does not answer. The findings about it or its partition say so. */
-  async findings({ signal }: CallContext): Promise<Finding[]> {
-    const { environment, cluster, peers } = this.#parts;
-    const route = cluster.leaders.routeOf(this.#partitionId);
-    if (route === undefined || cluster.featureLevel() < thirdFeatureLevel) return [];
-    const ask = async (): Promise<Finding[]> => {
-      if (route.type === 'local') return this.#ownFindings();
-      const answer = await peers.call(route.nodeId, findingsCall, new Uint8Array());
-      return JSON.parse(new TextDecoder().decode(answer)) as Finding[];
-    };
-    return (await ifInTime(environment.clock, { ms: findingsWaitMs, signal }, ask)) ?? [];
-  }
-
   async #ownFindings(): Promise<Finding[]> {
-    const coordinator = this.#coordinator();
+    const coordinator = this.#term.current();
     const open = await this.#openErasures();
     const [oldest] = open;
     if (coordinator === undefined || oldest === undefined) return [];
@@ -122,7 +101,7 @@ export class Erasures {
       const open = await orAborted(this.#openErasures(), signal);
       this.#open.set(open.length);
       this.#oldestSeconds.set(open[0] === undefined ? 0 : this.#ageMsOf(open[0]) / 1000);
-      if (open.length > 0) await orAborted(this.#coordinator()?.round() ?? Promise.resolve(), signal);
+      if (open.length > 0) await orAborted(this.#term.current()?.round() ?? Promise.resolve(), signal);
     } catch (error) {
       if (!signal.aborted) this.#parts.environment.logger.debug('a round of the erasures failed', { error });
     }
@@ -130,44 +109,11 @@ export class Erasures {
 
   /** None unless this node coordinates them. */
   async #openErasures(): Promise<StoredErasure[]> {
-    if (this.#coordinator() === undefined) return [];
+    if (this.#term.current() === undefined) return [];
     return erasuresOf((await this.#parts.table.readApplied()).entries).filter(isOpen);
   }
 
   #ageMsOf({ askedUnixMs }: StoredErasure): number {
     return Math.max(0, this.#parts.environment.clock.wallMs() - askedUnixMs);
-  }
-
-  get #partitionId(): PartitionId {
-    return this.#parts.services.router.partitionOf(systemStreams.erasures);
-  }
-
-  /** Undefined unless this node leads `@erasures`. */
-  #coordinator(): Coordinator | undefined {
-    const { cluster, drain, table } = this.#parts;
-    if (this.#isStopped || drain.aborted || cluster.leaders.routeOf(this.#partitionId)?.type !== 'local')
-      this.#endTerm();
-    else if (this.#leading === undefined) {
-      const { replica } = table;
-      const { term } = replica.status;
-      const unwatch = replica.watchLeadership(() => {
-        if (!replica.isLeader || replica.status.term !== term) this.#endTerm();
-      });
-      this.#leading = { coordinator: new Coordinator(this.#parts), unwatch };
-    }
-    return this.#leading?.coordinator;
-  }
-
-  #requireCoordinator(): Coordinator {
-    const coordinator = this.#coordinator();
-    if (coordinator !== undefined) return coordinator;
-    throw this.#parts.drain.aborted ? shuttingDown() : this.#parts.cluster.leaders.notLeader(this.#partitionId);
-  }
-
-  #endTerm(): void {
-    const leading = this.#leading;
-    this.#leading = undefined;
-    leading?.unwatch();
-    leading?.coordinator.end(this.#parts.cluster.leaders.notLeader(this.#partitionId));
   }
 }

@@ -1,24 +1,20 @@
 /** Puts exports together on one node. docs/decisions/0039-exports.md */
 import { setMaxListeners } from 'node:events';
 import { z } from 'zod';
-import type { ClusterNodes } from '../../server/api/admin/cluster-nodes.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import type { ExportMethods } from '../../server/api/common/export-methods.js';
-import type { Router } from '../../server/api/common/routing.js';
-import { withTimeout } from '../../server/api/common/timeout.js';
-import type { Finding } from '../../server/api/diagnosis/finding.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { orAborted } from '../../lib/async/abort.js';
-import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
-import type { PartitionId } from '../../lib/base/ids.js';
-import type { Environment } from '../../lib/base/ports/environment.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import type { Configuration } from '../../server/config/index.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../server/api/common/leader-call.js';
-import type { ShardProbe } from '../groups/shards/shard-probe.js';
-import type { GroupTable } from '../groups/table/draft.js';
+import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader-call.js';
+import {
+  serveLeaderFindings,
+  type FetchFindings,
+  type NodeService,
+  type NodeServiceParts,
+} from '../../server/api/node-service.js';
+import type { SharedGroupParts } from '../groups/groups.js';
 import type { ExportCatalog } from './archive/types.js';
 import { orderSchema, reportSchema, stepSchema, type Step } from './common/calls.js';
 import type { ExportPorts } from './common/ports.js';
@@ -32,40 +28,31 @@ import { ShardPoller } from './control/survey.js';
 import { Places } from './places/places.js';
 import { Exporter } from './shard/exporter.js';
 
-export interface ExportsParts extends LeaderCallParts, ExportPorts {
-  readonly environment: Environment;
-  readonly configuration: Configuration;
-  readonly dataDirectory: string;
-  readonly router: Router;
-  readonly nodes: ClusterNodes;
-  readonly featureLevel: () => number;
-  /** This and the next are those of consumer groups. */
-  readonly table: GroupTable;
-  readonly probe: ShardProbe;
-}
+export type ExportsParts = NodeServiceParts & SharedGroupParts & ExportPorts;
 
 const roundMs = 1000;
 
-export class Exports {
-  readonly methods: ExportMethods;
+export class Exports implements NodeService<'ExportService'> {
+  readonly methods: ServiceMethods<'ExportService'>;
+  readonly findings: FetchFindings;
   readonly catalog: ExportCatalog;
   readonly #parts: ExportsParts;
   readonly #stopping = new AbortController();
   readonly #places: Places;
   readonly #exporter: Exporter;
   readonly #rounds: Rounds;
-  readonly #askFindings: LeaderCall<null, Finding[]>;
 
-  constructor(parts: ExportsParts) {
+  constructor(given: ExportsParts) {
+    const parts = { ...given, ...given.cluster, router: given.services.router };
     this.#parts = parts;
-    const { environment, configuration, router } = parts;
+    const { environment, configuration, router, term } = parts;
     const { clock } = environment;
     const { signal } = this.#stopping;
     // Every shard that waits for its turn listens to it.
     setMaxListeners(0, signal);
     const places = new Places(parts, signal);
     const step = this.#serveSteps();
-    const save = (request: Step): Promise<boolean> => orAborted(step(this.#partitionId, request, signal), signal);
+    const save = (request: Step): Promise<boolean> => orAborted(step(term.partitionId, request, signal), signal);
     const exporter = new Exporter({ ...parts, ...configuration.export, places, save, signal });
     const order = serveLeaderCall(parts, {
       name: 'export-shards',
@@ -78,9 +65,9 @@ export class Exports {
       places,
       signal,
       poller: new ShardPoller(router, order),
-      isCoordinator: () => this.#isCoordinator,
+      isCoordinator: () => term.isLeader,
       requireCoordinator: () => this.#requireCoordinator(),
-      partitionId: () => this.#partitionId,
+      partitionId: () => term.partitionId,
     };
     const driver = new Driver(shared);
     this.#places = places;
@@ -88,13 +75,15 @@ export class Exports {
     this.methods = new OperatorMethods({ ...shared, clock, creation: new Creation(shared) });
     this.catalog = new Catalog(shared);
     this.#rounds = new Rounds(clock, roundMs, () => driver.round());
-    this.#askFindings = serveLeaderCall(parts, {
+    this.findings = serveLeaderFindings(parts, {
+      stream: systemStreams.groups,
       name: 'export-findings',
-      request: z.null(),
-      answer: z.array(z.custom<Finding>()),
-      handle: () => {
+      // Released nodes reject this call with an empty body.
+      request: null,
+      featureLevel: secondFeatureLevel,
+      collect: () => {
         this.#requireCoordinator();
-        return Promise.resolve(driver.descriptions.flatMap((each) => findingsOf(each, clock.wallMs())));
+        return driver.descriptions.flatMap((each) => findingsOf(each, clock.wallMs()));
       },
     });
   }
@@ -110,39 +99,14 @@ export class Exports {
     await this.#places.close();
   }
 
-  /** None while the coordinator does not answer. The findings about its node or its partition say so. */
-  async findings(context: CallContext): Promise<Finding[]> {
-    const { environment, leaders, featureLevel } = this.#parts;
-    if (featureLevel() < secondFeatureLevel || leaders.routeOf(this.#partitionId) === undefined) return [];
-    const { clock } = environment;
-    const late = (): LogboomError => new LogboomError('DEADLINE_EXCEEDED', 'the coordinator did not answer');
-    // Half of it is waited, as long as for the other reports of a diagnosis.
-    const deadlineUnixMs = Math.min(context.deadlineUnixMs, clock.wallMs() + 2000);
-    try {
-      return await withTimeout(clock, { signal: context.signal, deadlineUnixMs }, late, (signal) =>
-        orAborted(this.#askFindings(this.#partitionId, null, signal), signal),
-      );
-    } catch (error) {
-      if (isLogboomError(error)) return [];
-      throw error;
-    }
-  }
-
-  get #partitionId(): PartitionId {
-    return this.#parts.router.partitionOf(systemStreams.groups);
-  }
-
-  get #isCoordinator(): boolean {
-    return this.#parts.leaders.routeOf(this.#partitionId)?.type === 'local';
-  }
-
   #requireCoordinator(): void {
-    if (!this.#isCoordinator) throw this.#parts.leaders.notLeader(this.#partitionId);
+    const { term } = this.#parts;
+    if (!term.isLeader) throw term.notLeader();
   }
 
   #serveSteps(): LeaderCall<Step, boolean> {
     const { table, environment } = this.#parts;
-    return serveLeaderCall(this.#parts, {
+    return serveLeaderCall(this.#parts.cluster, {
       name: 'export-step',
       request: stepSchema,
       answer: z.boolean(),

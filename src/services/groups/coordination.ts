@@ -2,10 +2,10 @@
 import type { CallContext } from '../../server/api/common/context.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
-import type { PartitionId } from '../../lib/base/ids.js';
-import { shardName } from '../../lib/base/shards.js';
-import type { Leaders } from '../../server/cluster/leadership/leaders.js';
+import { shardName, systemStreams } from '../../lib/base/shards.js';
 import { GroupProtocol } from '../../lib/proto/generated/logboom/v1/groups.js';
+import { LeaderTerm } from '../../server/api/leader-term.js';
+import type { NodeServiceParts } from '../../server/api/node-service.js';
 import { otherTopicsDenied, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
 import { Coordinator, type CoordinatorParts } from './members/coordinator.js';
@@ -13,11 +13,7 @@ import { leaseOf, type GroupsState } from './table/draft.js';
 import { topicsOf } from './table/group-entries.js';
 import { requireGroupName } from './table/limits.js';
 
-export interface CoordinationParts extends CoordinatorParts {
-  readonly leaders: Leaders;
-  readonly partitionId: () => PartitionId;
-  readonly featureLevel: () => number;
-}
+export type CoordinationParts = NodeServiceParts & CoordinatorParts;
 
 /** A group as the coordinator knows it at one moment. */
 export interface GroupView {
@@ -31,41 +27,33 @@ export interface GroupView {
 }
 
 export class Coordination {
+  readonly term: LeaderTerm<Coordinator>;
   readonly #parts: CoordinationParts;
-  #term: { readonly coordinator: Coordinator; readonly unwatch: () => void } | undefined;
   #external: ExternalMembership | undefined;
-  #isStopped = false;
 
   constructor(parts: CoordinationParts) {
     this.#parts = parts;
+    this.term = new LeaderTerm(systemStreams.groups, parts, {
+      begin: () => new Coordinator(parts),
+      onEnded: () => this.#external?.forgetAll(),
+      outlastsDrain: true,
+    });
   }
 
   /** Undefined unless this node leads `@groups`. */
   get coordinator(): Coordinator | undefined {
-    const { leaders, partitionId, table } = this.#parts;
-    if (this.#isStopped || leaders.routeOf(partitionId())?.type !== 'local') this.#endTerm();
-    else if (this.#term === undefined) {
-      const { replica } = table;
-      const { term } = replica.status;
-      const unwatch = replica.watchLeadership(() => {
-        if (!replica.isLeader || replica.status.term !== term) this.#endTerm();
-      });
-      this.#term = { coordinator: new Coordinator(this.#parts), unwatch };
-    }
-    return this.#term?.coordinator;
+    return this.term.current();
   }
 
   /** @throws LogboomError NOT_LEADER */
   require(): Coordinator {
-    const { coordinator } = this;
-    if (coordinator === undefined) throw this.#parts.leaders.notLeader(this.#parts.partitionId());
-    return coordinator;
+    return this.term.require();
   }
 
   /** @throws LogboomError GROUP_NAME_INVALID, FEATURE_LEVEL_UNSUPPORTED, NOT_LEADER */
   toChange(group: string): Coordinator {
     requireGroupName(group);
-    requireFeatureLevel('a consumer group', secondFeatureLevel, this.#parts.featureLevel());
+    requireFeatureLevel('a consumer group', secondFeatureLevel, this.#parts.cluster.featureLevel());
     return this.require();
   }
 
@@ -129,19 +117,5 @@ export class Coordination {
   /** Ascending. */
   groupNames(state: GroupsState): string[] {
     return [...new Set([...state.entries.groupNames(), ...this.require().groupNames])].sort();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#endTerm();
-  }
-
-  #endTerm(): void {
-    const term = this.#term;
-    if (term === undefined) return;
-    this.#term = undefined;
-    term.unwatch();
-    term.coordinator.end(this.#parts.leaders.notLeader(this.#parts.partitionId()));
-    this.#external?.forgetAll();
   }
 }

@@ -2,18 +2,14 @@
 import type { RequestContext } from '../../server/api/api.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { CallContext } from '../../server/api/common/context.js';
-import type { GroupMethods } from '../../server/api/common/group-methods.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { LocalCall } from '../../server/api/local-call.js';
-import type { Services } from '../../server/api/services.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
-import type { Environment } from '../../lib/base/ports/environment.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
-import type { Configuration } from '../../server/config/index.js';
 import { requireOnTopics, requireToRead } from './access.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
@@ -22,56 +18,53 @@ import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
 import { LagMetrics } from './lag-metrics.js';
 import { OperatorMethods } from './operator-methods.js';
-import type { LeaderCallParts } from '../../server/api/common/leader-call.js';
+import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { ShardProbe } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';
 import { GroupEntries, topicsOf } from './table/group-entries.js';
 import { groupLimits, requireGroupName } from './table/limits.js';
 
-export interface GroupsParts extends LeaderCallParts {
-  readonly environment: Environment;
-  readonly configuration: Configuration;
-  readonly services: Pick<Services, 'router' | 'calls' | 'hasReplica'>;
-  readonly featureLevel: () => number;
-  /** Aborts when the node drains. */
-  readonly drain: AbortSignal;
+/** The parts of consumer groups that exports use, because they store their positions in `@groups` too. */
+export interface SharedGroupParts {
+  readonly table: GroupTable;
+  readonly probe: ShardProbe;
+  readonly term: Pick<Coordination['term'], 'partitionId' | 'isLeader' | 'notLeader'>;
 }
 
 const tickMs = 1000;
 const lagMs = 10_000;
 
-export class Groups {
-  readonly methods: GroupMethods;
+export class Groups implements NodeService<'GroupService'> {
+  readonly methods: ServiceMethods<'GroupService'>;
   readonly external: ExternalGroups;
   readonly holds: Holds;
-  /** For exports, which keep their positions here. */
-  readonly shared: { readonly table: GroupTable; readonly probe: ShardProbe };
-  readonly #parts: GroupsParts;
+  readonly shared: SharedGroupParts;
+  readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
   readonly #coordination: Coordination;
   readonly #rounds: readonly Rounds[];
 
-  constructor(parts: GroupsParts) {
+  constructor(parts: NodeServiceParts) {
     this.#parts = parts;
-    const { environment, configuration, featureLevel, drain } = parts;
-    const { router, hasReplica } = parts.services;
+    const { environment, configuration, cluster, drain } = parts;
+    const { featureLevel } = cluster;
+    const { router, hasReplica, tableParts } = parts.services;
     const { signal } = this.#stopping;
     const partitionId = (): PartitionId => router.partitionOf(systemStreams.groups);
     // It is written below disk.lowWaterMarkBytes too: commits release holds, and so give space back.
-    const table: GroupTable = new SystemTable(
-      systemStreams.groups,
-      { environment, router, featureLevel, limits: streamsLimitsOf(configuration) },
-      { newEntries: () => new GroupEntries(), waitingMax: 2 * groupLimits.members },
-    );
-    const probe = new ShardProbe({ ...parts, router });
-    const coordination = new Coordination({ ...parts, table, probe, partitionId });
+    const table: GroupTable = new SystemTable(systemStreams.groups, tableParts, {
+      newEntries: () => new GroupEntries(),
+      waitingMax: 2 * groupLimits.members,
+    });
+    const probe = new ShardProbe({ ...parts, ...cluster, router });
+    const coordination = new Coordination({ ...parts, table, probe });
     const expiry = new Expiry({ environment, coordination, table, featureLevel, ...configuration.groups });
     const consumers = new ConsumerMethods(coordination, expiry, environment.metrics, drain);
     const operators = new OperatorMethods(coordination, probe);
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
-    this.holds = new Holds({ ...parts, table, partitionId, hasReplica, signal });
-    this.shared = { table, probe };
+    this.holds = new Holds({ ...parts, ...cluster, table, partitionId, hasReplica, signal });
+    this.shared = { table, probe, term: coordination.term };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);
     const reportLag = async (): Promise<void> => {
@@ -92,7 +85,7 @@ export class Groups {
 
   async stop(): Promise<void> {
     this.#stopping.abort(shuttingDown());
-    this.#coordination.stop();
+    this.#coordination.term.stop();
     await Promise.all(this.#rounds.map((rounds) => rounds.stop()));
   }
 
@@ -111,7 +104,7 @@ export class Groups {
     table: GroupTable,
     partitionId: () => PartitionId,
   ): ExternalGroups {
-    const { leaders } = this.#parts;
+    const { leaders } = this.#parts.cluster;
     const coordination = this.#coordination;
     return {
       coordinator: async (signal) => {
@@ -156,16 +149,16 @@ export class Groups {
   }
 }
 
-function methodsOf(consumers: ConsumerMethods, operators: OperatorMethods): GroupMethods {
+function methodsOf(consumers: ConsumerMethods, operators: OperatorMethods): ServiceMethods<'GroupService'> {
   return {
-    heartbeat: (...call) => consumers.heartbeat(...call),
-    leave: (...call) => consumers.leave(...call),
-    commit: (...call) => consumers.commit(...call),
+    groupHeartbeat: (...call) => consumers.heartbeat(...call),
+    leaveGroup: (...call) => consumers.leave(...call),
+    commitCheckpoints: (...call) => consumers.commit(...call),
     getCheckpoints: (...call) => consumers.getCheckpoints(...call),
-    list: (...call) => operators.list(...call),
-    describe: (...call) => operators.describe(...call),
-    update: (...call) => operators.update(...call),
-    reset: (...call) => operators.reset(...call),
-    delete: (...call) => operators.delete(...call),
+    listGroups: (...call) => operators.list(...call),
+    describeGroup: (...call) => operators.describe(...call),
+    updateGroup: (...call) => operators.update(...call),
+    resetGroup: (...call) => operators.reset(...call),
+    deleteGroup: (...call) => operators.delete(...call),
   };
 }

@@ -2,7 +2,7 @@
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { QueryMethods } from '../../server/api/common/query-methods.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { sealingOptionsOf } from '../../server/cluster/common/partition-options.js';
 import type { SegmentIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
@@ -14,7 +14,7 @@ import { findPatterns } from './patterns/find-patterns.js';
 import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
-  readonly methods: QueryMethods;
+  readonly methods: ServiceMethods<'QueryService'>;
   readonly index: SegmentIndex;
   /** See `Indexer.purge`. */
   purge(lsns: ReadonlyMap<number, number>): PurgeProgress;

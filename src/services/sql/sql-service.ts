@@ -1,7 +1,7 @@
 /** Puts SQL together, for SqlService of the API and for listeners in this process. */
 import type { RequestContext } from '../../server/api/api.js';
 import type { CallContext } from '../../server/api/common/context.js';
-import type { SqlMethods } from '../../server/api/common/sql-methods.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { LocalCall, pulled } from '../../server/api/local-call.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
@@ -21,7 +21,7 @@ const encodings: Readonly<Partial<Record<number, Encoding>>> = {
 };
 
 export class SqlService implements Sql {
-  readonly methods: SqlMethods;
+  readonly methods: ServiceMethods<'SqlService'>;
   readonly #parts: TableParts;
   readonly #statements: Statements;
 
@@ -30,7 +30,7 @@ export class SqlService implements Sql {
     this.#parts = parts;
     this.#statements = new Statements(parts, local);
     this.methods = {
-      execute: async (request, sink, context) => {
+      executeSql: async (request, sink, context) => {
         const execution = executionOf(request);
         await this.#statements.run({ type: 'execute', ...execution }, context, (event) => {
           if (event.type === 'columns') return sink.write({ columns: event.columns, done: false });
@@ -38,8 +38,8 @@ export class SqlService implements Sql {
           return sink.write(execution.encoding.kind === 'rows' ? event.bytes : { data: event.bytes, done: false });
         });
       },
-      selectRanges: (request, { signal }) => local.select(request, signal),
-      loadRange: async (request, { signal, onFinished }) => {
+      selectShardRanges: (request, { signal }) => local.select(request, signal),
+      loadShardRange: async (request, { signal, onFinished }) => {
         const { readBudget, remoteReadBudget } = parts.services;
         const budget = isInRepository(parts, request.stream, request.fromSeq) ? remoteReadBudget : readBudget;
         const release = await budget.acquire(loadBytes, signal);

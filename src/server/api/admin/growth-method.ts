@@ -12,7 +12,7 @@ import type { ListSourcesResponse, Source } from '../../../lib/proto/generated/l
 import { methods } from '../../../lib/proto/methods.js';
 import { streamPermissions } from '../../auth/permissions.js';
 import type { CallContext } from '../common/context.js';
-import type { QueryMethods } from '../common/query-methods.js';
+import type { ServiceMethods } from '../common/service-methods.js';
 import { withTimeout } from '../common/timeout.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import type { StreamGrowth } from './stream-growth.js';
@@ -23,7 +23,7 @@ export interface GrowthParts {
   readonly clock: Clock;
   readonly streams: Pick<StreamGrowth, 'rates' | 'windowMs'>;
   readonly others: Pick<ClusterNodes, 'ask'>;
-  readonly queries: () => Pick<QueryMethods, 'listSources'>;
+  readonly queries: () => Pick<ServiceMethods<'QueryService'>, 'listSources'>;
 }
 
 type Report = Pick<Growth, 'topics' | 'windowMs'>;

@@ -31,10 +31,10 @@ export function serveLeaderCall<Request, Answer>(
   { leaders, peers }: LeaderCallParts,
   { name, request, answer, handle }: LeaderMethod<Request, Answer>,
 ): LeaderCall<Request, Answer> {
-  const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+  const encode = (value: unknown): Uint8Array => Buffer.from(value === undefined ? '' : JSON.stringify(value));
   const decode = <Value>(schema: z.ZodType<Value>, bytes: Uint8Array): Value => {
     try {
-      return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+      return schema.parse(bytes.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(bytes)));
     } catch (error) {
       throw new LogboomError('INVALID_ARGUMENT', `the request of the call ${name} cannot be decoded`, { cause: error });
     }

@@ -25,6 +25,7 @@ export class Term {
   readonly senders: readonly Sender[];
   readonly #ended = new AbortController();
   readonly #logRate = new LogRate(10_000);
+  #running: Promise<void> | undefined;
 
   constructor(engine: EngineParts) {
     setMaxListeners(0, this.#ended.signal);
@@ -34,8 +35,13 @@ export class Term {
     this.senders = engine.receivers.map((receiver) => new Sender(this.parts, this.presenter, receiver));
   }
 
-  /** Resolves after `end`. */
-  async run(): Promise<void> {
+  /** Starts the loops, unless they run already. Resolves after `end`. */
+  run(): Promise<void> {
+    this.#running ??= this.#runLoops();
+    return this.#running;
+  }
+
+  async #runLoops(): Promise<void> {
     const { parts, health, presenter, metricRules } = this;
     const logRules = new LogRules(parts, health, presenter);
     await Promise.all([

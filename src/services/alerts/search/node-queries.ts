@@ -115,7 +115,7 @@ async function query(
   });
   await asCall(parts, reader, (context) =>
     parts.services
-      .queries()
+      .methodsOf('QueryService')
       .query(QueryRequest.fromPartial(request as never), { write }, { ...context, caller: narrowed(context.caller) }),
   ).catch((error: unknown) => {
     throw isLogboomError(error) ? withoutAdvice(error) : error;

@@ -12,14 +12,12 @@ import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { serveLeaderCall } from '../../../server/api/common/leader-call.js';
 import type { ClusterAccess, Services } from '../../../server/api/services.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
 import type { ShardPositions } from '../common/ports.js';
 
 export interface StepParts {
   readonly environment: Environment;
   readonly services: Pick<Services, 'router' | 'hasReplica'>;
   readonly cluster: ClusterAccess;
-  readonly peers: PeerCalls;
   readonly node: { readonly id: NodeId; readonly name: string };
   readonly sealing: Pick<Sealing, 'statusOf'>;
   /** Of this node's files. */
@@ -61,9 +59,8 @@ const decode = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().deco
 
 /** Serves the steps on this node, and answers the functions that call them. */
 export function serveSteps(parts: StepParts): Steps {
-  const { peers, services } = parts;
-  const calls = { peers, leaders: parts.cluster.leaders };
-  const mark = serveLeaderCall<ShardPositions, number>(calls, {
+  const { cluster, services } = parts;
+  const mark = serveLeaderCall<ShardPositions, number>(cluster, {
     name: 'erasure-mark',
     request: z.object({ stream: z.string(), epoch: z.int(), ranges: z.array(z.int()) }),
     answer: z.int(),
@@ -73,13 +70,13 @@ export function serveSteps(parts: StepParts): Steps {
       return replica.lsns.applied;
     },
   });
-  const advance = serveLeaderCall(calls, {
+  const advance = serveLeaderCall(cluster, {
     name: 'erasure-advance',
     request: lsnsSchema.extend({ partition }),
     answer: lsnsSchema.extend(progressSchema.shape),
     handle: async (request, signal) => advanceHere(parts, await newest(parts, request.partition, signal), request),
   });
-  const forget = serveLeaderCall(calls, {
+  const forget = serveLeaderCall(cluster, {
     name: 'erasure-forget',
     request: z.object({ partition, lsn: z.int() }),
     answer: z.null(),
@@ -104,7 +101,8 @@ export function serveSteps(parts: StepParts): Steps {
 }
 
 function serveNodeSteps(parts: StepParts): Pick<Steps, 'catchUp' | 'purge'> {
-  const { peers, services, node } = parts;
+  const { services, node } = parts;
+  const { peers } = parts.cluster;
   const serve = (name: string, here: (lsns: Map<PartitionId, Lsn>, signal: AbortSignal) => unknown) => {
     const run = async (lsns: unknown, signal: AbortSignal): Promise<unknown> =>
       await here(new Map(lsnListSchema.parse(lsns)), signal);

@@ -75,7 +75,7 @@ async function readPage(
     // A page has many messages, and this thread runs consensus.
     await setImmediate();
   };
-  await services.queries().query(asked, { write }, { ...context, isForwarded: false });
+  await services.methodsOf('QueryService').query(asked, { write }, { ...context, isForwarded: false });
   // What was deleted meanwhile needs no position.
   const gap = last.gaps?.find(({ reason }) => reason !== 'RECORD_TRIMMED' && reason !== 'STREAM_NOT_FOUND');
   if (gap === undefined) return last;

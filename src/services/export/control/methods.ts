@@ -1,6 +1,6 @@
 /** The methods of ExportService, on the node that leads `@groups`. An export has no rights of its own: those on its topic decide. */
 import type { CallContext } from '../../../server/api/common/context.js';
-import type { ExportMethods } from '../../../server/api/common/export-methods.js';
+import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
@@ -48,14 +48,14 @@ function requireToChange(table: GroupsState, name: string, caller: Caller): Defi
   return definition;
 }
 
-export class OperatorMethods implements ExportMethods {
+export class OperatorMethods implements ServiceMethods<'ExportService'> {
   readonly #parts: MethodsParts;
 
   constructor(parts: MethodsParts) {
     this.#parts = parts;
   }
 
-  async create({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
+  async createExport({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
     if (definition === undefined) throw invalid('definition', 'is missing');
     const wanted = wantedOf(definition);
     // It copies the records to where others can read them, and its hold uses disk space.
@@ -67,7 +67,10 @@ export class OperatorMethods implements ExportMethods {
     return this.#summary(wanted.name, context);
   }
 
-  async list({ topic }: RequestOf<'ListExports'>, context: CallContext): Promise<{ exports: Summary['export'][] }> {
+  async listExports(
+    { topic }: RequestOf<'ListExports'>,
+    context: CallContext,
+  ): Promise<{ exports: Summary['export'][] }> {
     const { poller, clock } = this.#parts;
     const table = await this.#read(context);
     const surveys = definitionsOf(table)
@@ -77,21 +80,21 @@ export class OperatorMethods implements ExportMethods {
     return { exports: found.map((survey) => describe(survey, clock.wallMs()).export) };
   }
 
-  async describe({ name }: Named, context: CallContext): Promise<Description> {
+  async describeExport({ name }: Named, context: CallContext): Promise<Description> {
     const table = await this.#read(context);
     requireVisible(table, name, context.caller);
     return describe(await this.#survey(table, name, { ...context, isConfirmed: true }), this.#parts.clock.wallMs());
   }
 
-  pause({ name }: Named, context: CallContext): Promise<Summary> {
+  pauseExport({ name }: Named, context: CallContext): Promise<Summary> {
     return this.#setPaused(name, true, context);
   }
 
-  resume({ name }: Named, context: CallContext): Promise<Summary> {
+  resumeExport({ name }: Named, context: CallContext): Promise<Summary> {
     return this.#setPaused(name, false, context);
   }
 
-  async flush({ name }: Named, context: CallContext): Promise<Summary> {
+  async flushExport({ name }: Named, context: CallContext): Promise<Summary> {
     const { clock } = this.#parts;
     const { signal, caller } = context;
     const table = await this.#read(context);
@@ -119,7 +122,7 @@ export class OperatorMethods implements ExportMethods {
     }
   }
 
-  async delete({ name }: Named, { signal, caller }: CallContext): Promise<object> {
+  async deleteExport({ name }: Named, { signal, caller }: CallContext): Promise<object> {
     this.#parts.requireCoordinator();
     return this.#parts.table.change(signal, (table) => {
       requireToChange(table, name, caller);

@@ -1,6 +1,6 @@
 /** Query, ListSources and SearchShard: their turns, their time, their messages and their metrics. */
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
-import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -25,7 +25,7 @@ import { withTimeLimit } from './time-limit.js';
 export function fanOutMethods(
   parts: QueryParts,
   searcher: ShardSearcher,
-): Pick<QueryMethods, 'query' | 'listSources' | 'searchShard'> & { readonly runs: QueryRuns } {
+): Pick<ServiceMethods<'QueryService'>, 'query' | 'listSources' | 'searchShard'> & { readonly runs: QueryRuns } {
   const local = new LocalSearches(parts, searcher);
   const runs = new QueryRuns(parts, new RoutedSearches(parts, local));
   const metricParts = { ...parts, largeEvaluations: new Semaphore(Math.max(1, parts.configuration.query.threads - 1)) };

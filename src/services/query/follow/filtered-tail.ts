@@ -5,7 +5,7 @@
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
-import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { linkAbort, orAborted, withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
@@ -32,7 +32,7 @@ const listingShare = 20;
 /** Tails of shards that begin in one turn of the event loop. Each takes a part of a millisecond from consensus. */
 const startsPerTurn = 16;
 
-export function filteredTails(parts: QueryParts): QueryMethods['tailQuery'] {
+export function filteredTails(parts: QueryParts): ServiceMethods<'QueryService'>['tailQuery'] {
   const { tails: max } = parts.configuration.query;
   const gauge = parts.environment.metrics.gauge('logboom_query_tails', 'Filtered tails that are open.');
   let open = 0;

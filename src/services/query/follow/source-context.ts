@@ -1,6 +1,6 @@
 /** GetSourceContext. Records that lie close together are looked for together, so that their pages are read once. */
 import type { CallContext } from '../../../server/api/common/context.js';
-import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { requireTopicName } from '../../../server/api/topics/topic-catalog.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
@@ -40,7 +40,7 @@ interface Context {
   truncated: boolean;
 }
 
-export function sourceContexts(parts: QueryParts): QueryMethods['getSourceContext'] {
+export function sourceContexts(parts: QueryParts): ServiceMethods<'QueryService'>['getSourceContext'] {
   const { concurrent, waiting, resultBytes } = parts.configuration.query;
   const limit = { max: waiting, setting: 'query.waiting', what: 'searches for context' };
   const [localTurns, remoteTurns] = [new Semaphore(concurrent, limit), new Semaphore(concurrent, limit)];

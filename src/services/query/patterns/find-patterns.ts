@@ -2,7 +2,7 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { QueryMethods } from '../../../server/api/common/query-methods.js';
+import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { limitExceeded } from '../common/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import type { QueryParts } from '../common/parts.js';
@@ -23,7 +23,7 @@ const foldTask: TaskName<typeof folding.foldTask> = { name: 'fold-patterns' };
 const stepsMax = { sampled: 120, whole: 1000 };
 const heldBytesMin = 16 * 2 ** 20;
 
-export function findPatterns(parts: QueryParts, runs: QueryRuns): QueryMethods['findPatterns'] {
+export function findPatterns(parts: QueryParts, runs: QueryRuns): ServiceMethods<'QueryService'>['findPatterns'] {
   return (request, sink, context) =>
     runs.run(request, context, async (run) => {
       const { signal } = run.context;

@@ -1,0 +1,83 @@
+/**
+ * Holds the work that a service does while its node leads a system stream. Each Raft term gets a new `Work`: another node may have
+ * led in between, so nothing in memory may outlive a term.
+ */
+import type { LogboomError } from '../../lib/base/errors.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import type { SystemStream } from '../../lib/base/shards.js';
+import { shuttingDown } from './common/admission.js';
+import type { NodeServiceParts } from './node-service.js';
+
+interface TermOptions<Work> {
+  readonly begin: () => Work;
+  /** Runs after the work of a term has ended. */
+  readonly onEnded?: () => void;
+  /** If set, the work continues on a draining node for as long as that node leads. */
+  readonly outlastsDrain?: boolean;
+}
+
+export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
+  readonly #stream: SystemStream;
+  readonly #parts: NodeServiceParts;
+  readonly #options: TermOptions<Work>;
+  #active: { readonly work: Work; readonly unwatch: () => void } | undefined;
+  #isStopped = false;
+
+  constructor(stream: SystemStream, parts: NodeServiceParts, options: TermOptions<Work>) {
+    this.#stream = stream;
+    this.#parts = parts;
+    this.#options = options;
+  }
+
+  get partitionId(): PartitionId {
+    return this.#parts.services.router.partitionOf(this.#stream);
+  }
+
+  /** Whether this node believes that it leads. Unlike `current`, this begins no work. */
+  get isLeader(): boolean {
+    return this.#parts.cluster.leaders.routeOf(this.partitionId)?.type === 'local';
+  }
+
+  /** Returns the work of this term, or undefined unless this node leads. The first call in a term begins the work. */
+  current(): Work | undefined {
+    if (this.#isStopped || this.#isDrained || !this.isLeader) this.#end();
+    else if (this.#active === undefined) {
+      const replica = this.#parts.services.router.replica(this.partitionId);
+      const { term } = replica.status;
+      const unwatch = replica.watchLeadership(() => {
+        if (!replica.isLeader || replica.status.term !== term) this.#end();
+      });
+      this.#active = { work: this.#options.begin(), unwatch };
+    }
+    return this.#active?.work;
+  }
+
+  /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
+  require(): Work {
+    const work = this.current();
+    if (work !== undefined) return work;
+    throw this.#isDrained ? shuttingDown() : this.notLeader();
+  }
+
+  notLeader(): LogboomError {
+    return this.#parts.cluster.leaders.notLeader(this.partitionId);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#end();
+  }
+
+  get #isDrained(): boolean {
+    return this.#parts.drain.aborted && this.#options.outlastsDrain !== true;
+  }
+
+  #end(): void {
+    const active = this.#active;
+    if (active === undefined) return;
+    this.#active = undefined;
+    active.unwatch();
+    active.work.end(this.notLeader());
+    this.#options.onEnded?.();
+  }
+}
