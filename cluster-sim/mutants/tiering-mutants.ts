@@ -4,12 +4,15 @@ import type { ProvenMutant } from './sealing-mutants.js';
 
 const tiers = 'src/core/sealing/tiers.ts';
 const remoteReads = 'src/core/partition/archive/remote-reads.ts';
+/** The server's own assertion would fire first, and these mutants are to prove the simulator's checkers. */
+const withoutAssertion = remove(tiers, 'this.#assertEvictable(segment);');
 
 export const tieringMutants = {
   'gives-up-before-archived': {
     description: 'a replica gives up the file of a segment that no archived snapshot names',
     provenBy: 'files-go-only-when-archived',
     patches: [
+      withoutAssertion,
       remove(tiers, '&& segments.remote.holds(segment)'),
       replace(tiers, 'await replica.segments.remote.isKept(segment, signal)', 'true'),
     ],
@@ -23,6 +26,7 @@ export const tieringMutants = {
     description: 'a replica gives up the archived files of a stream that has no local limits',
     provenBy: 'files-go-only-when-asked',
     patches: [
+      withoutAssertion,
       replace(tiers, 'if (!isTiered(stream.config)) return 0;', 'if (!isTiered(stream.config)) return stream.nextSeq;'),
     ],
   },

@@ -182,7 +182,7 @@ export class Keeper {
       await replica.segments.remote.isKept(segment, signal);
       return false;
     } catch (error) {
-      if (!isLogboomError(error) && !signal.aborted) throw error;
+      if (error instanceof InvariantViolation || (!isLogboomError(error) && !signal.aborted)) throw error;
       return !isLogboomError(error) || error.reason.startsWith('REPOSITORY_');
     }
   }

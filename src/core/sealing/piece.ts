@@ -1,4 +1,5 @@
 /** Loads the batches of one segment from the store into a draft, on the main thread. It decodes only those with erased records. */
+import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import {
   loadWeightOf,
@@ -91,7 +92,7 @@ export async function loadPiece(
   signal: AbortSignal,
 ): Promise<Piece> {
   let [first, last]: (BatchEntry | undefined)[] = [];
-  let [weight, batchCount, appendTimeMsMax] = [0, 0, 0];
+  let [weight, batchCount, loadedBytes, appendTimeMsMax] = [0, 0, 0, 0];
   for await (const { entries, batches } of storedBatches(reader, bounds, signal)) {
     let taken = 0;
     for (const entry of entries) {
@@ -101,6 +102,7 @@ export async function loadPiece(
       const { header, payload } = batches[taken++] as TailBatch;
       weight += loadWeightOf(header, payload);
       batchCount += 1;
+      loadedBytes += entry.storedBytes;
       appendTimeMsMax = Math.max(appendTimeMsMax, entry.appendTimeMs);
       last = entry;
     }
@@ -120,5 +122,11 @@ export async function loadPiece(
     appendTimeMsMax,
     last: { lsn, recordCount, storedBytes, appendTimeMs },
   };
+  // Retention takes a segment's size from its descriptor, and must decide as it did from the batches.
+  assert(
+    facts.bytesThrough - facts.bytesBefore === loadedBytes,
+    () =>
+      `batches of ${loadedBytes} bytes span bytes ${facts.bytesBefore} to ${facts.bytesThrough} of stream ${facts.streamId}`,
+  );
   return { facts, weight };
 }

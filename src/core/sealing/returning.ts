@@ -1,4 +1,5 @@
 /** The segments that a replica reads from the repository although they belong on its disk: it is new, or the limits were raised. */
+import { assert } from '../../lib/base/assert.js';
 import type { SealedSegment } from '../streams/index.js';
 
 export class Returning {
@@ -42,6 +43,7 @@ export class Returning {
 
   #count({ streamId }: SealedSegment, bytes: number): void {
     const sum = this.bytesOf(streamId) + bytes;
+    assert(sum >= 0, () => `stream ${streamId} has ${sum} bytes to download, after a change by ${bytes}`);
     if (sum === 0) this.#streamBytes.delete(streamId);
     else this.#streamBytes.set(streamId, sum);
     this.#bytes += bytes;

@@ -1,6 +1,6 @@
 /** The leader's part of an erasure: it writes each segment anew that has marked records, one at a time. */
 import { backoffMs } from '../../lib/async/backoff.js';
-import { InvariantViolation } from '../../lib/base/assert.js';
+import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { headerAt, type SegmentDraft } from '../../lib/base/ports/segment-codec.js';
@@ -102,6 +102,7 @@ export class Rewriter {
     try {
       const wasRemote = parts.replica.segments.reads.isRemote(old);
       const segment = await this.#build(old, signal);
+      assert(segment.id > old.id, () => `segment ${old.id} is replaced by the older segment ${segment.id}`);
       await copyToQuorum(parts, segment, signal);
       await commitSegment(parts, segment);
       if (wasRemote) this.#returned.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
@@ -126,6 +127,10 @@ export class Rewriter {
       const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes: old.search?.blockBytes });
       await this.#load(old, draft, erasures.marks, signal);
       const intent: Intent = { id: undefined, afterLsn: replica.lsns.applied };
+      assert(
+        this.intent === undefined,
+        () => `segment ${old.id} is rewritten while segment ${this.intent?.id} is in progress`,
+      );
       this.intent = intent;
       intent.id = await beginSegment(parts, old.streamId, erasures.lastLsn);
       return buildSegment(parts, intent.id, { draft, facts: old, generation: old.generation + 1 }, signal);

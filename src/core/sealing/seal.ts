@@ -1,4 +1,5 @@
 /** The leader's steps for one segment: begin it, build it, have a quorum copy it, and seal it. */
+import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { ReplicaId } from '../../lib/base/ids.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
@@ -30,7 +31,11 @@ export interface Intent {
  * @param erasedLsn the stream's last erasure at that time
  */
 export async function beginSegment(parts: ReplicaSealingParts, streamId: number, erasedLsn: number): Promise<number> {
+  const appliedLsn = parts.replica.lsns.applied;
   const { id } = expectResult(await propose(parts, { type: 'begin-segment', streamId }), 'segment-begun');
+  // The sealer relies on this order to distinguish its own begun segments from those that it must abort.
+  assert(id > appliedLsn, () => `segment ${id} was begun after LSN ${appliedLsn} had been applied`);
+  assert(id > erasedLsn, () => `segment ${id} was loaded with the later erasure of LSN ${erasedLsn}`);
   if (requireStreamById(parts.replica.machine, streamId).erasures.lastLsn === erasedLsn) return id;
   throw new LogboomError('SEQ_MISMATCH', `records were erased while segment ${id} was loaded`);
 }
@@ -46,7 +51,10 @@ export async function buildSegment(
   }: { readonly draft: SegmentDraft; readonly facts: PieceFacts; readonly generation?: number },
   signal: AbortSignal,
 ): Promise<SealedSegment> {
+  // A follower applies the log up to the id, and then expects to have every batch of the file.
+  assert(facts.last.lsn < id, () => `segment ${id} holds the later batch of LSN ${facts.last.lsn}`);
   const { bytes, search } = await draft.finish(id, signal);
+  assert(bytes.length > 0, () => `segment ${id} has an empty file for its ${facts.batchCount} batches`);
   const sha256 = await parts.environment.sha256(bytes);
   const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation };
   await parts.room.require(bytes.length);
@@ -77,6 +85,7 @@ export function copyToQuorum(
         holders.add(id);
         resolveAtQuorum();
       } catch (error) {
+        if (error instanceof InvariantViolation) replica.fail(error);
         problems.push(`replica ${id}: ${(error as Error).message}`);
       }
     };

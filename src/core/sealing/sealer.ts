@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../lib/async/abort.js';
 import { backoffMs } from '../../lib/async/backoff.js';
-import { InvariantViolation } from '../../lib/base/assert.js';
+import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { LogRate } from '../../lib/base/log-rate.js';
@@ -188,7 +188,7 @@ export class Sealer {
     try {
       return await this.#sizes.measure(this.#parts.replica.reader, tail);
     } catch (error) {
-      if (!signal.aborted) this.#failed(tail.streamId, error);
+      this.#failed(tail.streamId, error, signal);
       return undefined;
     }
   }
@@ -230,7 +230,7 @@ export class Sealer {
     try {
       loaded = await this.#load(due, signal);
     } catch (error) {
-      if (!signal.aborted) this.#failed(streamId, error);
+      this.#failed(streamId, error, signal);
     }
     if (loaded === undefined) {
       release();
@@ -251,7 +251,7 @@ export class Sealer {
       .finally(release)
       .then((segment) => this.#seal(segment, before?.outcome, signal))
       .catch((error: unknown) => {
-        if (!signal.aborted) this.#failed(streamId, error);
+        this.#failed(streamId, error, signal);
         return false;
       })
       .then((isSealed) => {
@@ -283,6 +283,15 @@ export class Sealer {
       marks: stream.erasures.marks,
     };
     const piece = await loadPiece(this.#parts, bounds, draft, signal);
+    const { fromSeq, toSeq } = piece.facts;
+    assert(
+      fromSeq === tail.fromSeq,
+      () => `a segment of stream ${stream.id} begins at seq ${fromSeq}, but its tail at ${tail.fromSeq}`,
+    );
+    assert(
+      toSeq <= bounds.toSeq,
+      () => `a segment of stream ${stream.id} ends at seq ${toSeq}, beyond its tail's end ${bounds.toSeq}`,
+    );
     const loaded = { draft, facts: piece.facts, erasedLsn: stream.erasures.lastLsn };
     return due.isForced || this.#isEnough(piece, tail, stream) ? loaded : undefined;
   }
@@ -312,9 +321,10 @@ export class Sealer {
     return true;
   }
 
-  #failed(streamId: number, error: unknown): void {
+  #failed(streamId: number, error: unknown, signal: AbortSignal): void {
     const { replica, environment, options } = this.#parts;
     if (error instanceof InvariantViolation) return replica.fail(error);
+    if (signal.aborted) return;
     const nowMs = environment.clock.monotonicMs();
     const count = (this.#failures.get(streamId)?.count ?? 0) + 1;
     const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);

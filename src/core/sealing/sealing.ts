@@ -168,6 +168,10 @@ class ReplicaSealing {
     replica.segments.onCopy = (...request) => {
       const copy = keeper.copy(...request).finally(() => this.#copies.delete(copy));
       this.#copies.add(copy);
+      // The leader gets the error too, but would only retry.
+      copy.catch((error: unknown) => {
+        if (error instanceof InvariantViolation) replica.fail(error);
+      });
       return copy;
     };
   }

@@ -2,6 +2,7 @@
  * Which of a replica's segments are beyond their stream's local limits, and giving up their files. Each replica decides by its own
  * clock, because a reader gets the same from the repository as from a file.
  */
+import { assert } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { indexAbove, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
@@ -139,9 +140,24 @@ export class Tiers {
     }
     // The limits may have been raised while the object was read.
     if (segment.toSeq > this.#boundaryOf(segment.streamId).coldSeq || !this.isRemote(segment)) return false;
+    this.#assertEvictable(segment);
     await replica.segments.files.giveUp(segment);
     metrics.count('givenUp');
     return true;
+  }
+
+  /** A replica may delete a live segment's file only if the user has set local limits, and the segment is archived. */
+  #assertEvictable({ id, streamId, sealLsn }: SealedSegment): void {
+    const { machine, segments } = this.#parts.replica;
+    const stream = machine.streamById(streamId);
+    assert(
+      stream !== undefined && isTiered(stream.config),
+      () => `segment ${id} is evicted, but stream ${streamId} has no local limits`,
+    );
+    assert(
+      segments.remote.holds({ sealLsn }),
+      () => `segment ${id} is evicted, but its seal at LSN ${sealLsn} is not archived`,
+    );
   }
 }
 

@@ -80,6 +80,9 @@ export class SealingNode {
     readRange: async ({ id }: { id: number }, at: number, bytes: number) => this.objects.get(id)!.slice(at, at + bytes),
     lost: new Map<number, string>(),
   };
+  onFault = (error: Error): void => {
+    throw error;
+  };
   sealing!: Sealing;
   segments!: ReplicaSegments;
   #isLeader = true;
@@ -168,9 +171,7 @@ export class SealingNode {
         this.#onLeadership = watcher;
         return () => {};
       },
-      fail: (error: Error) => {
-        throw error;
-      },
+      fail: (error: Error) => this.onFault(error),
     };
     return Object.defineProperties(replica, {
       machine: { get: () => partition.machine },
