@@ -1,17 +1,17 @@
-/** Removes from all files of a node what its partitions had hidden at given LSNs. */
+/** Removes from all files of a node the data that its partitions had hidden (logically deleted) at given LSNs. */
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { Lsn, PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import { type PurgedReplica, ReplicaPurge, waitsForTurn } from './replica-purge.js';
 
-/** By partition, the LSN at or below which nothing hidden may be left. */
+/** Maps each partition id to an LSN. No data that was hidden at or below that LSN may remain. */
 export type PurgeLsns = ReadonlyMap<number, number>;
 
-/** Something else on the node that keeps records in files. */
+/** Purges another component of the node that keeps records in files. */
 export type PurgedPart = (lsns: PurgeLsns) => PurgeProgress;
 
-/** What the purge needs of the node's partitions; `PartitionManager` is one. */
+/** The part of `PartitionManager` that a purge uses. */
 export interface PurgedPartitions {
   findReplica(id: PartitionId): object | undefined;
   purgeLog(lsns: ReadonlyMap<PartitionId, Lsn>): PurgeProgress;
@@ -19,10 +19,10 @@ export interface PurgedPartitions {
   purgeColdCache(isKept: (partitionId: number, segmentId: number) => boolean): boolean;
 }
 
-/** The last look for the directories of a partition's earlier replicas. */
+/** The result of the last scan for directories that a partition's earlier replicas have left. */
 interface Leftovers {
   isLooking: boolean;
-  /** Undefined if there are none. */
+  /** The reason why the purge must wait; undefined if no such directory exists. */
   waitsFor: string | undefined;
 }
 
@@ -30,7 +30,7 @@ export class NodePurge {
   readonly #environment: Pick<Environment, 'clock'>;
   readonly #turns = new Semaphore(1);
   readonly #parts = new Set<PurgedPart>();
-  /** Both by partition. */
+  /** Both maps are keyed by partition id. */
   readonly #replicas = new Map<number, ReplicaPurge>();
   readonly #leftovers = new Map<number, Leftovers>();
 
@@ -42,7 +42,7 @@ export class NodePurge {
     this.#parts.add(part);
   }
 
-  /** Answers what ends it. */
+  /** Returns a function that unregisters the replica and stops its purge. */
   addReplica(replica: PurgedReplica, deletePhysically: () => Promise<void>): () => Promise<void> {
     const { partitionId } = replica;
     const purge = new ReplicaPurge({ environment: this.#environment, replica, deletePhysically, turns: this.#turns });
@@ -55,14 +55,14 @@ export class NodePurge {
     };
   }
 
-  /** Every part is asked each time, so that all of them work at once. */
+  /** Polls every component on each call, so that all of them work concurrently. */
   purge(partitions: PurgedPartitions, lsns: PurgeLsns): PurgeProgress {
     const waits: string[] = [];
     for (const [id, lsn] of lsns) {
       const waitsFor = this.#purgePartition(partitions, id as PartitionId, lsn);
       if (waitsFor !== undefined) waits.push(waitsFor);
     }
-    // The replicas know by now which segments are gone.
+    // The cache is purged after the replicas, which then know which segments are gone.
     const isKept = (partitionId: number, segmentId: number): boolean =>
       !lsns.has(partitionId) || (this.#replicas.get(partitionId)?.keepsSegment(segmentId) ?? false);
     if (waits.length === 0 && !partitions.purgeColdCache(isKept))
@@ -70,7 +70,7 @@ export class NodePurge {
     const log = partitions.purgeLog(lsns as ReadonlyMap<PartitionId, Lsn>);
     for (const { isDone, waitsFor } of [log, ...Array.from(this.#parts, (part) => part(lsns))])
       if (!isDone) waits.push(waitsFor);
-    // Only the replica that has the turn can say what holds up the others.
+    // Prefer the report of the replica that holds the permit, because it explains why the others wait.
     const waitsFor = waits.find((text) => !text.endsWith(waitsForTurn)) ?? waits[0] ?? '';
     return { isDone: waits.length === 0, waitsFor };
   }
@@ -83,7 +83,7 @@ export class NodePurge {
     return own === undefined ? left : `the replica of partition ${id} ${own}`;
   }
 
-  /** Only a replica that comes or goes can leave new ones. */
+  /** A clean result is cached, because only adding or removing a replica can leave new directories. */
   #lookForLeftovers(partitions: PurgedPartitions, id: PartitionId): string | undefined {
     const leftovers = this.#leftovers.get(id) ?? {
       isLooking: false,

@@ -1,6 +1,7 @@
 /**
- * Removes from one replica's files all that its state had hidden at some LSN: it has physical deletion catch up, purges the state
- * store, and waits until the files of segments that the state no longer names are deleted. Its progress is soft state.
+ * Removes from one replica's files all data that its state had hidden (logically deleted) at some LSN. A purge lets
+ * physical deletion catch up, rewrites the state store, and waits until the files of retired segments are deleted. Its
+ * progress is kept only in memory.
  */
 import { orAborted } from '../../lib/async/abort.js';
 import { backoffMs } from '../../lib/async/backoff.js';
@@ -22,18 +23,27 @@ export type PurgedReplica = Pick<
 export interface ReplicaPurgeParts {
   readonly environment: Pick<Environment, 'clock'>;
   readonly replica: PurgedReplica;
-  /** Deletes all that the persisted state allows. */
+  /** Deletes every batch that the persisted state no longer needs. */
   readonly deletePhysically: () => Promise<void>;
-  /** The node's. One store is purged at a time, because each holds a thread that the log's writes need too. */
+  /**
+   * The node's one permit. Stores are purged one at a time, because each purge occupies a thread that WAL writes need
+   * too.
+   */
   readonly turns: Semaphore;
 }
 
-/** What one purge is to achieve, as of the applied LSN at which it began. */
+/** The target of one purge, as of the applied LSN at which it began. */
 interface Goal {
   readonly lsn: number;
-  /** A store that replaces it may have other files, and has its own physical deletion. */
+  /**
+   * The goal holds only for this instance. A store that replaces it may have other files, and has its own physical
+   * deletion.
+   */
   readonly store: StateStore;
-  /** Those that the state named. Their retirement comes after `lsn`, so a busy stream cannot keep the purge from ending. */
+  /**
+   * The segments that were live at `lsn`. Their files may stay even if they are retired later, so that a busy stream
+   * cannot keep the purge from ending.
+   */
   readonly segmentIds: ReadonlySet<number>;
   readonly unclearedStream: () => number | undefined;
   isStorePurged: boolean;
@@ -58,7 +68,10 @@ export class ReplicaPurge {
     this.#parts = parts;
   }
 
-  /** Starts or continues the work. Answers what it waits for, as the rest of a sentence about the replica; undefined if it is done. */
+  /**
+   * Starts or continues the purge. Returns the reason for waiting, worded to follow "the replica"; undefined if the
+   * purge is done.
+   */
   purge(lsn: number): string | undefined {
     const { replica } = this.#parts;
     if (replica.stopped !== undefined) return `has stopped: repair or replace it (${replica.stopped.message})`;
@@ -80,12 +93,12 @@ export class ReplicaPurge {
     return this.#waitsFor;
   }
 
-  /** Whether the bytes of this segment may stay. Ask only after `purge` has answered that it is done. */
+  /** Whether the bytes of this segment may stay. Call only after `purge` has reported that it is done. */
   keepsSegment(id: number): boolean {
     return this.#goal === undefined || this.#keeps(this.#goal, id);
   }
 
-  /** A store that is being rewritten is not waited for: closing it ends that. */
+  /** Does not wait for a rewrite of the store, which ends when the store is closed. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;

@@ -1,4 +1,7 @@
-/** The rounds of retention of all replicas of a node: one timer for all, and pauses by what there is to look at. */
+/**
+ * Starts the retention rounds of all replicas of a node from one timer, and yields to the event loop after every few
+ * hundred streams.
+ */
 import { Rounds } from '../../lib/async/rounds.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
@@ -14,7 +17,7 @@ export class RetentionSchedule {
     this.#rounds = new Rounds(clock, checkIntervalMs, (signal) => this.#beginAll(signal));
   }
 
-  /** Before tasks are added: their first round is after the first pause. */
+  /** Call before adding tasks, so that their first round comes after one interval. */
   run(): void {
     this.#rounds.run();
   }
@@ -23,12 +26,12 @@ export class RetentionSchedule {
     return this.#rounds.stop();
   }
 
-  /** For so much longer some replica deletes nothing by age, because the clock has leapt. */
+  /** The longest remaining time for which a replica has paused retention by age, because the clock jumped. */
   get pausedMs(): number {
     return Math.max(0, ...Array.from(this.#tasks, (task) => task.pausedMs));
   }
 
-  /** Answers what ends it. */
+  /** Returns a function that removes and stops the task. */
   add(task: RetentionTask): () => Promise<void> {
     this.#tasks.add(task);
     return () => {
@@ -37,7 +40,7 @@ export class RetentionSchedule {
     };
   }
 
-  /** Not waited for: a group that cannot agree on anything holds up no other. */
+  /** The rounds are not awaited, so that a partition without a quorum blocks no other. */
   async #beginAll(signal: AbortSignal): Promise<void> {
     let streams = 0;
     for (const task of [...this.#tasks]) {

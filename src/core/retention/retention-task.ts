@@ -1,7 +1,7 @@
 /**
- * Retention of one replica: the leader proposes where streams begin and which producers are forgotten; every replica, by
- * itself and later, gives back the space of what no reader can see any more. Bounded steps with pauses between them, so
- * that appends go on.
+ * Enforces retention on one replica. The leader proposes each stream's new first seq, and the producers to expire.
+ * Later, every replica independently deletes the batches that readers can no longer see. The work is done in bounded
+ * steps with pauses, so that appends continue.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
@@ -39,48 +39,54 @@ import type { Applied, ProposalOptions, ReadableSegments } from '../partition/co
 
 export interface RetentionOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
-  /** The cluster's: what may be written to the log. */
+  /** Returns the cluster's feature level, which decides the commands that may be written to the log. */
   readonly featureLevel?: () => number;
-  /** What consumer groups keep of a stream; undefined while that is not known. Asked only when something is due. */
+  /**
+   * Returns the consumer groups' retention holds on a stream; undefined while they are unknown. The task calls this
+   * only when records are due for deletion.
+   */
   readonly holdsOf?: (stream: StreamView) => Promise<readonly Hold[] | undefined>;
   /** Until this wall time, the records that a restore has brought back are kept. */
   readonly restoredKeptUntilMs?: () => number;
   readonly restoredHoldBytes?: number;
-  /** In physical deletion, after as much work as a whole step has. */
+  /** Physical deletion pauses for this long after about `stepBatchesMax` batches. */
   readonly stepPauseMs?: number;
-  /** Batches of one step. */
+  /** The maximum number of batches that one step deletes. */
   readonly stepBatchesMax?: number;
 }
 
-/** Like every hold, that of restored records is bounded, or a busy stream would fill the disk. It ends after so many new bytes. */
+/**
+ * Like every hold, the hold on restored records is bounded, or a busy stream would fill the disk. It ends after this
+ * many new bytes.
+ */
 export const restoredHoldBytes = 2 ** 30;
 const stepPauseMsDefault = 20;
 const stepBatchesMaxDefault = 1000;
-/** A step costs as much as so many batches, however few it has. */
+/** A step has a fixed cost, so it counts as at least this many batches. */
 const stepBatchesMin = 20;
-/** Streams looked at in one go: without a pause a round over thousands of them would hold up the event loop. */
+/** A round yields after this many streams, because thousands of them would block the event loop. */
 export const streamsPerTurn = 200;
-/** Producers are kept for days: looking for idle ones more often than this finds nothing. */
+/** Producers are kept for days, so checking for idle ones more often would gain nothing. */
 const producerCheckMsMax = 60 * 60 * 1000;
-/** From one round to the next; a clock that is set right is off by less. */
+/** A larger change of the wall clock's offset between two rounds counts as a jump. Ordinary corrections are smaller. */
 const clockLeapMsMax = 60_000;
 const clockDistrustMs = 60 * 60 * 1000;
-/** A longer time since the last append before a start may be a clock that came up wrong. */
+/** If the last append is older than this at startup, the machine may have booted with a wrong clock. */
 const startGapMsMax = 24 * 60 * 60 * 1000;
 /** A time service sets the clock within minutes of a boot. */
 const startDistrustMs = 10 * 60 * 1000;
 
-/** What the task needs of a replica; `Replica` is one. */
+/** The part of `Replica` that the task uses. */
 export interface RetainedReplica {
   readonly partitionId: PartitionId;
   /** @throws LogboomError as `store` does */
   readonly machine: StreamsStateMachine;
   readonly isLeader: boolean;
-  /** @throws LogboomError while it is being reopened, and when the partition has stopped */
+  /** @throws LogboomError while the store is being reopened, and when the partition has stopped */
   readonly store: StateReader & Pick<StateStore, 'persistedLsn' | 'deletePhysically'>;
   readonly segments: ReadableSegments;
   propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<StreamsResult>>;
-  /** Ends the replica. */
+  /** Stops the replica after a broken invariant. */
   fail(error: Error): void;
 }
 
@@ -101,7 +107,10 @@ export class RetentionTask {
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
   #hasToldOfRestore = false;
-  /** Of the round in progress. A repository that is away must not hold up the other streams, or physical deletion. */
+  /**
+   * Limits the current round's waits for the repository, so that an outage blocks neither other streams nor physical
+   * deletion.
+   */
   #gate: RemoteGate | undefined;
   #underWay: Promise<void> | undefined;
 
@@ -124,21 +133,24 @@ export class RetentionTask {
     );
   }
 
-  /** Begins a round unless one is in progress; answers how many streams it looks at in one go. */
+  /**
+   * Begins a round unless one is in progress. Returns the number of streams that the round checks before it first
+   * yields.
+   */
   beginRound(): number {
     if (this.#underWay !== undefined || this.#isStopping) return 0;
     this.#underWay = this.#round().finally(() => (this.#underWay = undefined));
     return Math.min(streamsPerTurn, this.#streamCount());
   }
 
-  /** Deletes all that the persisted state allows, without waiting for the next round. */
+  /** Deletes every batch that the persisted state no longer needs, without waiting for the next round. */
   async catchUp(): Promise<void> {
     await this.#underWay;
     this.beginRound();
     await this.#underWay;
   }
 
-  /** For so much longer nothing is deleted by age, because the clock has leapt. */
+  /** The remaining time for which retention by age is paused, because the clock jumped. */
   get pausedMs(): number {
     return Math.max(0, this.#distrustedUntilMs - this.#environment.clock.monotonicMs());
   }
@@ -148,14 +160,14 @@ export class RetentionTask {
     await this.#underWay;
   }
 
-  /** One round; everything that is due now. What fails for one stream is told in the end, and keeps nothing else from being done. */
+  /** Runs one round. A failure on one stream does not stop the others; the first failure is thrown at the end. */
   async runOnce(): Promise<void> {
     this.#failure = undefined;
     this.#gate = waitsBriefly(this.#environment.clock);
     // Followers watch the clock as well: they may lead in the next round.
     const nowMs = this.#trustedTime();
     if (this.#replica.isLeader) {
-      // At no time nothing is too old; what is too large goes all the same.
+      // While the clock is not trusted, time 0 makes no record too old. Retention by size still applies.
       await this.#moveFirstSeqs(nowMs ?? 0);
       if (nowMs !== undefined && this.#producersAreDue()) await this.#dropProducers(nowMs);
     }
@@ -163,7 +175,7 @@ export class RetentionTask {
     if (this.#failure !== undefined) throw this.#failure as LogboomError;
   }
 
-  /** Undefined when it failed. */
+  /** Records a failure for the end of the round, and then returns undefined. */
   async #attempt<Answer>(work: () => Promise<Answer>): Promise<{ readonly answer: Answer } | undefined> {
     try {
       return { answer: await work() };
@@ -175,8 +187,9 @@ export class RetentionTask {
   }
 
   /**
-   * The wall clock, undefined while it is not to be trusted: ages are told by it, and what is deleted by a wrong one is gone. So after a leap,
-   * in whichever direction, it does not count for as long as it may take until somebody, or the time service, has noticed.
+   * Returns the wall time, or undefined while the clock is not trusted. Records that a wrong clock expires are lost
+   * permanently. So after a jump in either direction, the clock is ignored for long enough that an operator or the time
+   * service can correct it.
    */
   #trustedTime(): number | undefined {
     const { clock, logger } = this.#environment;
@@ -210,7 +223,7 @@ export class RetentionTask {
         this.#stopping.abort();
         return this.#replica.fail(error);
       }
-      // What passes by itself (a full queue, a store that is reopened, leadership that moved) is tried again next time.
+      // A transient error (a full queue, a reopening store, a change of leader) is not logged. The next round retries.
       if (!isLogboomError(error) || !error.retryable) {
         const { logger } = this.#environment;
         logger.warn('retention check failed', { partition: this.#replica.partitionId, error });
@@ -222,7 +235,7 @@ export class RetentionTask {
     try {
       return this.#replica.machine.streamCount;
     } catch (error) {
-      // It has stopped, or its store is being reopened: the round ends at once.
+      // The replica has stopped or its store is being reopened, so the round ends at once.
       if (!isLogboomError(error)) throw error;
       return 0;
     }
@@ -238,11 +251,11 @@ export class RetentionTask {
   }
 
   async #moveFirstSeqs(nowMs: number): Promise<void> {
-    // Deleted streams are not forgotten one by one.
+    // The entries of deleted streams are not removed individually, so clear the cache when they dominate it.
     if (this.#oldest.size > 2 * this.#streamCount()) this.#oldest.clear();
     for await (const streamId of this.#streamIds()) {
       await this.#attempt(async () => {
-        // Anew for each: the stream may have changed, and the store may have been reopened, since the last one.
+        // Look the stream up again: it may have changed, or the store may have been reopened, since the round began.
         const stream = this.#replica.machine.streamById(streamId);
         if (!stream) return;
         const command = await retentionCommand(this.#history, stream, nowMs, this.#oldest);
@@ -250,7 +263,7 @@ export class RetentionTask {
         const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
         if (firstSeq <= stream.firstSeq) return;
         const held = await firstSeqCommand(this.#history, stream, firstSeq);
-        // As far as is known by now, it may be kept for longer.
+        // The stream's settings have changed meanwhile, so its retention may now be longer.
         if (this.#replica.machine.streamById(streamId)?.config !== stream.config) return;
         const result = await this.#propose(held);
         if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
@@ -315,7 +328,7 @@ export class RetentionTask {
       const hasFile = (segment: SealedSegment): boolean => this.#replica.segments.files.has(segment);
       const budget = { persistedLsn: store.persistedLsn, batchesMax, hasFile };
       const found = await this.#attempt(() => nextPhysicalDeletion(machine, store, budget));
-      // It goes on with the other streams.
+      // After a failure, deletion continues with the other streams.
       if (found === undefined) continue;
       const step = found.answer;
       if (!step) return;
@@ -339,7 +352,7 @@ export class RetentionTask {
   }
 
   async #propose(command: StreamsCommand): Promise<StreamsResult> {
-    // A log with segments has that level, also if this node has not heard of it yet.
+    // A log with segments is at feature level 3 or above, even if this node has not learned that yet.
     const isSealed = command.type === 'set-first-seq' && command.bytesBefore !== undefined;
     const level = this.#options.featureLevel?.();
     const stamp = {

@@ -1,29 +1,30 @@
-/** What a leader has yet to seal: how much it is, whether it grows, and when appends must wait for it. */
+/** Tracks the bytes that a leader has yet to seal, and decides when appends must wait for sealing to catch up. */
 import { isSystemStream } from '../../lib/base/shards.js';
 import type { StreamView } from '../streams/index.js';
 import { pays, segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
 import type { ReplicaSealingParts } from './types.js';
 
-/** Up to so many due segments are the ordinary lag behind the appends. */
+/** A backlog of up to this many segments is the normal lag behind the appends. */
 const ordinarySegmentsMax = 4;
-/** Sealing that has finished no segment for so long is stuck, and appends do not wait for it. */
+/** Sealing counts as stuck if it has finished no segment for this long. Appends then do not wait for it. */
 const stuckAfterMs = 60_000;
 const logEveryMs = 60_000;
 
 export class Backlog {
-  /** Stored bytes of the tails that are due, and the segments that they make. */
+  /** The size of the tails that are due, in stored bytes and in segments. */
   bytes = 0;
   segments = 0;
   /**
-   * By how many bytes appends have outrun sealing since the backlog was at its lowest. What was there before, as after an upgrade,
-   * does not count. Nor does what comes on top of the limit while sealing does not work: appends would have to wait for all of it later.
+   * The bytes by which appends have outrun sealing since the backlog was at its lowest. An existing backlog, as after
+   * an upgrade, does not count. While sealing fails or is stuck, the value is capped at the limit; otherwise appends
+   * would later have to wait until the whole excess is sealed.
    */
   growthBytes = 0;
   readonly #parts: ReplicaSealingParts;
   readonly #isFailing: () => boolean;
-  /** By stream id: `bytesThrough` at the last look. */
+  /** Maps each stream id to its `bytesThrough` at the last `countAppends`. */
   #seen = new Map<number, number>();
-  /** Streams whose appends add nothing to seal. */
+  /** The ids of the streams that are not worth sealing, whose appends do not add to the backlog. */
   #exempt: ReadonlySet<number> = new Set();
   #sealedAtMs = Number.NEGATIVE_INFINITY;
   #loggedAtMs: number | undefined;
@@ -33,7 +34,7 @@ export class Backlog {
     this.#isFailing = isFailing;
   }
 
-  /** Sealing that fails or is stuck holds up no append. */
+  /** Appends never wait for sealing that fails or is stuck. */
   get slowsAppends(): boolean {
     return this.#isAboveLimit && this.#isWorking;
   }
@@ -55,7 +56,10 @@ export class Backlog {
     this.#logProgress();
   }
 
-  /** Call it between surveys too, which are rare while many streams are due. @throws LogboomError while the replica cannot be read */
+  /**
+   * Adds new appends to `growthBytes`. Call it between scans too, because scans are rare while many streams are due.
+   * @throws LogboomError while the replica cannot be read
+   */
   countAppends(): void {
     if (this.bytes === 0) return;
     const seen = new Map<number, number>();

@@ -1,4 +1,4 @@
-/** Compares the batches that a segment file lists with this replica's own, before it trusts the file with them. */
+/** Compares the batches that a segment file lists with this replica's own, before the file may replace them. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { headerAt, type BatchHeader, type BatchTable } from '../../lib/base/ports/segment-codec.js';
 import { batchCountOf, isMarked, type SealedSegment } from '../streams/index.js';
@@ -6,7 +6,7 @@ import { storedBatches } from './piece.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /**
- * Batches that the store has deleted, or cannot read, are not compared: the file is their repair.
+ * Batches that the store has deleted, or cannot read, are not compared, because the file is needed to repair them.
  *
  * @throws LogboomError DATA_CORRUPT
  */

@@ -1,11 +1,14 @@
-/** A segment takes space before its batches give back more. This tells when the disk has too little for that. */
+/**
+ * Checks free disk space for sealing. A segment takes space first, and the space of its batches is reclaimed only
+ * later.
+ */
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Disk } from '../../lib/base/ports/disk.js';
 
 export interface RoomOptions {
-  /** A new file must leave so much of the disk free. */
+  /** The number of bytes that must remain free after a new file is written. */
   readonly reserveBytes: number;
-  /** With less free space, sealing does not run ahead of the space that it gives back. */
+  /** The disk is short of space if fewer bytes are free. See `isShort`. */
   readonly shortBelowBytes: number;
 }
 
@@ -13,13 +16,16 @@ export class DiskRoom {
   readonly #freeBytes: () => Promise<number>;
   readonly #options: RoomOptions;
 
-  /** @param directory on the file system of the segments */
+  /** @param directory any directory on the file system that holds the segments */
   constructor(disk: Pick<Disk, 'freeBytes'>, directory: string, options: RoomOptions) {
     this.#freeBytes = () => disk.freeBytes(directory);
     this.#options = options;
   }
 
-  /** While it is, the space of each segment's batches is given back before the next is built. @throws DiskError */
+  /**
+   * While the disk is short of space, each segment's batches are deleted before the next segment is built.
+   * @throws DiskError
+   */
   async isShort(): Promise<boolean> {
     return (await this.#freeBytes()) < this.#options.shortBelowBytes;
   }

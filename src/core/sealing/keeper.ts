@@ -1,4 +1,7 @@
-/** Every replica's part of sealing: it gets the files that belong on its disk, repairs them, and deletes those that its state does not name. */
+/**
+ * Makes a replica's segment files match its state: fetches missing files, replaces damaged ones, and deletes those that
+ * the state no longer references. Every replica runs it.
+ */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
@@ -19,7 +22,7 @@ export interface MissingSegment {
   readonly segment: SealedSegment;
   readonly failures: number;
   readonly retryAtMs: number;
-  /** Why the last attempt to get it failed; empty before the first. */
+  /** The error of the last attempt to fetch the file; empty before the first attempt. */
   readonly problem: string;
 }
 
@@ -28,11 +31,11 @@ const logEveryMs = 60_000;
 
 export class Keeper {
   readonly returning = new Returning();
-  /** Why they do not return now; empty if they do. */
+  /** The reason why downloads are paused; empty if they are not. */
   returnProblem = '';
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
-  /** By id. */
+  /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
   #returnAtMs = 0;
@@ -42,7 +45,7 @@ export class Keeper {
     this.#tiers = tiers;
   }
 
-  /** The segments of which this replica needs a sound file, apart from those that are returning. */
+  /** The segments for which this replica needs an intact file, except those in the download queue. */
   get missing(): readonly MissingSegment[] {
     return [...this.#missing.values()];
   }
@@ -52,7 +55,7 @@ export class Keeper {
     const segment = decodeSegmentValue(descriptor);
     const { replica } = this.#parts;
     await withAnySignal([signal, this.#parts.signal], async (either) => {
-      // The entry that began it follows all of its batches.
+      // A segment's id is the LSN of its `begin-segment` entry, which follows all of its batches in the log.
       await replica.awaitApplied(asLsn(segment.id), either);
       const bytesOf = (): Promise<Uint8Array> => replica.segments.fetch(segment, this.#parts.signal, holder);
       await this.#store(segment, bytesOf, this.#parts.fetches, either);
@@ -70,7 +73,10 @@ export class Keeper {
     });
   }
 
-  /** One call at a time. It may take hours. @throws LogboomError while the replica cannot be read */
+  /**
+   * Fetches the missing files, which may take hours. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read
+   */
   async getMissing(): Promise<void> {
     const { environment, signal } = this.#parts;
     for (const missing of this.missing) {
@@ -79,16 +85,19 @@ export class Keeper {
     }
   }
 
-  /** One call at a time. It may take days. @throws LogboomError while the replica cannot be read; DiskError */
+  /**
+   * Works through the download queue, which may take days. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read; DiskError
+   */
   async bringBack(): Promise<void> {
     const { environment, options, room, remoteReads, signal } = this.#parts;
     if (environment.clock.monotonicMs() < this.#returnAtMs) return;
     this.returnProblem = '';
-    // During a pause, those at the back may have passed the limits again.
+    // Queued segments may have fallen outside the local limits again while downloads were paused.
     for (const segment of this.returning.values()) if (!this.#isNeeded(segment)) this.returning.delete(segment);
     for (const segment of this.returning.values()) {
       if (signal.aborted) return;
-      // They can be read where they are, so they must not take the space that appends need.
+      // These segments can be read from the repository, so they must not take the space that appends need.
       if (this.#isNeeded(segment) && (await room.isShort())) {
         this.returnProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
       } else {
@@ -97,7 +106,7 @@ export class Keeper {
         this.returning.delete(segment);
         if (problem === undefined) continue;
         if (isDelayed) {
-          // That is no damage. It goes behind the others, which a replica may have.
+          // An outage is not damage. The segment goes to the back of the queue, because a peer may have the others.
           this.returning.add(this.#isNeeded(segment) ? [segment] : []);
           this.returnProblem = problem;
         } else this.#noteFailure(segment, 0, problem);
@@ -120,7 +129,7 @@ export class Keeper {
       files.doubt(segment);
       this.returning.delete(segment);
     }
-    // A replacement lies among older segments, whose files may have left.
+    // A rewritten segment lies among older ones, which eviction may have passed already.
     for (const segment of sealed) if (segment.generation > 0) this.#tiers.noteStored(segment);
     const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
     const returned = this.#tiers.look();
@@ -146,7 +155,7 @@ export class Keeper {
     if (problem !== undefined) this.#noteFailure(segment, failures, problem);
   }
 
-  /** Answers why it failed, if it did. */
+  /** Returns the error message if the attempt failed. */
   async #tryToGet(segment: SealedSegment, turns: Semaphore): Promise<string | undefined> {
     const { signal } = this.#parts;
     if (!this.#isNeeded(segment)) return undefined;
@@ -175,7 +184,7 @@ export class Keeper {
     environment.logger.warn('a sealed segment cannot be fetched; this node keeps trying', facts);
   }
 
-  /** Whether it cannot say if it has the segment. */
+  /** Returns true if the repository cannot currently report whether it has the segment. */
   async #isRepositoryAway(segment: SealedSegment): Promise<boolean> {
     const { replica, signal } = this.#parts;
     try {
@@ -188,8 +197,8 @@ export class Keeper {
   }
 
   /**
-   * @param bytesOf checks them against the hash
-   * @param waiting ends the wait for a turn, but not a fetch that has begun
+   * @param bytesOf returns the file's bytes, checked against its hash
+   * @param waiting cancels the wait for a permit, but not a fetch that has begun
    */
   async #store(
     segment: SealedSegment,
@@ -231,7 +240,10 @@ export class Keeper {
     }
   }
 
-  /** The last resort, for a replica that has kept the batches because it never had the file. Another version may build other bytes. */
+  /**
+   * Builds the file again, as a last resort. This works on a replica that has kept the batches because it never had the
+   * file. Returns undefined if the batches are gone or the hash differs, as it may with another software version.
+   */
   async #rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, signal } = this.#parts;
     const { machine, segments } = replica;

@@ -1,4 +1,4 @@
-/** What one replica reports of sealing. */
+/** The sealing metrics of one replica. */
 import type { Metrics } from '../../lib/base/ports/metrics.js';
 
 const counters = (metrics: Metrics) => ({
@@ -44,7 +44,7 @@ export class SealingMetrics {
     this.#labels = { partition: String(partitionId) };
     this.#counters = counters(metrics);
     this.#gauges = gauges(metrics);
-    // A counter that first appears with 1 shows no increase.
+    // Counters start at 0, because a series whose first sample is 1 shows no increase.
     for (const counter of Object.values(this.#counters)) counter.add(0, this.#labels);
     for (const gauge of Object.values(this.#gauges)) gauge.set(0, this.#labels);
   }

@@ -1,10 +1,13 @@
-/** Paces the sealing that can wait, for all replicas of a node: one segment at a time, with pauses while the node is busy. */
+/**
+ * Throttles sealing that is not urgent, across all replicas of a node. One segment is sealed at a time, with pauses
+ * while the node is busy.
+ */
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { sleep, type Clock } from '../../lib/base/ports/clock.js';
 import { defaultArchivingOptions, SnapshotThrottle } from '../partition/index.js';
 
 const busyShare = 1 / 4;
-/** A turn that took long because it waited for something is no reason to pause for longer still. */
+/** Pauses are capped, because a segment may have taken long only by waiting, without causing any load. */
 const pauseMsMax = 10_000;
 
 export class SealingPace {
@@ -18,12 +21,15 @@ export class SealingPace {
     this.#throttle = new SnapshotThrottle(clock, { ...defaultArchivingOptions, busyShare });
   }
 
-  /** Registers a replica's running total of bytes applied and served. Answers what unregisters it. */
+  /** Registers a replica's running total of bytes applied and served. Returns a function that unregisters it. */
   watch(movedBytes: () => number): () => void {
     return this.#throttle.watch(movedBytes);
   }
 
-  /** Answers what ends the turn. @throws the signal's reason */
+  /**
+   * Waits for the node's one permit, and returns a function that releases it.
+   * @throws the signal's reason
+   */
   async takeTurn(signal: AbortSignal): Promise<() => void> {
     const clock = this.#clock;
     const release = await this.#turn.acquire(1, signal);

@@ -1,4 +1,7 @@
-/** Loads the batches of one segment from the store into a draft, on the main thread. It decodes only those with erased records. */
+/**
+ * Loads the batches of one segment from the store into a draft, on the main thread. Only batches with erased records
+ * are decoded.
+ */
 import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import {
@@ -23,22 +26,22 @@ export interface PieceBounds {
   readonly streamId: number;
   readonly fromSeq: number;
   readonly toSeq: number;
-  /** The piece ends with the batch that reaches either. */
+  /** The range ends with the batch that reaches `weightMax` or `batchesMax`. */
   readonly weightMax: number;
   readonly batchesMax: number;
-  /** It ends before a batch that was appended more than so long after its first. */
+  /** The range ends before a batch that was appended more than this long after the range's first batch. */
   readonly spanMsMax: number;
-  /** The records that they cover are erased in the piece. */
+  /** The records that these marks cover are erased as they are loaded. */
   readonly marks: readonly ErasureMark[];
 }
 
-/** A load of many small batches holds up the main thread for some milliseconds. */
+/** Each read is limited, because many small batches block the main thread for some milliseconds. */
 const load = { bytes: 2 ** 19, batches: 1024 };
 
 /**
- * The stored batches of a range, some at a time.
+ * Yields the stored batches of a range, some at a time.
  *
- * @throws LogboomError RECORD_TRIMMED when one is not there; DATA_CORRUPT
+ * @throws LogboomError RECORD_TRIMMED if a batch is missing; DATA_CORRUPT
  */
 export async function* storedBatches(
   reader: StateReader,
@@ -68,7 +71,11 @@ export async function* storedBatches(
 const gone = (streamId: number, seq: number): LogboomError =>
   new LogboomError('RECORD_TRIMMED', `the store has no batch at seq ${seq} of stream ${streamId}`, { facts: { seq } });
 
-/** A batch keeps its stored bytes, so an erasure changes no decision of retention. @throws LogboomError DATA_CORRUPT */
+/**
+ * Erases the marked records, and adds the batches to the draft. Each header keeps its original `storedBytes`, so that
+ * an erasure changes no retention decision.
+ * @throws LogboomError DATA_CORRUPT
+ */
 export async function addErased(
   draft: SegmentDraft,
   batches: TailBatch[],

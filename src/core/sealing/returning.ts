@@ -1,11 +1,14 @@
-/** The segments that a replica reads from the repository although they belong on its disk: it is new, or the limits were raised. */
+/**
+ * The segments that belong on a replica's disk and are yet to be downloaded, because the replica is new or the local
+ * limits were raised. Meanwhile they are read from the repository.
+ */
 import { assert } from '../../lib/base/assert.js';
 import type { SealedSegment } from '../streams/index.js';
 
 export class Returning {
-  /** By id, in the order in which they are fetched. */
+  /** The queued segments by id, in download order. */
   readonly #segments = new Map<number, SealedSegment>();
-  /** By stream id. */
+  /** The queued file bytes of each stream id. */
   readonly #streamBytes = new Map<number, number>();
   #bytes = 0;
 
@@ -17,12 +20,12 @@ export class Returning {
     return this.#streamBytes.get(streamId) ?? 0;
   }
 
-  /** It follows changes while it is iterated. */
+  /** The iterator is live: it reflects segments that are added or deleted meanwhile. */
   values(): Iterable<SealedSegment> {
     return this.#segments.values();
   }
 
-  /** Readers mostly want what is recent, so that comes first. */
+  /** Queues the segments newest first, because most reads are of recent records. */
   add(segments: readonly SealedSegment[]): void {
     for (const segment of segments.toSorted((one, other) => other.id - one.id)) {
       if (this.#segments.has(segment.id)) continue;

@@ -1,4 +1,4 @@
-/** The leader's part of an erasure: it writes each segment anew that has marked records, one at a time. */
+/** Rewrites the segments that hold records marked for erasure, one at a time. Only the leader runs it. */
 import { backoffMs } from '../../lib/async/backoff.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import type { Lsn } from '../../lib/base/ids.js';
@@ -16,33 +16,39 @@ import { addErased } from './piece.js';
 import { beginSegment, buildSegment, commitSegment, copyToQuorum, type Intent } from './seal.js';
 import type { ReplicaSealingParts } from './types.js';
 
-/** One read of the old file. Other readers of sealed segments wait for it. */
+/** Each read of the old file is limited, because other readers of sealed segments wait behind it. */
 const readMax = { bytes: 2 ** 21, batches: 1024 };
-/** In whole segments before their compression: so much may come back to the disks before a snapshot lets it leave again. */
+/**
+ * Rewriting an evicted segment puts a file back on the disks. Once such files take this many times `segmentBytes`,
+ * rewriting waits for a snapshot, after which they can be evicted again.
+ */
 const returnedSegmentsMax = 16;
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
 export class Rewriter {
-  /** Of the segment that is under way. */
+  /** The segment that is being written, which the sealer must not abort. */
   intent: Intent | undefined;
   readonly #parts: ReplicaSealingParts;
-  /** By stream id. */
+  /** The consecutive failures of each stream id. */
   readonly #failures = new Map<
     number,
     { readonly count: number; readonly retryAtMs: number; readonly problem: string }
   >();
   readonly #logRate = new LogRate(logEveryMs);
-  /** The applied LSN at which there was nothing to do. */
+  /** The applied LSN at which no marked segment was found. The search is skipped until more is applied. */
   #settledLsn: number | undefined;
-  /** The replacements of files that had left the disks. They stay until a snapshot has them. */
+  /** The new files of segments that had been evicted. These files stay on the disks until a snapshot includes them. */
   #returned: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
   }
 
-  /** Why some segment could not be written anew; empty if all could. A first failure is mostly a race with retention or an election. */
+  /**
+   * The reason why a segment could not be rewritten; empty if there is none. A first failure is not reported, because
+   * it is usually a race with retention or an election.
+   */
   get problem(): string {
     return [...this.#failures.values()].findLast(({ count }) => count > 1)?.problem ?? '';
   }
@@ -51,7 +57,10 @@ export class Rewriter {
     this.#failures.clear();
   }
 
-  /** One call at a time. It may take hours. @throws LogboomError while the replica cannot be read */
+  /**
+   * Rewrites all marked segments, which may take hours. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read
+   */
   async round(signal: AbortSignal): Promise<void> {
     const { replica, environment } = this.#parts;
     while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
@@ -70,7 +79,10 @@ export class Rewriter {
     }
   }
 
-  /** A history may be far larger than the disks, and nothing else makes a snapshot due, because the log hardly grows. */
+  /**
+   * Requests a snapshot and returns true if rewritten files take too much space. The history may be far larger than the
+   * disks, and rewriting adds too little to the Raft log to trigger a snapshot by size.
+   */
   async #waitsForSnapshot(): Promise<boolean> {
     const { replica, options, room } = this.#parts;
     this.#returned = this.#returned.filter((segment) => !replica.segments.remote.holds(segment));
@@ -82,7 +94,7 @@ export class Rewriter {
     return true;
   }
 
-  /** By stream id. */
+  /** Returns the next segment to rewrite for each stream id. */
   #firstMarked(): Map<number, SealedSegment> {
     const { machine } = this.#parts.replica;
     const marked = new Map<number, SealedSegment>();
@@ -120,7 +132,7 @@ export class Rewriter {
     const parts = this.#parts;
     const { replica, builds, room } = parts;
     await room.require(old.fileBytes);
-    // The repository may hang, and sealing must go on.
+    // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
     if (replica.segments.reads.isRemote(old)) await this.#read(old, [0], signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, old.streamId);
@@ -137,7 +149,7 @@ export class Rewriter {
     });
   }
 
-  /** It reads the file itself, because that may begin below the stream's first seq. */
+  /** Reads the file directly and not through the stream, because the file may begin below the stream's first seq. */
   async #load(
     old: SealedSegment,
     draft: SegmentDraft,
@@ -161,7 +173,7 @@ export class Rewriter {
     }
   }
 
-  /** The payloads are compact, because a plain file keeps them as they are. */
+  /** Asks for compact payloads, because a plain file stores payloads as they are given. */
   #read(old: SealedSegment, indexes: readonly number[], signal: AbortSignal): Promise<Uint8Array[]> {
     return this.#parts.replica.segments.reads.payloads(old, { indexes, isCompact: true }, signal);
   }

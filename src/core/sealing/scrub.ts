@@ -1,16 +1,22 @@
-/** Checks a replica's files against their hashes, slowly and all the time, so that damage is repaired before a reader meets it. */
+/**
+ * Checks a replica's files against their hashes, slowly and continuously, so that damage is repaired before a reader
+ * meets it.
+ */
 import { nextInteger } from '../../lib/base/ports/random.js';
 import type { SealedSegment } from '../streams/index.js';
 import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
-/** Shares of the interval: between two looks for new and for lost files, and for checking all. Together they leave some of it over. */
+/**
+ * These are fractions of the scrub interval: the time between two scans for new and lost files, and the time for
+ * checking all files. Their sum is below 1, to leave a margin.
+ */
 const shares = { look: 1 / 16, checks: 7 / 8 };
 
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Pick<Tiers, 'isRemote'>;
-  /** The ids of the segments, that which has waited longest first. */
+  /** The ids of the segments, with the least recently checked first. */
   readonly #queue = new Set<number>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -29,12 +35,12 @@ export class Scrub {
     const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.size);
     const segment = nowMs < dueMs ? undefined : this.#next();
     if (segment === undefined) return;
-    // What a step is late by is made up for, or the wait for the next round would be added to every pause.
+    // Count from the due time. Otherwise the wait for the next round would lengthen every pause.
     this.#checkedAtMs = Math.max(dueMs, nowMs - options.intervalMs);
     const { files } = replica.segments;
     if (!files.has(segment)) return;
     if ((await files.readChecked(segment)) !== undefined) this.#parts.metrics.count('scrubbedBytes', segment.fileBytes);
-    // Where one file is gone, others may be.
+    // If one file is gone, others may be gone too.
     else await this.#look();
   }
 
@@ -42,7 +48,7 @@ export class Scrub {
     const { replica, environment } = this.#parts;
     this.#lookedAtMs = environment.clock.monotonicMs();
     const all = [...replica.machine.segments.all()].filter((segment) => !this.#tiers.isRemote(segment));
-    // The first pass begins at any file, so that a node which is often restarted gets to all of them.
+    // The first pass begins at a random file, so that a node which is often restarted gets to all of them.
     const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;
     for (const { id } of [...all.slice(start), ...all.slice(0, start)]) this.#queue.add(id);
     await replica.segments.files.noteMissing(all);

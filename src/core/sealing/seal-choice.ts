@@ -1,4 +1,7 @@
-/** Which streams of a partition are due to be sealed. Age alone makes none due, because it would make many tiny files. */
+/**
+ * Decides which streams of a partition are due to be sealed. Age is no criterion, because it would produce many tiny
+ * files.
+ */
 import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
@@ -8,33 +11,40 @@ import type { SealingOptions } from './types.js';
 export interface SizedTail {
   readonly tail: Tail;
   readonly size: TailSize;
-  /** The segments that its stream has. */
+  /** The number of segments that the stream has already. */
   readonly segmentCount: number;
-  /** Its records expire too soon for a segment to pay. */
+  /** Whether the records expire too soon for a segment to be worth building. */
   readonly isShortLived: boolean;
-  /** Its stream has local limits, and only segments can leave the disks. */
+  /** Whether the stream has local limits. Only sealed records can be evicted to meet them. */
   readonly isTiered: boolean;
-  /** It has erased records, whose bytes leave the store only when it is sealed. */
+  /** Whether the tail has records marked for erasure. Their bytes leave the store only when the tail is sealed. */
   readonly isMarked: boolean;
 }
 
 export interface DueTail extends SizedTail {
-  /** It is marked, or the partition has too many batches, so it is sealed whatever its size. */
+  /**
+   * Whether the tail is sealed regardless of its size, because of an erasure or because the partition has too many
+   * batches.
+   */
   readonly isForced: boolean;
 }
 
-/** A tail with fewer stored bytes than a segment's weight divided by this is not measured. */
+/** The highest compression ratio that is assumed when deciding whether a tail could fill a segment. */
 const compressionMax = 32;
-/** A file for fewer batches would cost more than their keys do. */
+/** A file for fewer batches would cost more than their keys in the state store do. */
 const forcedBatchesMin = 128;
 /**
- * Nor is a file made for fewer batches than this many for each that its stream has. Every segment stays in memory and in each snapshot,
- * so the files of a slow stream among many must not grow in proportion to its appends. They and its tail grow with the square root.
+ * A forced segment also needs this many batches for each segment that its stream has already. Every descriptor stays in
+ * memory and in each snapshot, so a slow stream's segment count must not grow linearly with its appends. With this
+ * rule, the count and the tail both grow with the square root.
  */
 const forcedBatchesPerSegment = 16;
 const shortLivedMs = 10 * 60_000;
 
-/** Undefined if there is nothing to seal. @param reserved the last segment of the stream, sealed or on its way */
+/**
+ * Returns undefined if there is nothing to seal.
+ * @param reserved the stream's last segment, whether sealed or in progress
+ */
 export function tailOf(
   stream: StreamView,
   reserved: Pick<SealedSegment, 'toSeq' | 'bytesThrough'> | undefined,
@@ -46,7 +56,10 @@ export function tailOf(
   return { streamId: stream.id, fromSeq, records: stream.nextSeq - fromSeq, storedBytes };
 }
 
-/** The tails that may be due, by what is known without reading: a batch has a record at least. The largest come first. */
+/**
+ * Returns the tails that may be due, largest first, without reading the store. The record count serves as an upper
+ * bound of the batch count.
+ */
 export function worthMeasuring(tails: readonly Tail[], options: SealingOptions): Tail[] {
   const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;
   const recordsMin = mayBeForced ? forcedMin(0, options) : options.segmentBatches;
@@ -65,17 +78,20 @@ export function isShortLived({ config }: StreamView, size: TailSize, tail: Tail,
   );
 }
 
-/** How many whole segments it makes, as a fraction. */
+/** Returns the number of segments that a tail would fill, which may be fractional. */
 export const segmentsIn = (
   { batches, weight }: Pick<TailSize, 'batches' | 'weight'>,
   options: SealingOptions,
 ): number => Math.max(weight / options.segmentBytes, batches / options.segmentBatches);
 
-/** Whether whole segments of it are worth making. */
+/** Whether the tail should be sealed as soon as it fills a segment. */
 export const pays = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
   isTiered || (!isShortLived && !size.gainsLittle);
 
-/** Those that make a whole segment or are marked, and the largest others for as long as the partition has too many batches. */
+/**
+ * Returns the tails that fill a segment or have records marked for erasure. While the partition has too many unsealed
+ * batches, the largest other tails are added.
+ */
 export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
   const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && pays(tail);
   const isDue = (tail: SizedTail): boolean => tail.isMarked || isWhole(tail);

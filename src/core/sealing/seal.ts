@@ -19,16 +19,17 @@ export async function propose(
 
 /** A segment that this leader is about to seal, and so must not abort. */
 export interface Intent {
-  /** Undefined until the log has begun it. */
+  /** The LSN of the `begin-segment` entry; undefined until that entry is applied. */
   id: number | undefined;
-  /** Its id will be above this. */
+  /** The applied LSN before the proposal. The id will be above it. */
   readonly afterLsn: number;
 }
 
 /**
- * A file stands for all erasures below its id, so it is refused if there was another since its batches were loaded.
+ * Commits `begin-segment`, and returns the segment's id. A file must reflect all erasures below its id, so this fails
+ * if there was another erasure since the batches were loaded.
  *
- * @param erasedLsn the stream's last erasure at that time
+ * @param erasedLsn the LSN of the stream's last erasure when the batches were loaded
  */
 export async function beginSegment(parts: ReplicaSealingParts, streamId: number, erasedLsn: number): Promise<number> {
   const appliedLsn = parts.replica.lsns.applied;
@@ -63,7 +64,7 @@ export async function buildSegment(
 }
 
 /**
- * Asks all other members to copy the file, and resolves when a quorum has it. The others go on.
+ * Asks all other members to copy the file, and resolves when a quorum has it. The remaining copies continue.
  *
  * @throws LogboomError SEGMENT_UNAVAILABLE
  */

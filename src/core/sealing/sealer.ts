@@ -25,27 +25,30 @@ import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type 
 import { TailSizes, type Tail } from './tail-sizes.js';
 import type { ReplicaSealingParts } from './types.js';
 
-/** A segment on its way. Those of one stream are built side by side, and sealed in order. */
+/** A segment in progress. The segments of one stream are built concurrently, and sealed in order. */
 interface UnderWay extends Intent {
   readonly facts: PieceFacts;
-  /** An earlier one of its stream has failed, so it will fail too. */
+  /** Whether an earlier segment of the stream has failed, so that this one will fail too. */
   isDoomed: boolean;
-  /** Whether it was sealed. It never rejects. */
+  /** Resolves with whether the segment was sealed, and never rejects. */
   outcome: Promise<boolean>;
 }
 
 interface Loaded {
   readonly draft: SegmentDraft;
   readonly facts: PieceFacts;
-  /** Of the last erasure that the draft has. */
+  /** The LSN of the last erasure that the draft reflects. */
   readonly erasedLsn: number;
 }
 
-/** A piece that is smaller than this share of a segment was overestimated, and waits. */
+/** A loaded tail that fills less than this fraction of a segment was overestimated, and is not sealed yet. */
 const wholeShareMin = 3 / 4;
-/** A file goes when its last record expires, so its first stays for at most this share of the retention longer. */
+/**
+ * The append times in one segment span at most this fraction of the retention age. A file is deleted only when its last
+ * record expires, so this bounds how long the first record outlives its retention.
+ */
 const spanShareMax = 1 / 4;
-/** Tails that one survey measures. The rest wait for the next. */
+/** One scan measures at most this many tails. The rest wait for the next scan. */
 const measuresMax = 64;
 const retryIntervalsMax = 60;
 const logEveryMs = 60_000;
@@ -55,9 +58,9 @@ export class Sealer {
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
-  /** In the order of their beginning. */
+  /** The segments are in the order in which they were begun. */
   readonly #underWay = new Set<UnderWay>();
-  /** By stream id. */
+  /** The consecutive failures of each stream id. */
   readonly #failures = new Map<
     number,
     { readonly count: number; readonly retryAtMs: number; readonly problem: string }
@@ -65,7 +68,7 @@ export class Sealer {
   readonly #logRate = new LogRate(logEveryMs);
   /** Aborts when this replica stops leading. */
   #leading: { readonly stop: AbortController; readonly unlink: () => void } | undefined;
-  /** The applied LSN at which a survey found nothing to do. */
+  /** The applied LSN at which a scan found nothing to do. Scans are skipped until more is applied. */
   #settledLsn: number | undefined;
 
   constructor(parts: ReplicaSealingParts) {
@@ -75,12 +78,15 @@ export class Sealer {
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
-  /** Why some stream could not be sealed; empty if all could. */
+  /** The reason why a stream could not be sealed; empty if there is none. */
   get problem(): string {
     return [...this.#failures.values()].findLast(({ problem }) => problem !== '')?.problem ?? this.#rewriter.problem;
   }
 
-  /** What is under way is given up: the next leader aborts it, also if it is this one. */
+  /**
+   * Abandons the segments in progress if leadership is lost. The next leader, even if it is this replica, aborts them
+   * in the log.
+   */
   onLeadership(): void {
     if (this.#parts.replica.isLeader) return;
     this.#leading?.stop.abort();
@@ -96,7 +102,10 @@ export class Sealer {
     await Promise.all(Array.from(this.#underWay, ({ outcome }) => outcome));
   }
 
-  /** Begins all that is due. One call at a time. @throws LogboomError while the replica cannot be read or takes no entry */
+  /**
+   * Begins every segment that is due. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read or rejects proposals
+   */
   async round(): Promise<void> {
     const { replica, featureLevel } = this.#parts;
     if (!replica.isLeader || featureLevel() < thirdFeatureLevel) return;
@@ -105,13 +114,17 @@ export class Sealer {
       await this.#abortOthers();
       const due = await this.#survey(signal);
       let hasBegun = false;
-      // Streams take turns, one segment each.
+      // Streams are served round-robin, one segment each.
       for (const tail of due) hasBegun = (await this.#beginInTurn(tail, signal)) || hasBegun;
       if (!hasBegun) return;
     }
   }
 
-  /** It runs beside `round`, because it may wait for the repository. One call at a time. @throws as `round` */
+  /**
+   * Rewrites segments for erasures. This is separate from `round`, because it may wait for the repository. Calls must
+   * not overlap.
+   * @throws as `round` does
+   */
   async rewrite(): Promise<void> {
     if (this.#parts.replica.isLeader) await this.#rewriter.round(this.#leadingSignal());
   }
@@ -132,7 +145,7 @@ export class Sealer {
   async #abortOthers(): Promise<void> {
     const intents = [...this.#underWay, this.#rewriter.intent ?? []].flat();
     const own = new Set(intents.map(({ id }) => id));
-    // One that is being begun may be in the state already.
+    // One of this leader's own segments may be in the state before its proposal has returned the id.
     const idMax = Math.min(...intents.map(({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)));
     const ids = [...this.#parts.replica.machine.segments.begun].filter((id) => id <= idMax && !own.has(id));
     if (ids.length > 0) await propose(this.#parts, { type: 'abort-segments', ids });
@@ -151,7 +164,7 @@ export class Sealer {
     const { replica, options } = this.#parts;
     const lsn = replica.lsns.applied;
     const { machine } = replica;
-    // Deleted streams are not forgotten one by one.
+    // The estimates of deleted streams are not removed individually, so clear the cache when they dominate it.
     if (this.#sizes.count > 2 * machine.streamCount) this.#sizes.clear();
     const [marked, others] = [new Set<Tail>(), [] as Tail[]];
     for (const stream of machine.streams()) {
@@ -173,7 +186,7 @@ export class Sealer {
         sized.push({ tail, size, segmentCount, ...nature, isMarked: marked.has(tail) });
       }
     }
-    // No later survey would correct what a follower reports.
+    // A former leader must not record a backlog, because it runs no later scan that would correct it.
     if (signal.aborted) return [];
     const due = dueTails(sized, options);
     const open = new Set([...unmeasured, ...due.map(({ tail }) => tail.streamId)]);
@@ -198,7 +211,10 @@ export class Sealer {
     return (this.#failures.get(streamId)?.retryAtMs ?? 0) > this.#parts.environment.clock.monotonicMs();
   }
 
-  /** A standing backlog yields to appends and reads. On a short disk, each segment gives its space back before the next takes some. */
+  /**
+   * An old backlog is throttled, so that it yields to appends and reads. If the disk is short of space, each segment's
+   * batches are deleted before the next segment is built.
+   */
   async #beginInTurn(due: DueTail, signal: AbortSignal): Promise<boolean> {
     const { room, pace, releaseNow } = this.#parts;
     if (signal.aborted || this.#waits(due.tail.streamId)) return false;
@@ -215,7 +231,7 @@ export class Sealer {
     }
   }
 
-  /** Loads the next segment of the stream, and sends it on its way. */
+  /** Loads the stream's next segment, and starts building and sealing it in the background. */
   async #begin(due: DueTail, signal: AbortSignal): Promise<UnderWay | undefined> {
     const { builds, options } = this.#parts;
     const { streamId } = due.tail;
@@ -308,7 +324,7 @@ export class Sealer {
     return buildSegment(this.#parts, underWay.id, { draft, facts }, signal);
   }
 
-  /** @param before the outcome of the stream's previous segment, if that is under way */
+  /** @param before the outcome of the stream's previous segment, if that is in progress */
   async #seal(segment: SealedSegment, before: Promise<boolean> | undefined, signal: AbortSignal): Promise<boolean> {
     const parts = this.#parts;
     await copyToQuorum(parts, segment, signal);
@@ -328,7 +344,7 @@ export class Sealer {
     const nowMs = environment.clock.monotonicMs();
     const count = (this.#failures.get(streamId)?.count ?? 0) + 1;
     const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);
-    // Retention, a deletion or a change of leader got in the way. That is a problem only if it goes on.
+    // A race with retention, a deletion or an election is reported only if it keeps recurring.
     const passes = count < 3 && isLogboomError(error) && passingReasons.includes(error.reason);
     if (!passes) this.#parts.metrics.count('failures');
     const problem = passes ? '' : (error as Error).message;

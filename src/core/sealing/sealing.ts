@@ -4,10 +4,13 @@
  * 1. The leader commits `begin-segment`, whose LSN names the file, and builds it (sealer.ts, seal.ts).
  * 2. The other replicas copy the file, and compare it with their own batches (keeper.ts).
  * 3. Once a quorum has it synced, the leader commits `seal-segment`, which takes the batches out of the state.
- * 4. Each replica deletes its own batches when that entry is persisted and it has the file (streams/retention/physical-deletion.ts).
+ * 4. Each replica deletes its own batches when that entry is persisted and it has the file
+ *    (streams/retention/physical-deletion.ts).
  *
- * So every replica can at all times read every retained record from its own disk, unless the user lets old segments leave it for the
- * repository (tiers.ts).
+ * So every replica can at all times read every retained record from its own disk, unless the user lets old segments
+ * leave it for the repository (tiers.ts). Deleting the local file of such a segment is called eviction.
+ *
+ * Every task retries after an operating error. An `InvariantViolation` is never retried: it stops the replica.
  */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../lib/async/abort.js';
@@ -27,10 +30,10 @@ import { Tiers } from './tiers.js';
 import type { SealedSegment } from '../streams/index.js';
 import type { ReplicaSealingParts, SealedReplica, SealingOptions, SealingParts } from './types.js';
 
-/** The sizes of the files of sealed segments, as one replica has them. */
+/** The total size of a replica's segment files, by where they are stored. */
 export interface TierBytes {
   readonly localBytes: number;
-  /** Of those that it reads from the repository. */
+  /** The size of the files that the replica reads from the repository. */
   readonly remoteBytes: number;
 }
 
@@ -39,16 +42,16 @@ export interface SealingStatus extends TierBytes {
   readonly fileBytes: number;
   /** The part of `remoteBytes` that belongs on the disk, and is being fetched. */
   readonly returningBytes: number;
-  /** Why that pauses; empty if it does not. */
+  /** The reason why those downloads are paused; empty if they are not. */
   readonly returnProblem: string;
-  /** Neither the repository nor a replica has them. */
+  /** The segments that neither the repository nor any replica has. */
   readonly lost: readonly { readonly segment: SealedSegment; readonly problem: string }[];
-  /** These are the leader's; see `Backlog`. */
+  /** The backlog fields are set only on the leader; see `Backlog`. */
   readonly backlogBytes: number;
   readonly backlogSegments: number;
   readonly growthBytes: number;
   readonly slowsAppends: boolean;
-  /** Why the leader cannot seal; empty if it can. */
+  /** The reason why the leader cannot seal; empty if it can. */
   readonly problem: string;
   readonly missing: readonly MissingSegment[];
 }
@@ -57,7 +60,7 @@ export interface NodeSealingParts {
   readonly environment: Environment;
   readonly options: SealingOptions;
   readonly featureLevel: () => number;
-  /** On the file system of the segments. */
+  /** A directory on the file system that holds the segments. */
   readonly dataDirectory: string;
 }
 
@@ -69,7 +72,7 @@ const logEveryMs = 60_000;
 export class Sealing {
   readonly #parts: SealingParts;
   readonly #rounds: Rounds;
-  /** By partition. */
+  /** The key is the partition id. */
   readonly #replicas = new Map<number, ReplicaSealing>();
 
   constructor(parts: NodeSealingParts) {
@@ -95,7 +98,7 @@ export class Sealing {
     return this.#rounds.stop();
   }
 
-  /** Answers what ends it. */
+  /** Starts the replica's tasks, and returns a function that stops them. */
   add(replica: SealedReplica, releaseNow: ReplicaSealingParts['releaseNow']): () => Promise<void> {
     const sealing = new ReplicaSealing(this.#parts, replica, releaseNow);
     const unwatch = this.#parts.pace.watch(() => replica.movedBytes);
@@ -128,7 +131,7 @@ export class Sealing {
   }
 }
 
-/** The tasks of one replica. Each has rounds of its own, so that one which waits holds up no other. */
+/** The periodic tasks of one replica. Each runs independently, so that a task which waits blocks no other. */
 class ReplicaSealing {
   readonly #parts: ReplicaSealingParts;
   readonly #replica: SealedReplica;
@@ -180,7 +183,7 @@ class ReplicaSealing {
     return this.#sealer.backlog.slowsAppends;
   }
 
-  /** Undefined while the replica cannot be read. */
+  /** Returns undefined while the replica cannot be read. */
   get status(): SealingStatus | undefined {
     const { bytes: backlogBytes, segments: backlogSegments, growthBytes } = this.#sealer.backlog;
     const { slowsAppends } = this;
@@ -227,7 +230,7 @@ class ReplicaSealing {
     return Promise.resolve();
   }
 
-  /** A follower's disk may be short while its leader's is not. */
+  /** Reclaims the space of newly sealed batches at once. A follower may be short of space while its leader is not. */
   async #releaseIfShort(): Promise<void> {
     const { count } = this.#replica.machine.segments;
     if (count === this.#segmentsSeen) return;
@@ -254,7 +257,7 @@ class ReplicaSealing {
 
   #failed(error: unknown): void {
     if (error instanceof InvariantViolation) return this.#replica.fail(error);
-    // A store that is reopened, a stopped partition and lost leadership are told elsewhere.
+    // A store that is reopened, a stopped partition and lost leadership are reported elsewhere.
     if (this.#stopping.signal.aborted || isLogboomError(error)) return;
     const { clock, logger } = this.#parts.environment;
     const heldBack = this.#logRate.take(clock.monotonicMs());

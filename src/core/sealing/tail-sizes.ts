@@ -1,4 +1,7 @@
-/** Estimates how large the unsealed tail of a stream is, from a few of its batches. Counting them would cost every append. */
+/**
+ * Estimates how large the unsealed tail of a stream is, from a few of its batches. Exact counters would slow down every
+ * append.
+ */
 import { Codec, type Compressor } from '../../lib/base/ports/compressor.js';
 import { weightOf, type TailBatch } from '../../lib/base/ports/segment-codec.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
@@ -15,7 +18,7 @@ export interface Tail {
 export interface TailSize {
   readonly batches: number;
   readonly weight: number;
-  /** Its batches are large and do not compress, so a segment saves neither space nor many keys. */
+  /** Whether the batches are large and do not compress, so that a segment saves neither space nor many keys. */
   readonly gainsLittle: boolean;
 }
 
@@ -25,7 +28,7 @@ interface Measure extends TailSize {
 }
 
 const samplesMax = 8;
-/** A tail is measured again when it has grown by so much. */
+/** A tail is measured again when it has grown by this factor. */
 const growthMax = 1.25;
 const largeBatchBytes = 32 * 1024;
 const incompressibleShare = 0.9;
@@ -46,23 +49,24 @@ export class TailSizes {
     this.#measures.clear();
   }
 
-  /** Undefined if the tail has to be measured. */
+  /** Returns the cached estimate, scaled to the tail's current length; undefined if the tail must be measured. */
   known({ streamId, fromSeq, records, storedBytes }: Tail): TailSize | undefined {
     const measure = this.#measures.get(streamId);
     if (measure === undefined || records > growthMax * measure.records) return undefined;
-    // Retention moves the beginning a little at a time.
+    // The estimate survives a small shift of the tail's start, because retention moves it a little at a time.
     if (Math.abs(fromSeq - measure.fromSeq) * growthMax > (growthMax - 1) * measure.records) return undefined;
     const scale = records / measure.records;
-    // Samples are taken by seq, and miss a few huge records among many small ones.
+    // The stored bytes are a lower bound: samples are taken by seq, and can miss a few huge records among many small
+    // ones.
     return { ...measure, batches: scale * measure.batches, weight: Math.max(storedBytes, scale * measure.weight) };
   }
 
-  /** For a tail that was read whole. */
+  /** Caches a size. The sealer calls this to correct the estimate of a tail that it has read completely. */
   set({ streamId, fromSeq, records }: Omit<Tail, 'storedBytes'>, size: TailSize): void {
     this.#measures.set(streamId, { ...size, fromSeq, records });
   }
 
-  /** Undefined if its batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
+  /** Returns undefined if its batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
   async measure(reader: StateReader, tail: Tail): Promise<TailSize | undefined> {
     const { streamId, fromSeq, records } = tail;
     const count = Math.min(samplesMax, records);
@@ -73,7 +77,7 @@ export class TailSizes {
     }
     const batches = (await readTailBatches(reader, streamId, entries)).filter((batch) => batch !== undefined);
     if (batches.length < count) return undefined;
-    // A batch is drawn in proportion to its records, so it stands for that many fewer like it.
+    // A batch is sampled with a probability proportional to its record count, so its value is divided by that count.
     const total = (of: (batch: TailBatch) => number): number =>
       batches.reduce((sum, batch) => sum + of(batch) / batch.header.recordCount, 0) * (records / count);
     const size = { batches: total(() => 1), weight: total(({ header }) => weightOf(header)) };

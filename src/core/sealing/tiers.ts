@@ -1,6 +1,6 @@
 /**
- * Which of a replica's segments are beyond their stream's local limits, and giving up their files. Each replica decides by its own
- * clock, because a reader gets the same from the repository as from a file.
+ * Decides which of a replica's segments are beyond their stream's local limits, and evicts their files from the disk.
+ * Each replica may decide by its own clock, because a reader gets the same records from the repository as from a file.
  */
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -8,9 +8,9 @@ import { indexAbove, isTiered, type SealedSegment, type StreamView } from '../st
 import type { ReplicaSealingParts } from './types.js';
 
 interface Boundary {
-  /** The segments that end at or below it are beyond the limits. */
+  /** The segments that end at or below this seq are beyond the limits. */
   readonly coldSeq: number;
-  /** Those that end at or below it have exceeded `localBytes`, the limit of that time. */
+  /** The segments that end at or below this seq did not fit into `localBytes`, the size limit when it was computed. */
   readonly fullSeq: number;
   readonly localBytes: number;
 }
@@ -18,16 +18,16 @@ interface Boundary {
 const noBoundary: Boundary = { coldSeq: 0, fullSeq: 0, localBytes: 0 };
 
 interface StreamTiers extends Boundary {
-  /** No file of a segment below it is here. */
+  /** Eviction resumes at this seq. The segments below it have no local file to evict. */
   localSeq: number;
 }
 
-/** After the repository has failed, or has not given an object back. */
+/** Eviction pauses for this many intervals after the repository has failed, or has not returned an intact object. */
 const pauseIntervals = 30;
 
 export class Tiers {
   readonly #parts: ReplicaSealingParts;
-  /** By id, the streams that have limits and segments. */
+  /** The streams that have segments beyond their limits, by stream id. */
   readonly #streams = new Map<number, StreamTiers>();
   #retryAtMs = 0;
 
@@ -35,12 +35,12 @@ export class Tiers {
     this.#parts = parts;
   }
 
-  /** The state was loaded anew. */
+  /** Call when the state was reloaded. */
   forget(): void {
     this.#streams.clear();
   }
 
-  /** Applies the limits as they are now. Answers the segments that were beyond them and no longer are. */
+  /** Applies the current limits. Returns the segments that were beyond the limits and now belong on the disk again. */
   look(): SealedSegment[] {
     const { machine } = this.#parts.replica;
     const returned: (readonly SealedSegment[])[] = [];
@@ -57,7 +57,10 @@ export class Tiers {
     return returned.flat();
   }
 
-  /** Whether the replica can do without the file. One that still has the batches needs it in order to delete them. */
+  /**
+   * Whether the replica can do without the file. A replica that still has the batches needs the file before it may
+   * delete them.
+   */
   isRemote(segment: SealedSegment): boolean {
     const { machine, segments } = this.#parts.replica;
     const { streamId, toSeq } = segment;
@@ -65,13 +68,13 @@ export class Tiers {
     return toSeq <= Math.min(coldSeq, machine.clearing.storedFrom(streamId)) && segments.remote.holds(segment);
   }
 
-  /** A file has arrived, which may have passed the limits on its way. */
+  /** Makes eviction revisit a new file, whose segment may have fallen outside the limits while it was fetched. */
   noteStored({ streamId, fromSeq }: SealedSegment): void {
     const tiers = this.#streams.get(streamId);
     if (tiers !== undefined) tiers.localSeq = Math.min(tiers.localSeq, fromSeq);
   }
 
-  /** Of the stream's files that were given up, or never fetched because they are beyond the limits. */
+  /** Returns the size of the stream's files that were evicted, or never fetched because they are beyond the limits. */
   remoteBytesOf(streamId: number): number {
     const tiers = this.#streams.get(streamId);
     if (tiers === undefined) return 0;
@@ -87,7 +90,10 @@ export class Tiers {
     return [...this.#streams.keys()].reduce((sum, id) => sum + this.remoteBytesOf(id), 0);
   }
 
-  /** Deletes the files that are beyond the limits, oldest first. One call at a time. @throws LogboomError while the replica cannot be read; DiskError */
+  /**
+   * Deletes the files that are beyond the limits, oldest first. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read; DiskError
+   */
   async giveUp(): Promise<void> {
     const { environment, options, signal } = this.#parts;
     if (environment.clock.monotonicMs() < this.#retryAtMs) return;
@@ -107,12 +113,13 @@ export class Tiers {
     if (stream === undefined) return noBoundary;
     const { localBytes = 0 } = stream.config;
     const before = this.#streams.get(streamId);
-    // The tail shrinks when it is sealed. Files that returned for that would have to leave again as the next tail grows.
+    // Under an unchanged limit, `fullSeq` never decreases. Sealing shrinks the tail, but files that were downloaded
+    // into that space would be evicted again as the next tail grows.
     const fullSeq = Math.max(fullSeqOf(stream, segments), before?.localBytes === localBytes ? before.fullSeq : 0);
     return { coldSeq: coldSeqOf(stream, segments, fullSeq, environment.clock.wallMs()), fullSeq, localBytes };
   }
 
-  /** Passes those of which there is no file, and a damaged file that is all that is left of its segment. */
+  /** Skips segments without a local file, and damaged files that are the last remaining copy of their segment. */
   #nextToGiveUp(streamId: number): SealedSegment | undefined {
     const { machine, segments: own } = this.#parts.replica;
     const tiers = this.#streams.get(streamId);
@@ -126,7 +133,7 @@ export class Tiers {
     }
   }
 
-  /** False if the repository has not shown that it keeps the segment. */
+  /** Returns false if the file must stay: the repository has not returned an intact copy, or the limits were raised. */
   async #giveUp(segment: SealedSegment): Promise<boolean> {
     const { replica, remoteReads, metrics, signal } = this.#parts;
     const release = await remoteReads.acquire(1, signal);

@@ -1,4 +1,4 @@
-/** What the parts of sealing share. */
+/** The options and dependencies that the tasks of sealing share. */
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
@@ -8,20 +8,23 @@ import type { SealingMetrics } from './metrics.js';
 import type { SealingPace } from './pace.js';
 
 export interface SealingOptions extends RoomOptions {
-  /** Without it the node seals nothing as a leader, except for erasures. It still copies, reads and repairs what others seal. */
+  /**
+   * If false, the node seals nothing as a leader, except for erasures. It still copies, reads and repairs what others
+   * seal.
+   */
   readonly isEnabled: boolean;
-  /** A stream is sealed when its tail has this weight (`weightOf`), or so many batches. */
+  /** A stream is sealed when its tail has this weight (`weightOf`), or `segmentBatches` batches. */
   readonly segmentBytes: number;
   readonly segmentBatches: number;
-  /** Above so many unsealed batches in a partition, its largest tails are sealed although they are smaller. */
+  /** If a partition has more unsealed batches than this, its largest tails are sealed before they fill a segment. */
   readonly tailBatches: number;
   readonly blockBytes: number;
-  /** Files that the node builds at a time. */
+  /** The number of files that the node builds concurrently. */
   readonly builds: number;
   readonly intervalMs: number;
-  /** Each file is checked against its hash once in so long. */
+  /** Each file is checked against its hash once in this interval. */
   readonly scrubIntervalMs: number;
-  /** Appends wait when they have outrun sealing by so much; 0: never. */
+  /** Appends wait when they have outrun sealing by this many bytes. 0 disables the limit. */
   readonly backlogGrowthBytes: number;
 }
 
@@ -43,17 +46,20 @@ export type SealedReplica = Pick<
   | 'fail'
 >;
 
-/** What a node gives the tasks of each replica. */
+/** The dependencies that all replicas of a node share. */
 export interface SealingParts {
   readonly environment: Environment;
   readonly options: SealingOptions;
-  /** The cluster's. */
+  /** Returns the cluster's feature level. */
   readonly featureLevel: () => number;
-  /** One for each file whose content is in memory to be built. */
+  /** A build holds one of these permits while its file's content is in memory. */
   readonly builds: Semaphore;
-  /** Likewise for the files that are fetched from elsewhere. */
+  /** These permits limit the files that are fetched concurrently, for copies and repairs. */
   readonly fetches: Semaphore;
-  /** Likewise for the files that are read from the repository. It may hang, and sealing must go on. */
+  /**
+   * Downloads and checks in the repository have separate permits, so that a repository that hangs does not block
+   * sealing.
+   */
   readonly remoteReads: Semaphore;
   readonly room: DiskRoom;
   readonly pace: SealingPace;
@@ -62,7 +68,7 @@ export interface SealingParts {
 export interface ReplicaSealingParts extends SealingParts {
   readonly replica: SealedReplica;
   readonly metrics: SealingMetrics;
-  /** Gives back the space of the replica's sealed batches now. @throws LogboomError */
+  /** Reclaims the space of the replica's sealed batches now. @throws LogboomError */
   readonly releaseNow: () => Promise<void>;
   /** Aborts when the replica's tasks stop. */
   readonly signal: AbortSignal;

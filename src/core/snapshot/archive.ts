@@ -48,7 +48,7 @@ export class PartitionArchive extends ArchivedObjects {
     return new SnapshotWriter(this, parts, this.#fresh).write();
   }
 
-  /** Puts a sound copy in the place of a damaged or missing object. @throws LogboomError as `storeSegment` does */
+  /** Replaces a damaged or missing object with an intact copy. @throws LogboomError as `storeSegment` does */
   repairSegment(segment: ManifestSegment, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
     return storeSegment(this, segment, bytes, signal);
   }

@@ -11,7 +11,7 @@ interface Waiting {
 
 export interface AppliedReadsParts {
   readonly partitionId: PartitionId;
-  /** Maximum number of waiting reads. */
+  /** The maximum number of waiting reads. */
   readonly readersMax: number;
   readonly appliedLsn: () => Lsn;
   /** The error that currently blocks applies, if any. */

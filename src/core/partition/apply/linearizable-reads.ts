@@ -18,7 +18,7 @@ interface Batch {
 }
 
 export interface LinearizableReadsParts {
-  /** Maximum number of reads that wait for their confirmation, or for the confirmed LSN to be applied. */
+  /** The maximum number of reads that wait for their confirmation, or for the confirmed LSN to be applied. */
   readonly readersMax: number;
   /** A request that the leader has not answered within this many ticks is considered lost. */
   readonly answerTicksMax: number;
@@ -43,7 +43,7 @@ export class LinearizableReads {
    */
   #nextContext: number;
   #collecting: Batch | undefined;
-  /** Includes the batch that is still collecting readers. */
+  /** The batches by context, including the one that is still collecting readers. */
   readonly #batches = new Map<number, Batch>();
   #readers = 0;
 
@@ -131,7 +131,7 @@ export class LinearizableReads {
     this.#nextContext += 1;
     const batch: Batch = { context, promise, resolve, reject, readers: 0, ticks: 0, confirmedLsn: undefined };
     this.#batches.set(context, batch);
-    // Readers of the same turn join this batch. The request must be sent after all of them have arrived.
+    // Readers of the same event loop turn join this batch. The request must be sent after all of them have arrived.
     queueMicrotask(() => this.#ask(batch));
     return batch;
   }

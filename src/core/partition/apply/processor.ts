@@ -108,7 +108,7 @@ export class Processor<Result> {
   #heldUp: LogboomError | undefined;
   /** Readers have seen the state of this LSN. */
   #shownLsn = asLsn(0);
-  /** Number of read failures while applying the entries after this LSN. */
+  /** The number of read failures while applying the entries after this LSN. */
   #unreadable = { afterLsn: asLsn(0), failures: 0 };
   #target: Lsn;
   #appliedBytes = 0;
@@ -159,7 +159,7 @@ export class Processor<Result> {
     return this.#store;
   }
 
-  /** The check of `store`, for callers that read the state machine's memory. */
+  /** Throws as `store` does, for callers that read the state machine's memory. */
   throwIfBehind(): void {
     if (!this.#closed && this.#watermarks.applied >= this.#shownLsn) return;
     throw new LogboomError('STATE_STORE_FAILED', 'the state store of the partition is being reopened', {
@@ -172,7 +172,7 @@ export class Processor<Result> {
     return this.#heldUp;
   }
 
-  /** The current or most recent store instance, which may be closed. For statistics, and for closing it. */
+  /** The current or most recent store instance, which may be closed. Use it only for statistics, flushing and closing. */
   get lastStore(): StateStore {
     return this.#store;
   }
@@ -261,7 +261,7 @@ export class Processor<Result> {
     return this.#running;
   }
 
-  /** Does not reject. */
+  /** The returned promise never rejects. */
   async #runAfter(before: Promise<void> | undefined, work: () => Promise<void>, number: number): Promise<void> {
     // Yields even if `before` is undefined, so that entries committed in this event loop turn join the first group.
     await before;
@@ -486,7 +486,7 @@ export class Processor<Result> {
 
 interface AppliedEntry<Result> {
   readonly entry: Entry;
-  /** Undefined for entries that are not state machine commands. */
+  /** This is undefined for entries that are not state machine commands. */
   readonly result: Result | undefined;
   readonly command: PartitionCommand | undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * Removes from the repository whatever a partition had hidden up to an LSN. src/core/snapshot/gc/sweep.ts shows why this needs
- * no grace period. The trim is the usual one, as for a disk that runs out.
+ * Removes from the repository the data that a partition had hidden (logically deleted) up to an LSN.
+ * src/core/snapshot/gc/sweep.ts shows why this needs no grace period. The log is trimmed by the same mechanism as for a
+ * disk that is running out of space.
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -24,13 +25,16 @@ export interface ArchivePurgeParts extends ArchivingContext {
   readonly pressure: Pick<SpacePressure, 'onAsked' | 'askToPurge'>;
   /** Resolves when this replica has applied all that the group had committed before the call. */
   readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
-  /** Has the store flushed, and the log trimmed as far as that allows. */
+  /** Starts a flush of the store, and trims the log as far as is safe. */
   readonly flushAndTrim: () => void;
 }
 
 const lookEveryMs = 250;
 
-/** What an operator must change before this replica's log can be trimmed at all; undefined if nothing. */
+/**
+ * Describes the setting that an operator must change before this replica's log can be trimmed at all; undefined if
+ * there is none.
+ */
 export function trimObstacle({ partitionId, trimHolds }: ReplicaStatus): string | undefined {
   const has = (code: string): boolean => trimHolds.some((hold) => hold.code === code);
   const keeps = `partition ${partitionId} keeps its whole Raft log`;
@@ -65,8 +69,8 @@ export class ArchivePurge {
   }
 
   /**
-   * A deposed leader may have uploaded an older state after its successor had looked. It does so no more once it has applied the
-   * LSN, so each replica then looks for itself.
+   * A deposed leader may have uploaded an older state after its successor scanned the repository. A replica starts no
+   * such upload once it has applied the LSN, so each replica then scans the repository itself.
    */
   onReplica(lsn: Lsn): PurgeProgress {
     return this.#parts.repository === undefined ? { isDone: true, waitsFor: '' } : this.#ofLateUploads.progress(lsn);

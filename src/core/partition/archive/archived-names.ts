@@ -1,4 +1,4 @@
-/** The objects that a partition's archived snapshot names for its segments. Its manifest is read only when they are needed. */
+/** Maps segment ids to the objects that a partition's archived snapshot references. The manifest is read on demand. */
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
 import type { CommittedArchive } from './committed-archive.js';
@@ -29,12 +29,18 @@ export class ArchivedNames {
     return this.#manifest === this.#committed.state.manifest;
   }
 
-  /** From the manifest that was read last. A later snapshot nearly always names the same object. */
+  /**
+   * Returns the cached object, which may be from an older manifest. A later snapshot nearly always references the same
+   * one.
+   */
   known(id: number): ManifestSegment | undefined {
     return this.#guessed.get(id) ?? this.#names.get(id);
   }
 
-  /** By id. @throws LogboomError as `PartitionArchive.read` does; the signal's reason */
+  /**
+   * Returns the archived snapshot's objects by segment id.
+   * @throws LogboomError as `PartitionArchive.read` does; the signal's reason
+   */
   async current(archive: PartitionArchive, signal: AbortSignal): Promise<Names> {
     for (let name = this.#committed.state.manifest; name !== this.#manifest; name = this.#committed.state.manifest) {
       this.#loading ??= archive

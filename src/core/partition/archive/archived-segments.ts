@@ -1,6 +1,6 @@
 /**
- * A partition's segments in the repository, as one replica sees them. It reads them for the replica, and puts a sound copy in the
- * place of an object that it finds damaged. The leader also reads all of them, slowly and all the time.
+ * Reads a partition's segments from the repository for one replica, and replaces damaged objects with intact copies.
+ * The leader also scrubs all objects, slowly and continuously.
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
@@ -25,7 +25,7 @@ export class ArchivedSegments {
   readonly #lost = new Map<number, string>();
   /** The ids of the segments that could not be read. */
   readonly #suspects = new Set<number>();
-  /** What is left of this pass. */
+  /** The segments that the current scrub has yet to check. */
   #left: ManifestSegment[] = [];
   #pauseMs = 0;
   #scrubAtMs: number;
@@ -50,7 +50,7 @@ export class ArchivedSegments {
     this.#suspects.add(id);
   }
 
-  /** It counts as lost until a check of the suspects finds it sound. */
+  /** The segment counts as lost until a later check finds its object intact. */
   noteLost(id: number, problem: string): void {
     if (!this.#lost.has(id)) {
       const facts = { segment: id, problem };
@@ -66,7 +66,10 @@ export class ArchivedSegments {
       if (place === 'missing') this.#lost.set(id, `the object ${name} is missing`);
   }
 
-  /** From any object that holds the segment. @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */
+  /**
+   * Reads the segment from any object that holds it.
+   * @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ...
+   */
   async readAny(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     let failure = new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
     for (const copy of await this.archive.copiesOf(segment, { signal })) {
@@ -102,7 +105,7 @@ export class ArchivedSegments {
     return manifest?.segments.every((segment) => segment.id !== id) ?? false;
   }
 
-  /** About once a second, unless the replica is fetching a snapshot. */
+  /** Call about once a second, unless the replica is fetching a snapshot. */
   tick(): void {
     const { environment, options, replica, repository, committed, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
@@ -133,7 +136,10 @@ export class ArchivedSegments {
     return repository.archive(partitionId);
   }
 
-  /** Only a leader reads each new manifest by itself, and any replica must learn that a lost object is back. */
+  /**
+   * Only a leader reads each new manifest anyway. A replica with lost segments must read it too, to learn that an
+   * object is back.
+   */
   get #hasDoubts(): boolean {
     return this.#suspects.size > 0 || (this.#lost.size > 0 && !this.names.isCurrent);
   }
@@ -151,7 +157,7 @@ export class ArchivedSegments {
     if (segment !== undefined && !(await this.archive.isSound(segment, signal))) this.#suspects.add(segment.id);
   }
 
-  /** A suspect that the archived snapshot does not name has been retired, or is in the next snapshot's care. */
+  /** A suspect that the archived snapshot does not name has been retired, or will be stored by the next snapshot. */
   async #repairSuspects(): Promise<void> {
     if (!this.#hasDoubts) return;
     const archived = await this.names.current(this.archive, this.#parts.signal);
@@ -163,7 +169,7 @@ export class ArchivedSegments {
         this.#lost.delete(id);
       } catch (error) {
         if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) this.noteLost(id, error.message);
-        // It goes behind the others, so that it does not keep them from being repaired.
+        // The segment goes to the back of the queue, so that it does not block the repair of the others.
         this.#suspects.add(id);
         throw error;
       }

@@ -54,9 +54,12 @@ export class Archiver {
   readonly #parts: ArchiverParts;
   #job: { readonly done: Promise<ArchiveState>; readonly abort: AbortController } | undefined;
   #underWay: SnapshotUnderWay | undefined;
-  /** Whether the job has asked for its checkpoint, so that it lacks what is acknowledged from now on. */
+  /** Whether the job has asked for its checkpoint, so that it lacks the appends that are acknowledged from now on. */
   #hasAskedForCheckpoint = false;
-  /** Calls of `snapshotOfLive` that wait for their turn. The next snapshot is theirs too, whoever begins it. */
+  /**
+   * The number of `snapshotOfLive` calls that wait for the current job. The next snapshot must satisfy them, whichever
+   * caller begins it.
+   */
   #waitingForLive = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAtMs: number } | undefined;
 
@@ -64,7 +67,7 @@ export class Archiver {
     this.#parts = parts;
   }
 
-  /** Whether a snapshot is in progress or waits for its turn. */
+  /** Whether a snapshot is in progress or waits for a slot. */
   get isBusy(): boolean {
     return this.#job !== undefined;
   }
@@ -88,7 +91,7 @@ export class Archiver {
     return holds;
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): void {
     const { replica, repository, options, schedule } = this.#parts;
     if (!replica.isLeader || repository === undefined) return this.#job?.abort.abort(notLeading());
@@ -107,8 +110,8 @@ export class Archiver {
   }
 
   /**
-   * Answers a confirmed snapshot of all that was committed before this call. Whoever restores it counts on that, so
-   * the call joins only a snapshot whose checkpoint is yet to come, and takes another after an older one.
+   * Returns a confirmed snapshot of all that was committed before this call. A restore relies on that, so the call
+   * joins only a snapshot whose checkpoint is yet to come, and takes another after an older one.
    *
    * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, REPOSITORY_UNAVAILABLE, STATE_DIVERGED, SNAPSHOT_NOT_CONFIRMED,
    * ...
@@ -140,7 +143,7 @@ export class Archiver {
     return done;
   }
 
-  /** Begins a snapshot even if they are not automatic, unless one is in progress or has just failed. */
+  /** Begins a snapshot even if automatic snapshots are off, unless one is in progress or has just failed. */
   demand(): void {
     if (this.#job === undefined && !this.#waitsToRetry) void this.#begin().catch(() => {});
   }

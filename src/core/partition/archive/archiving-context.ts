@@ -28,11 +28,11 @@ export interface ArchivingContext {
   readonly replica: ArchivedReplica;
   readonly agreement: StateAgreement;
   readonly committed: CommittedArchive;
-  /** Undefined: no repository is configured. */
+  /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
   /** Whether the trim mode is `archived`. */
   readonly trims: boolean;
-  /** 0.8 to 1.2: spreads the work of partitions that were started together. */
+  /** A factor from 0.8 to 1.2, which spreads the work of partitions that were started together. */
   readonly jitter: number;
   /** Aborts when the replica stops. */
   readonly signal: AbortSignal;

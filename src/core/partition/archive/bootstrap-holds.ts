@@ -1,4 +1,4 @@
-/** Tracks which replicas are fetching a snapshot, and how long each may block trimming. No I/O. */
+/** Tracks which replicas are fetching a snapshot, and how long each may block trimming. */
 import type { Lsn, ReplicaId } from '../../../lib/base/ids.js';
 import type { RaftStatus } from '../../raft/types.js';
 import type { BootstrapHold } from './trim.js';

@@ -21,7 +21,7 @@ export interface CommittedArchiveParts {
 
 export class CommittedArchive {
   readonly propose: CommittedArchiveParts['propose'];
-  /** Is told of each archived snapshot that this replica has read back. */
+  /** This callback receives each archived snapshot that this replica has read back. */
   onRead: ((name: string, manifest: Manifest) => void) | undefined;
   readonly #parts: CommittedArchiveParts;
   readonly #watchers: ((archivedLsn: Lsn) => void)[] = [];
@@ -37,12 +37,15 @@ export class CommittedArchive {
     this.#restoredLsn = decodeRestoredLsn(reader.getIndex(restoredKey));
   }
 
-  /** As applied on this replica. Every update creates a new object. */
+  /** The state as applied on this replica. Every update creates a new object. */
   get state(): ArchiveState {
     return this.#state;
   }
 
-  /** The segments that were sealed up to this LSN were put into the repository: by a snapshot, or before the first by a restore. */
+  /**
+   * The segments that were sealed up to this LSN were put into the repository by a snapshot or, before the first
+   * snapshot, by a restore.
+   */
   get remoteLsn(): number {
     return Math.max(this.#state.archivedLsn, this.#restoredLsn);
   }

@@ -12,7 +12,7 @@ import type { RepositoryAccess } from './repository-access.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
-  /** Has the named object of a segment repaired. */
+  /** Requests a repair of the object that the manifest references for this segment. */
   readonly onDamagedSegment: (id: number) => void;
 }
 
@@ -20,7 +20,8 @@ export class GarbageCollection {
   readonly #parts: GarbageCollectionParts;
   readonly #memory = new CollectionMemory();
   /**
-   * Interval of scans that delete nothing. Long, as a scan reads all manifests, but well below half the grace period.
+   * The interval of scans that delete nothing. A scan reads all manifests, so the interval is long, but well below half
+   * the grace period.
    */
   readonly #scanEveryMs: number;
   #nextMs: number;
@@ -42,7 +43,7 @@ export class GarbageCollection {
     return this.#keepsDeletedSegments;
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(repository: RepositoryAccess, isSnapshotUnderWay: boolean): void {
     const { environment, options, replica, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();

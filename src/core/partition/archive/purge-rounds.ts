@@ -1,4 +1,7 @@
-/** Runs rounds of a purge in the background, one at a time, for as long as somebody asks for more than they have reached. */
+/**
+ * Runs rounds of a purge in the background, one at a time, for as long as callers ask for a higher LSN than has been
+ * purged.
+ */
 import { backoffMs } from '../../../lib/async/backoff.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
@@ -6,7 +9,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ArchivingContext } from './archiving-context.js';
 import { repositoryProblemOf } from './repository-access.js';
 
-/** Resolves with the LSN up to which it has purged. It tells `say` what it waits for. */
+/** A round resolves with the LSN up to which it has purged, and passes each reason for waiting to `report`. */
 export type PurgeRound = (lsn: Lsn, say: (waitsFor: string) => void) => Promise<Lsn>;
 
 export class PurgeRounds {
@@ -44,7 +47,7 @@ export class PurgeRounds {
     const { environment, options, signal } = this.#parts;
     const say = (waitsFor: string): void => void (this.#waitsFor = waitsFor);
     try {
-      // The cause of a failure stays until the next attempt has something to say.
+      // The cause of a failure stays visible until the next attempt reports progress.
       if (this.#failures === 0) say('is looking through its snapshots');
       this.#purgedLsn = Math.max(this.#purgedLsn, await this.#round(lsn, say));
       this.#failures = 0;

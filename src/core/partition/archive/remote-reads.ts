@@ -1,4 +1,7 @@
-/** Reads the segments of which a replica has no file from the repository, and tells a reader why it cannot. */
+/**
+ * Reads segments without a local file from the repository, and converts failures into errors that name the affected
+ * records.
+ */
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
@@ -51,7 +54,7 @@ export class RemoteReads implements RemoteSegments {
     return false;
   }
 
-  /** Undefined if the object is missing or damaged. */
+  /** Returns undefined if the object is missing or damaged. */
   async #fromObject(
     segment: PlacedSegment,
     signal: AbortSignal,

@@ -8,9 +8,9 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.js';
 
 export interface RepositoryAccess {
-  /** For people; never a secret. Empty if it is not known yet. */
+  /** The location for display, without secrets; empty if it is not known yet. */
   readonly location: string;
-  /** Id of the repository to which the node has recently verified access; empty if there is none. */
+  /** The id of the repository to which the node has recently verified access; empty if there is none. */
   readonly verifiedId: string;
   /**
    * The repository id to record in the metadata, where it counts while this node is unreachable. It equals
@@ -20,7 +20,7 @@ export interface RepositoryAccess {
   readonly recordableId: string;
   /** Records whether a check found the partition's archived snapshot in the repository. */
   noteArchived(partitionId: PartitionId, isThere: boolean): void;
-  /** Why the repository cannot be used now; empty if it can. */
+  /** The reason why the repository cannot be used now; empty if it can. */
   readonly problem: string;
   /** Resolves when the first check after the start has succeeded or failed. */
   readonly firstCheck: Promise<unknown>;

@@ -92,7 +92,7 @@ export class RepositoryProbe {
   async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
     const isThere = await this.#find(repository, lsn, use);
     const count = this.#missed?.lsn === lsn ? this.#missed.count + 1 : 1;
-    // No backoff for a snapshot that is not archived yet: it may appear at any moment.
+    // A snapshot that is not archived yet gets no backoff, because it may appear at any moment.
     const isMissed = !isThere && use !== 'none';
     this.#missed = isMissed
       ? { lsn, count, untilMs: this.#clock.monotonicMs() + backoffMs(retryLimits, count) }
@@ -109,7 +109,8 @@ export class RepositoryProbe {
       const wholeAtMs = this.#seenOf(repositoryId, lsn)?.wholeAtMs ?? Number.NEGATIVE_INFINITY;
       const isBrief = use === 'trimmed' && atMs - wholeAtMs < wholeMsMax;
       const isThere = await (isBrief ? archive.hasManifestOf(lsn, options) : archive.hasSnapshotOf(lsn, options));
-      // Dated at the end of the check, which can take minutes on a large repository and would otherwise expire at once.
+      // The result is dated at the end of the check, which can take minutes on a large repository, so that it does not
+      // expire at once.
       const seenAtMs = this.#clock.monotonicMs();
       this.#seen = isThere
         ? { repositoryId, lsn, atMs: seenAtMs, wholeAtMs: isBrief ? wholeAtMs : seenAtMs }

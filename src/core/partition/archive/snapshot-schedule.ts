@@ -15,8 +15,8 @@ export interface SnapshotScheduleParts extends ArchivingContext {
 }
 
 /**
- * A snapshot is due at 75% to 90% of `ageMs`, depending on the jitter. The rest is for a quiesced replica, which looks
- * at its schedule only twice a minute.
+ * A snapshot is due at 75% to 90% of `ageMs`, depending on the jitter. The rest is for a quiesced replica, which checks
+ * its schedule only twice a minute.
  */
 const dueShareOf = (jitter: number): number => 0.75 + (jitter - 0.8) * 0.375;
 /** The share of the usual wait that remains when it is not known how long the partition has waited already. */
@@ -54,7 +54,10 @@ export class SnapshotSchedule {
     return this.#parts.replica.appliedBytes - this.#archivedBytes;
   }
 
-  /** What a pending snapshot weighs in the throttle. While a disk runs out, snapshots do not yield to appends. */
+  /**
+   * The bytes that a pending snapshot reports to the throttle. While a disk is running out, snapshots do not yield to
+   * appends.
+   */
   get owedBytes(): number {
     return this.#parts.pressure.isOn ? Number.POSITIVE_INFINITY : this.unarchivedBytes;
   }
@@ -77,7 +80,7 @@ export class SnapshotSchedule {
     if (this.#bytesAt.size > 16) this.#bytesAt.delete([...this.#bytesAt.keys()][0] as Lsn);
   }
 
-  /** A snapshot has begun, and waits for its turn. */
+  /** A snapshot has begun, and waits for a slot. */
   onBegun(): void {
     this.#isWanted = false;
     this.#begunMs = this.#parts.environment.clock.monotonicMs();
@@ -97,7 +100,10 @@ export class SnapshotSchedule {
     return this.#isWanted || this.unarchivedBytes >= options.logBytes * jitter || this.#isAged || this.#displaces;
   }
 
-  /** Snapshots are kept by their number, so those of an idle partition would keep a deleted topic's objects for ever. */
+  /**
+   * A fixed number of snapshots is kept, so without new ones an idle partition would keep a deleted topic's objects
+   * forever.
+   */
   get #displaces(): boolean {
     const { collection, environment } = this.#parts;
     return collection.keepsDeletedSegments && environment.clock.monotonicMs() - this.#lastArchivedMs >= displaceEveryMs;
@@ -114,7 +120,7 @@ export class SnapshotSchedule {
     // A restore needs a snapshot of every partition, even of an empty one.
     if (committed.state.archivedLsn === 0)
       return replica.raftStatus.applied > 0 && sinceMs >= dueMs * (this.#isRestarted ? unknownAgeShare : 1);
-    // Bytes without a command are changes of the group's members.
+    // Unarchived bytes without a command come from membership changes.
     return ageMs === undefined && this.unarchivedBytes > 0 && sinceMs >= dueMs;
   }
 }

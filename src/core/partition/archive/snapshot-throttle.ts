@@ -11,9 +11,9 @@ import type { ArchivingOptions } from '../common/snapshot-options.js';
 
 export type ThrottleOptions = Pick<ArchivingOptions, 'logBytes' | 'busyBytesPerSecond' | 'busyShare'>;
 
-/** Snapshots run unthrottled once the unarchived bytes of pending snapshots reach this multiple of `logBytes` ... */
+/** Snapshots run unthrottled once the unarchived bytes of pending snapshots reach this multiple of `logBytes`. */
 const fullSpeedDues = 16;
-/** ... and begin to speed up at this fraction of that amount. */
+/** Snapshots begin to speed up at this fraction of that amount. */
 const hurryFrom = 1 / 4;
 const measureMs = 200;
 
@@ -29,7 +29,7 @@ export function snapshotShare(owedBytes: number, bytesPerSecond: number, options
   return busyShare + (1 - busyShare) * Math.min(1, Math.max(0, hurry));
 }
 
-/** Shared by all replicas of a node, because they share its CPUs and disks. */
+/** All replicas of a node share one throttle, because they share its CPUs and disks. */
 export class SnapshotThrottle {
   readonly #clock: Clock;
   readonly #options: ThrottleOptions;
@@ -72,7 +72,7 @@ export class SnapshotThrottle {
 }
 
 function added(all: Set<() => number>, one: () => number): () => void {
-  // A unique wrapper, so that the same function can be registered twice.
+  // The wrapper is unique, so that the same function can be registered twice.
   const entry = (): number => one();
   all.add(entry);
   return () => void all.delete(entry);

@@ -1,14 +1,14 @@
 /**
- * Whether a node of the group is running out of disk space that the partition's log holds. The leader then takes its
- * snapshot at once and at full speed, and trims without the delay and the margin. That node need not be the leader's.
- * A purge asks for the same, and gets its snapshot even where they are not automatic.
+ * Tracks whether a node of the group is running out of disk space that the partition's log holds. The leader then takes
+ * its snapshot at once and at full speed, and trims without the delay and the margin. That node need not be the
+ * leader's. A purge asks for the same, and gets its snapshot even if automatic snapshots are off.
  */
 import { asLsn, noReplica, type Lsn } from '../../../lib/base/ids.js';
 import type { ArchivingContext } from './archiving-context.js';
 
 const askEveryMs = 5000;
 const askToPurgeEveryMs = 900;
-/** A few requests may be lost before the leader relaxes. */
+/** A request lasts for several intervals, so that a lost message does not end the pressure. */
 const lastsMs = 3 * askEveryMs;
 
 export class SpacePressure {
@@ -38,7 +38,7 @@ export class SpacePressure {
     return this.#neededLsn;
   }
 
-  /** Tells the leader that this node needs the space. To be called for as long as it does. */
+  /** Notifies the leader that this node needs disk space. Call repeatedly while it does. */
   ask(): void {
     const { environment, replica, agreement, repository } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
@@ -50,7 +50,10 @@ export class SpacePressure {
     else agreement.send(leader, { type: 'short-of-space', lsn: applied });
   }
 
-  /** Tells the leader that a purge waits for a snapshot and a trim at or above the LSN. To be called for as long as it does. */
+  /**
+   * Notifies the leader that a purge waits for a snapshot and a trim at or above the LSN. Call repeatedly while it
+   * does.
+   */
   askToPurge(lsn: Lsn): void {
     const { environment, replica, agreement } = this.#parts;
     const nowMs = environment.clock.monotonicMs();

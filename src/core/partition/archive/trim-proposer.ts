@@ -69,7 +69,7 @@ export class TrimProposer {
     return [...archiver.holds, ...trimHeld];
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): void {
     const { replica, repository, trims } = this.#parts;
     if (!replica.isLeader || repository === undefined) {
@@ -118,7 +118,10 @@ export class TrimProposer {
     });
   }
 
-  /** Spares the replicas that follow the log. The leader only probes one that is unreachable. */
+  /**
+   * The LSN is capped so that active followers keep the entries that they need. An unreachable follower, which the
+   * leader only probes, does not count.
+   */
   get #neededLsn(): Lsn {
     const { progress } = this.#parts.replica.raftStatus;
     const following = progress.filter(({ state, recentActive }) => state === 'replicate' && recentActive);

@@ -12,9 +12,9 @@ export interface TrimFacts {
   /** Trim point of this replica's own log. */
   readonly trimPoint: Lsn;
   readonly persistedLsn: Lsn;
-  /** As applied on this replica. */
+  /** The archive state as applied on this replica. */
   readonly archive: ArchiveState;
-  /** Number of nodes in the metadata, including this one. */
+  /** The number of nodes in the metadata, including this one. */
   readonly nodesKnown: number;
   /** Whether a snapshot repository is configured. */
   readonly hasRepository: boolean;
@@ -25,7 +25,7 @@ export interface TrimFacts {
 export interface TrimDecision {
   /** The trim point that is safe now; never below the present one, and equal to it when trimming is held. */
   readonly trimPoint: Lsn;
-  /** Why the log is not trimmed further; empty when only the safe point itself holds it. */
+  /** The reason why the log is not trimmed further; empty when only the safe point itself holds it. */
   readonly holds: readonly TrimHold[];
 }
 
@@ -77,8 +77,8 @@ export interface TrimProposalFacts {
   readonly unverified: readonly ReplicaId[];
   readonly bootstrapping: readonly BootstrapHold[];
   /**
-   * Set while a disk is running out: the LSN up to which the margin and the delay give way. They only save an absent
-   * replica the installation of a snapshot.
+   * While a disk is running out, the margin and the delay are ignored up to this LSN. Their only purpose is to save an
+   * absent replica from installing a snapshot.
    */
   readonly neededUpTo?: Lsn | undefined;
 }

@@ -1,7 +1,7 @@
 /**
  * The age of a partition's oldest command that is in no archived snapshot. It comes from the time with which the leader
  * stamped that command, so every replica knows it, and a restart does not reset it. The partition's own entries, such
- * as checkpoints, are no commands.
+ * as checkpoints, do not count as commands.
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { EntryKind, type Entry } from '../../raft/types.js';
@@ -21,7 +21,10 @@ interface Proposed {
   readonly atMs: number;
 }
 
-/** Far more than the checkpoints that replicas remember, and only one of those can still be archived. */
+/**
+ * This is far more than the number of checkpoints that replicas remember, and no older checkpoint can still be
+ * archived.
+ */
 const firstsMax = 64;
 const readBytesMax = 64 << 10;
 
@@ -47,7 +50,7 @@ export class UnarchivedAge {
     });
   }
 
-  /** Undefined if every applied command is archived. */
+  /** Returns undefined if every applied command is archived. */
   get ageMs(): number | undefined {
     const atMs = this.#earlierMs ?? this.#firsts[0]?.atMs;
     return atMs === undefined ? undefined : this.#parts.environment.clock.monotonicMs() - atMs;
@@ -97,7 +100,7 @@ export class UnarchivedAge {
     const { committed, environment, log } = this.#parts;
     const { archivedLsn } = committed.state;
     const start = this.#start;
-    // Until the log says otherwise, any entry may be a command.
+    // Until the log has been read, any entry may be a command.
     this.#isLowerBound = archivedLsn < start.lsn;
     this.#earlierMs = this.#isLowerBound ? start.atMs : undefined;
     if (!this.#isLowerBound) return;

@@ -18,7 +18,7 @@ import type { StateHash } from '../../state-store/common/types.js';
 const version = 1;
 const kinds = { request: 1, report: 2, disputed: 3, compare: 4, 'short-of-space': 5, purging: 6 } as const;
 
-/** Sent by the leader: asks for a replica's state hash at a checkpoint. */
+/** The leader asks for a replica's state hash at a checkpoint. */
 export interface CheckpointRequest {
   /** `compare`: this checkpoint has no snapshot, so the replica does not check the repository. */
   readonly type: 'request' | 'compare';
@@ -30,28 +30,28 @@ export interface CheckpointRequest {
 export interface CheckpointReport {
   readonly type: 'report';
   readonly lsn: Lsn;
-  /** Undefined if the replica has not applied the checkpoint, or no longer remembers it. */
+  /** This is undefined if the replica has not applied the checkpoint, or no longer remembers it. */
   readonly hashBefore: StateHash | undefined;
   readonly appliedLsn: Lsn;
   readonly persistedLsn: Lsn;
-  /** Id of the repository in which the replica's node has found the snapshot; empty if there is none. */
+  /** The id of the repository in which the replica's node has found the snapshot; empty if there is none. */
   readonly repositoryId: string;
 }
 
-/** Sent by the leader: no state has a majority at this checkpoint, so the group stops. */
+/** The leader announces that no state has a majority at this checkpoint, so the group stops. */
 export interface CheckpointDispute {
   readonly type: 'disputed';
   readonly lsn: Lsn;
 }
 
-/** Sent to the leader: the replica's node is running out of disk space that the log holds. */
+/** A replica notifies the leader that its node is running out of disk space that the log holds. */
 interface ShortOfSpace {
   readonly type: 'short-of-space';
   /** The sender's applied LSN. */
   readonly lsn: Lsn;
 }
 
-/** Sent to the leader: a purge on the replica's node waits for a snapshot and a trim at or above the LSN. */
+/** A replica notifies the leader that a purge on its node waits for a snapshot and a trim at or above the LSN. */
 interface Purging {
   readonly type: 'purging';
   readonly lsn: Lsn;

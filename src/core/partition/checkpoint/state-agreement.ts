@@ -39,7 +39,7 @@ export interface StateAgreementParts {
 
 /** Requests for reports are repeated this often. */
 export const askEveryMs = 250;
-/** Number of requests sent when no quorum can answer (`requireNoOther`). */
+/** The number of requests sent when no quorum can answer (`requireNoOther`). */
 const quorumlessAsks = 4;
 const pollsPerAsk = 5;
 const disputeTold = 3;
@@ -114,7 +114,7 @@ export class StateAgreement {
     const { replica, environment, partitionId } = this.#parts;
     const mark = decodeCheckpoints(replica.store.getIndex(checkpointsKey)).at(-1);
     if (mark === undefined) return;
-    // Accumulated at every poll, because reports on other checkpoints can evict the reports on this one.
+    // The set is updated at every poll, because reports on other checkpoints can evict the reports on this one.
     const differing = new Set<ReplicaId>();
     for (let asked = 0; asked < quorumlessAsks; asked += 1) {
       this.ask(mark.lsn, undefined);
@@ -215,7 +215,7 @@ type Agreement =
   | { readonly type: 'no-majority' };
 
 /**
- * Whether the replicas of a group have the same state at a checkpoint; pure.
+ * Decides whether the replicas of a group have the same state at a checkpoint.
  *
  * @param hashes each replica's state hash at the checkpoint, including this replica's
  */
@@ -245,11 +245,11 @@ function judgeCheckpoint(
  */
 const checkpointsMax = 6;
 
-/** The newest reports of each replica, kept by the leader. Bounded by the size of the group. */
+/** The newest reports of each replica, kept by the leader. The size of the group bounds their number. */
 class CheckpointReports {
   readonly #heard = new Map<ReplicaId, Map<Lsn, { readonly report: CheckpointReport; readonly atMs: number }>>();
 
-  /** @param atMs now, monotonic */
+  /** @param atMs the current monotonic time */
   add(replica: ReplicaId, report: CheckpointReport, atMs: number): void {
     const heard = this.#heard.get(replica) ?? new Map<never, never>();
     // Reinsert at the end, so that the least recently reported checkpoint is evicted first.

@@ -49,12 +49,12 @@ export class StateComparison {
   constructor(parts: StateComparisonParts) {
     this.#parts = parts;
     this.#lastMs = parts.environment.clock.monotonicMs();
-    // Jitter, so that the partitions of a node do not compare at the same time.
+    // Jitter keeps the partitions of a node from comparing at the same time.
     this.#everyMs =
       parts.compareMs * (0.8 + ((parts.partitionId * 7919 + parts.replica.replicaId * 104_729) % 400) / 1000);
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): void {
     const { environment, replica, isSnapshotUnderWay } = this.#parts;
     if (this.#halted || this.#underWay !== undefined || !replica.isLeader || isSnapshotUnderWay()) return;
@@ -89,7 +89,7 @@ export class StateComparison {
     await this.#underWay?.done;
   }
 
-  /** Does not reject. */
+  /** The returned promise never rejects. */
   async #compare(signal: AbortSignal): Promise<void> {
     const { environment, replica, agreement, metrics, proposeCheckpoint } = this.#parts;
     // Entries applied between now and the checkpoint are compared again next time.

@@ -7,14 +7,14 @@ import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-l
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
-/** The newest checkpoints. */
+/** The index key of the newest checkpoints. */
 export const checkpointsKey = Uint8Array.of(0x09);
 export const archiveKey = Uint8Array.of(0x0a);
 /** The LSN of the snapshot from which the group was restored, if that left segments in the repository. */
 export const restoredKey = Uint8Array.of(0x0c);
 
 const version = 1;
-/** Number of checkpoints kept. Later ones may be applied while a leader is still confirming an earlier one. */
+/** The number of checkpoints kept. Later ones may be applied while a leader is still confirming an earlier one. */
 export const checkpointsKept = 8;
 const checkpointBytes = 16;
 
@@ -29,17 +29,17 @@ export interface CheckpointMark {
 }
 
 export interface ArchiveState {
-  /** LSN of the newest snapshot that is complete, was read back, and agrees with a quorum of replicas. */
+  /** The LSN of the newest snapshot that is complete, was read back, and agrees with a quorum of replicas. */
   readonly archivedLsn: Lsn;
-  /** Name of that snapshot's manifest. */
+  /** The name of that snapshot's manifest. */
   readonly manifest: string;
-  /** Entries at or below it may be removed. Never above `archivedLsn` (safety rule "LSN order"). */
+  /** Entries at or below this LSN may be removed. It is never above `archivedLsn` (safety rule "LSN order"). */
   readonly trimPoint: Lsn;
 }
 
 export const nothingArchived: ArchiveState = { archivedLsn: asLsn(0), manifest: '', trimPoint: asLsn(0) };
 
-/** Ascending by LSN. */
+/** The marks must ascend by LSN. */
 export function encodeCheckpoints(marks: readonly CheckpointMark[]): Uint8Array {
   const writer = new LayoutWriter(version, 2 + marks.length * checkpointBytes).uint8(marks.length);
   for (const { lsn, hashBefore } of marks) writer.uint64(lsn).uint32(hashBefore.low).uint32(hashBefore.high);

@@ -8,7 +8,7 @@ export interface ArchivingMetrics {
   uploaded(uploadedBytes: number, reusedBytes: number): void;
   bootstrapDone(seconds: number): void;
   bootstrapFailed(): void;
-  /** `open`: too few replicas have answered. */
+  /** The outcome is `open` if too few replicas have responded. */
   statesCompared(outcome: 'agreed' | 'open'): void;
 }
 

@@ -40,7 +40,7 @@ export function decodeConfState(bytes: Uint8Array): ConfState {
   };
 }
 
-/** Index key of the highest replica id in any configuration change up to the applied LSN. */
+/** The index key of the highest replica id in any configuration change up to the applied LSN. */
 export const highestReplicaKey = Uint8Array.of(0x0b);
 
 /**

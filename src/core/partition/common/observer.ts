@@ -25,7 +25,7 @@ export interface ReplicaObserver {
   onOutput(output: RaftOutput): void;
   /** The WAL has synced the write with this token, and all earlier ones. */
   onDurable(token: number, durableLsn: Lsn): void;
-  /** Also called when the entry is replayed after the store was reopened. */
+  /** This hook is also called when the entry is replayed after the store was reopened. */
   onConfChange(lsn: Lsn, term: Term, confState: ConfState): void;
   onApplied(appliedLsn: Lsn, stateHash: StateHash): void;
   /** The store failed and was reopened, at or below its previous applied LSN. */

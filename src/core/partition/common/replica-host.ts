@@ -13,17 +13,17 @@ export interface ReplicaHost {
   /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */
   awaitRoom(): Promise<void> | undefined;
   nodesKnown(): number;
-  /** Why appends are rejected now; undefined if they are accepted. */
+  /** The reason why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined;
   /** The current fault of the WAL's disk, if any. */
   storageFault(): StorageFault | undefined;
-  /** False if the WAL has no room for these entries from a leader. */
+  /** Reserves WAL space for entries from a leader. Returns false if there is not enough. */
   takeRoomFor(entries: readonly Entry[]): boolean;
   /** Whether the node rejects appends to keep its remaining disk space for operations that free space. */
   isShortOfSpace(): boolean;
-  /** True if there is no storage fault and the node is not short of space. */
+  /** Returns true if there is no storage fault and the node is not short of space. */
   isSound(): boolean;
-  /** Undefined if quiescence is disabled. */
+  /** This is undefined if quiescence is disabled. */
   readonly nodeHeartbeats: ReplicaNodeHeartbeats | undefined;
   /** The replica has quiesced and needs no ticks, or has woken. A replica starts awake. */
   onQuiet(partitionId: PartitionId, isQuiet: boolean): void;

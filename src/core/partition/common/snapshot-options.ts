@@ -4,9 +4,9 @@ const minuteMs = 60 * secondMs;
 export interface ArchivingOptions {
   /** Whether snapshots are taken automatically, and not only on request. */
   readonly automatic: boolean;
-  /** A snapshot is due when this many bytes of entries were applied since the last one ... */
+  /** A snapshot is due when this many bytes of entries were applied since the last one. */
   readonly logBytes: number;
-  /** ... or in time to archive the oldest unarchived command before it has this age. */
+  /** A snapshot is also due in time to archive the oldest unarchived command before it has this age. */
   readonly ageMs: number;
   /** Exponential backoff after a failure. */
   readonly retryMsMin: number;
@@ -19,9 +19,9 @@ export interface ArchivingOptions {
   readonly verifyAccessMs: number;
   /** Bandwidth limit for each snapshot that is taken, fetched, or read to be sent to another replica. */
   readonly bytesPerSecondMax: number;
-  /** A node that applies and serves at least this many bytes per second is busy, and throttles its snapshots ... */
+  /** A node that applies and serves at least this many bytes per second is busy, and throttles its snapshots. */
   readonly busyBytesPerSecond: number;
-  /** ... to this fraction of the time. See snapshot-throttle.ts. */
+  /** A busy node works on snapshots for this fraction of the time. See snapshot-throttle.ts. */
   readonly busyShare: number;
   readonly manifestsKept: number;
   /** In addition, the first snapshot of each hour is kept, for this many hours that have one. */
@@ -29,11 +29,14 @@ export interface ArchivingOptions {
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
-  /** The leader reads all segments in the repository once in this time; 0: never. */
+  /** The leader reads all segments in the repository once in this time. 0 disables this scrub. */
   readonly scrubIntervalMs: number;
   readonly trimMarginEntries: number;
   readonly trimDelayMs: number;
-  /** How long a replica that fetches a snapshot may block trimming. Grows if too short; see bootstrap-holds.ts. */
+  /**
+   * How long a replica that fetches a snapshot may block trimming. The limit grows if it is too short; see
+   * bootstrap-holds.ts.
+   */
   readonly bootstrapHoldMs: number;
   /** A state pinned for other replicas is released after this long without a request. */
   readonly offerIdleMs: number;

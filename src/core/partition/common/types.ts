@@ -26,7 +26,7 @@ export type BootstrapProblemCode =
 export interface BootstrapStatus {
   /** The leader's log begins after this LSN. */
   readonly neededLsn: Lsn;
-  /** LSN of the snapshot that is being fetched; undefined between attempts. */
+  /** The LSN of the snapshot that is being fetched; undefined between attempts. */
   readonly snapshotLsn: Lsn | undefined;
   readonly progress: SnapshotProgress | undefined;
   /** The replica whose state is being fetched; undefined if the snapshot comes from the repository. */
@@ -35,16 +35,16 @@ export interface BootstrapStatus {
   readonly isPreparing: boolean;
   /** The replica waits until other imports of its node have ended. */
   readonly isWaiting: boolean;
-  /** Why the last attempt failed; empty if none has failed. */
+  /** The reason why the last attempt failed; empty if none has failed. */
   readonly problem: string;
   readonly problemCode: BootstrapProblemCode | undefined;
 }
 
-/** What a restore from the repository would lose. */
+/** The age of the data that a restore from the repository would lose. */
 export interface Unarchived {
   /** Age of the oldest applied command that is in no snapshot; undefined if there is none. */
   readonly ageMs: number | undefined;
-  /** The age that automatic snapshots keep it below; undefined if they are off. */
+  /** The limit below which automatic snapshots keep `ageMs`; undefined if they are off. */
   readonly ageMsMax: number | undefined;
 }
 
@@ -61,7 +61,7 @@ export interface ReplicaStatus {
   readonly commitLsn: Lsn;
   readonly appliedLsn: Lsn;
   readonly persistedLsn: Lsn;
-  /** Undefined: unknown, which means no trim in a cluster. */
+  /** The LSN is undefined if no archived snapshot is known. A cluster then does not trim. */
   readonly archivedLsn: Lsn | undefined;
   /** The durable trim point. It never decreases, even across restarts. */
   readonly trimPoint: Lsn;
@@ -71,19 +71,19 @@ export interface ReplicaStatus {
   readonly trimHeldBecause: string;
   /** The group's trim point, as applied on this replica. The replica's own log may begin earlier. */
   readonly groupTrimPoint: Lsn;
-  /** Name of the manifest of the newest archived snapshot; empty: none. */
+  /** The name of the manifest of the newest archived snapshot; empty if there is none. */
   readonly archivedManifest: string;
   /** A snapshot that this replica, as the leader, is taking. */
   readonly snapshot: SnapshotUnderWay | undefined;
-  /** Why the last snapshot of this leader failed; empty when it did not. */
+  /** The reason why the last snapshot of this leader failed; empty when it did not. */
   readonly snapshotFailure: string;
   /** A snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */
   readonly bootstrap: BootstrapStatus | undefined;
-  /** Undefined without a repository. */
+  /** This is undefined without a repository. */
   readonly unarchived: Unarchived | undefined;
   readonly stateHash: StateHash;
   readonly dirtyBytes: number;
-  /** Why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */
+  /** The reason why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */
   readonly fault: string | undefined;
 }
 
@@ -106,7 +106,7 @@ export interface AskOptions {
 
 /** Transport between the replicas of a group. */
 export interface ReplicaTransport {
-  /** May lose, delay, repeat and reorder messages. */
+  /** The transport may lose, delay, repeat and reorder messages. */
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
   /**
    * Sends a request, and resolves with the response of `PartitionManager.answer` on the other replica's node. The
@@ -145,9 +145,9 @@ export interface ReadableSegments {
     has(segment: SegmentRef): boolean;
     pathOf(segment: SegmentRef): string;
     problemOf(segment: SegmentRef): string | undefined;
-    /** Has it repaired. */
+    /** Marks the file as damaged, which schedules its repair. */
     noteDamage(segment: SegmentRef, problem: string): void;
-    /** Undefined if the file is not here, or has another hash, which is noted as damage. */
+    /** Returns undefined if the file is not here, or has another hash, which is noted as damage. */
     readChecked(segment: SegmentRef): Promise<Uint8Array | undefined>;
     readonly damaged: readonly { readonly segment: SegmentRef }[];
     readonly directory: string;
@@ -157,9 +157,12 @@ export interface ReadableSegments {
 /** The operations of a replica that the server uses, for any state machine. */
 export interface PartitionReplica<Result, Machine extends StateMachine<Result>> {
   readonly partitionId: PartitionId;
-  /** For reads of the state machine's published in-memory state. Throws like `reader`, so get it for each request. */
+  /**
+   * The state machine, for reads of its published in-memory state. The getter throws like `reader`, so use it for each
+   * request.
+   */
   readonly machine: Machine;
-  /** For reads of the applied state. The object changes when the store is reopened, so get it for each request. */
+  /** The reader of the applied state. The object changes when the store is reopened, so get it for each request. */
   readonly reader: StateReader;
   readonly segments: ReadableSegments;
   /** Records bytes sent to clients, which count as load when snapshots are throttled. */
@@ -207,8 +210,9 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    */
   trim(options: { readonly dryRun: boolean }): Promise<TrimOutcome>;
   /**
-   * On the leader. Done when the log is trimmed to the LSN, and the repository has nothing that the partition had hidden by then:
-   * no older snapshot, and no object that only those named or that nothing names. To be called until then.
+   * Starts or continues a purge on the leader; poll until it is done. The log is then trimmed to the LSN, and the
+   * repository holds no data that the partition had hidden by that LSN: no older snapshot, and no object that is
+   * unreferenced or that only older snapshots referenced.
    */
   purgeArchive(lsn: Lsn): PurgeProgress;
   /** Stops the replica, after a broken invariant. */
@@ -218,13 +222,13 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
 export interface VerificationProgress {
   readonly values: number;
   readonly bytes: number;
-  /** Known once the store is read, and only segments are left. */
+  /** The total is known once the store has been read, and only segments are left. */
   readonly totalBytes?: number;
 }
 
 export interface ReplicaVerification extends Omit<StateStoreVerification, 'damaged'> {
-  /** Number of sealed segments. `bytes` includes their files. */
+  /** The number of sealed segments. `bytes` includes their files. */
   readonly segments: number;
-  /** A segment has the database `segments`, and its id as the key. */
+  /** A damaged segment is listed with the database `segments`, and its id as the key. */
   readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
 }

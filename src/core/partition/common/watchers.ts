@@ -7,7 +7,7 @@ export class Watchers {
   watch(topic: number, onChange: () => void): () => void {
     const watchers = this.#byTopic.get(topic) ?? new Set<() => void>();
     this.#byTopic.set(topic, watchers);
-    // A unique wrapper, so that the same callback can subscribe twice.
+    // The wrapper is unique, so that the same callback can subscribe twice.
     const watcher = (): void => onChange();
     watchers.add(watcher);
     return () => {

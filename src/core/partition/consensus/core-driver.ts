@@ -44,7 +44,7 @@ export class CoreDriver {
   readonly #pumpNow = (): void => this.#pump();
   #pumpScheduled = false;
   #isQuiet = false;
-  /** LSN of the last configuration change covered by a commit LSN that was passed to the WAL. */
+  /** The LSN of the last configuration change covered by a commit LSN that was passed to the WAL. */
   #confLsn = 0;
 
   constructor(parts: CoreDriverParts) {
@@ -103,7 +103,7 @@ export class CoreDriver {
     for (let output = core.takeOutput(); output !== undefined; output = core.takeOutput()) this.#carryOut(output);
   }
 
-  /** In the order that the core requires: WAL writes, then messages, then the rest, leadership last. */
+  /** Executes the output in the order that the core requires: WAL writes, then messages, then the rest, leadership last. */
   #carryOut(output: RaftOutput): void {
     const parts = this.#parts;
     parts.observer?.onOutput(output);
@@ -146,7 +146,7 @@ export class CoreDriver {
 /** Holds back messages that promise durability (votes, accepted appends) until the WAL has synced their data. */
 class MessagesAfterDurable {
   readonly #send: (messages: readonly Message[]) => void;
-  /** In token order. */
+  /** The messages wait in token order. */
   readonly #waiting: { readonly token: number; readonly messages: readonly Message[] }[] = [];
   #handedToken = 0;
   #durableToken = 0;

@@ -39,7 +39,7 @@ export interface CoreOptions {
   /** A group with nothing to do for this many ticks quiesces. */
   readonly quietAfterTicks: number;
   readonly raftLimits: Partial<RaftLimits>;
-  /** How reads are confirmed; the core's defaults where nothing is set. */
+  /** The options for confirming reads. Unset ones have the core's defaults. */
   readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock'>;
 }
 

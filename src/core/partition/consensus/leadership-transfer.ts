@@ -9,7 +9,7 @@ import { behindEntriesMax, unfitnessOf, type Unfitness } from './successors.js';
 export interface TransferOptions {
   /** Timeout of the whole transfer. */
   readonly timeoutMs: number;
-  /** Name of the successor in error messages; `replica <id>` by default. */
+  /** The name of the successor in error messages; `replica <id>` by default. */
   readonly successorName?: string;
 }
 

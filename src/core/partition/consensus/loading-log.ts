@@ -11,7 +11,7 @@ interface Wanted {
 
 /**
  * Runs one load at a time, for the most recent request. After each load the leader requests any missing entries again.
- * Followers that lag at different positions take turns, because each load wakes all of them.
+ * Followers that lag at different positions are all served, because each load wakes all of them.
  */
 export class LoadingLog implements LogReader {
   readonly #log: PartitionLog;

@@ -192,7 +192,7 @@ export class ReplicaGroup {
     this.#driver.report(() => this.#core.step(message));
   }
 
-  /** Entries that are sent a second time need no room. */
+  /** Entries that are sent a second time need no space. */
   #hasRoomFor(entries: readonly Entry[]): boolean {
     const { host, log } = this.#parts.surroundings;
     if (!host.isShortOfSpace()) return true;

@@ -14,14 +14,17 @@ export interface StorageFaultsParts {
   >;
   readonly host: Pick<ReplicaHost, 'storageFault' | 'isShortOfSpace'>;
   readonly watermarks: Pick<WatermarkValues, 'commit' | 'applied'>;
-  /** Used to ask the other replicas for their applied LSNs. */
+  /** The agreement asks the other replicas for their applied LSNs. */
   readonly agreement: () => Pick<StateAgreement, 'askApplied' | 'reports'>;
   readonly electionTicks: number;
   readonly logger: Logger;
   readonly onLeadershipGivenUp: (fault: StorageFault) => void;
 }
 
-/** In election timeouts, like the limits below: how long a replica may apply none of its committed entries. */
+/**
+ * A replica is stalled if it applies no committed entry for this many election timeouts. The limits below have the same
+ * unit.
+ */
 const stallTimeouts = 5;
 /** How long a group must be leaderless before a replica with a full disk or stalled applies rejoins elections. */
 const leaderlessTimeouts = 3;
@@ -65,7 +68,7 @@ export class StorageFaults {
     this.#applies = new ApplyWatch({ watermarks, stallTicks: stallTimeouts * electionTicks, logger });
   }
 
-  /** Why this replica neither leads nor stores; undefined if the WAL's disk is healthy or the group needs it. */
+  /** The reason why this replica neither leads nor stores; undefined if the WAL's disk is healthy or the group needs it. */
   get diskFault(): string | undefined {
     const fault = this.#reported;
     return fault === undefined || fault === 'stall' ? undefined : describeStorageFault(fault);
@@ -234,7 +237,7 @@ interface ApplyWatchParts {
   readonly logger: Logger;
 }
 
-/** Maximum multiple of `stallTicks` allowed to a replica that was reported as stalled but was only slow. */
+/** The maximum multiple of `stallTicks` allowed to a replica that was reported as stalled but was only slow. */
 const timeoutFactorMax = 8;
 /** The timeout factor is halved after this many ticks without a stall. */
 const calmTicks = 1200;
@@ -258,7 +261,7 @@ class ApplyWatch {
     this.#parts = parts;
   }
 
-  /** As of the last tick. */
+  /** The value is updated once per tick. */
   get isStalled(): boolean {
     return this.#isStalled;
   }

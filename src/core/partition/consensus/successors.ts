@@ -12,12 +12,12 @@ import type { ProgressStatus, RaftStatus } from '../../raft/types.js';
  */
 export type Unfitness = 'no-member' | 'learner' | 'silent' | 'behind';
 
-/** Maximum lag of a successor when a transfer begins: slightly more than the entries in flight at full load. */
+/** The maximum lag of a successor when a transfer begins: slightly more than the entries in flight at full load. */
 export const behindEntriesMax = 4096;
 
 type GroupView = Pick<RaftStatus, 'id' | 'lastLsn' | 'progress'>;
 
-/** Undefined when it is fit. A `silent` or `behind` replica may be fit a moment later. */
+/** Returns undefined if the replica is fit to lead. A `silent` or `behind` replica may be fit a moment later. */
 export function unfitnessOf({ progress, lastLsn }: Omit<GroupView, 'id'>, replica: ReplicaId): Unfitness | undefined {
   const known = progress.find((of) => of.replica === replica);
   if (known === undefined) return 'no-member';

@@ -11,7 +11,7 @@ export interface WalStallDetectorParts {
   readonly logger: Logger;
 }
 
-/** Maximum multiple of `hangMs` allowed to a disk that was reported as hung but was only slow. */
+/** The maximum multiple of `hangMs` allowed to a disk that was reported as hung but was only slow. */
 const timeoutFactorMax = 8;
 /** The timeout factor is halved after this many ticks without a write slower than `hangMs`. */
 const calmTicks = 1200;
@@ -31,7 +31,7 @@ export class WalStallDetector {
     this.#parts = parts;
   }
 
-  /** As of the last tick. */
+  /** The value is updated once per tick. */
   get fault(): StorageFault | undefined {
     return this.#fault;
   }

@@ -1,4 +1,4 @@
-/** Why an attempt to fetch a snapshot failed, as a code that tells an operator what to change. */
+/** The reason why an attempt to fetch a snapshot failed, as a code that tells an operator what to change. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { BootstrapProblemCode } from '../common/types.js';

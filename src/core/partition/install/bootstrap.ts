@@ -42,7 +42,7 @@ export interface BootstrapParts {
   readonly removeStaging: () => Promise<void>;
   /** Deletes the segments that only an import has needed. Otherwise they stay for the next one. */
   readonly discardSegments: () => Promise<void>;
-  /** LSN of the partially imported snapshot; undefined if there is none. */
+  /** The LSN of the partially imported snapshot; undefined if there is none. */
   readonly stagedLsn: () => Promise<Lsn | undefined>;
   /** The group's leader, if this replica knows it. */
   readonly leader: () => ReplicaId | undefined;
@@ -80,7 +80,7 @@ export class Bootstrap {
   /** A request that arrived while an earlier task was still running. */
   #next: LogStart | undefined;
   #status: BootstrapStatus | undefined;
-  /** Why the last attempt failed. */
+  /** The reason why the last attempt failed. */
   #problem = '';
   #problemCode: BootstrapProblemCode | undefined;
   /** Attempts that found the repository unavailable, since the bootstrap began. */
@@ -94,7 +94,7 @@ export class Bootstrap {
     this.#parts = parts;
   }
 
-  /** Undefined if no bootstrap is in progress. */
+  /** Returns undefined if no bootstrap is in progress. */
   get status(): BootstrapStatus | undefined {
     return this.#status;
   }
@@ -115,7 +115,7 @@ export class Bootstrap {
     this.#track(this.#cleanUp());
   }
 
-  /** Like `discardLeftovers`, and answers whether no import is left. It does not wait for a bootstrap. */
+  /** Works like `discardLeftovers`, and returns whether no import is left. Does not wait for a running bootstrap. */
   async discardImport(): Promise<boolean> {
     if (this.#running === undefined) {
       this.discardLeftovers();
@@ -152,7 +152,7 @@ export class Bootstrap {
       .finally(() => {
         this.#running = undefined;
         this.#status = undefined;
-        // Also for a stopped replica, whose partial import does not stay long: it is removed, or the process exits.
+        // This is right even for a stopped replica. Its partial import is soon removed, or the process exits.
         this.#parts.permits.ended(this.#parts.partitionId);
         const next = this.#next;
         this.#next = undefined;

@@ -32,7 +32,7 @@ export class ImportPermits {
     this.#begun.delete(partitionId);
   }
 
-  /** For an import that finds the disk full: whether another partial import could use its space to finish. */
+  /** Returns whether another partial import could use this import's space to finish. Call when the disk is full. */
   isInTheWay(partitionId: PartitionId): boolean {
     return this.#begun.size > (this.#begun.has(partitionId) ? 1 : 0);
   }

@@ -37,7 +37,7 @@ const readyDirectory = (directory: string): string => `${directory}.ready`;
 const recordPath = (ready: string): string => `${ready}/install.json`;
 
 /**
- * Writes what the installation needs before the core is asked, while it can still be abandoned. A full disk or a failed
+ * Writes install.json before the core is asked, while the installation can still be abandoned. A full disk or a failed
  * write must not leave the replica with neither its old state nor the snapshot. The staging directory must hold a
  * complete, closed, durable store.
  */
@@ -94,7 +94,7 @@ export async function holdsState(disk: Disk, directory: string): Promise<boolean
   return (await disk.exists(directory)) || (await disk.exists(readyDirectory(directory)));
 }
 
-/** All that a replica may have. */
+/** Returns every directory that a replica may have. */
 export const stateDirectories = (directory: string): string[] => [
   stagingDirectory(directory),
   readyDirectory(directory),

@@ -24,7 +24,7 @@ import { archiveKey, checkpointsKey, encodeRestoredLsn, restoredKey } from '../c
 import { confStateKey, encodeConfState, highestReplicaKey } from '../common/conf-state.js';
 import { stagingDirectory, type ImportedStart } from './installation.js';
 
-/** Number of streams that get a new epoch at one LSN, limited so that they fit in one store write. */
+/** The number of streams that get a new epoch at one LSN, limited so that they fit in one store write. */
 const streamsAtOnce = 1000;
 
 export interface ForkedMachine {

@@ -19,7 +19,10 @@ export function segmentTarget(files: SegmentFiles, source: Source): SegmentTarge
   };
 }
 
-/** Asks the other replicas for what the repository does not give. If they fail too, the repository's error decides what is tried next. */
+/**
+ * Falls back to the other replicas if the repository cannot supply a segment. If they fail too, the repository's error
+ * is thrown, and decides the bootstrap's next step.
+ */
 export function repositoryFirst(
   archived: Pick<ArchivedSegments, 'read'>,
   segments: Pick<ReplicaSegments, 'fetch'>,

@@ -29,7 +29,10 @@ export interface SnapshotSenderParts {
    */
   readonly pin: (signal: AbortSignal) => Promise<PinnedCheckpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
-  /** Keeps the files of the segments that the state names from now on, which receivers fetch. Returns what lets them go. */
+  /**
+   * Keeps the files of all segments that are live from now on, so that receivers can fetch them. Returns a function
+   * that releases them.
+   */
   readonly pinSegments: () => () => void;
   /** See `CommittedArchive.remoteLsn`. */
   readonly remoteLsn: () => number;
@@ -110,10 +113,11 @@ export class SnapshotSender {
     }
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): void {
     const nowMs = this.#parts.environment.clock.monotonicMs();
-    // Applies even to a slow fetch in progress: a pinned state keeps the store from reclaiming deleted data.
+    // The age limit applies even to a slow fetch in progress: a pinned state keeps the store from reclaiming deleted
+    // data.
     if (this.#offered !== undefined && nowMs - this.#offered.sinceMs >= this.#parts.maxAgeMs) this.#withdraw();
     const idleMs = nowMs - this.#usedMs;
     // An offer without a receiver expires sooner, because other partitions may be waiting for the node's slot.
@@ -139,7 +143,8 @@ export class SnapshotSender {
     const offered = this.#offered;
     if (offered !== undefined && offered.snapshot.manifest.lsn >= minLsn) {
       const { id, manifest, encodedManifest } = offered.snapshot;
-      // A set, so that a restarted receiver counts once. Counted twice, it would hold the node's slot for minutes.
+      // The receivers are a set, so that a restarted receiver counts once. Counted twice, it would hold the node's slot
+      // for minutes.
       offered.receivers.add(from);
       return encodeOpenAnswer({ type: 'ready', id, lsn: manifest.lsn, manifestBytes: encodedManifest.length });
     }

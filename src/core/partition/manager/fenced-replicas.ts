@@ -45,7 +45,7 @@ export class FencedReplicas {
     return new FencedReplicas(file, new Map(fences));
   }
 
-  /** Why this replica must not serve; undefined when it may. */
+  /** The reason why this replica must not serve; undefined when it may. */
   of(partitionId: PartitionId, replicaId: ReplicaId): LogboomError | undefined {
     const fence = this.#fences.get(partitionId);
     if (fence?.replicaId !== replicaId) return undefined;
@@ -58,7 +58,7 @@ export class FencedReplicas {
     return fence !== undefined && fence.replicaId <= replicaId && fence.reason === 'STATE_DIVERGED';
   }
 
-  /** Durable when it resolves. @throws DiskError */
+  /** The change is durable on return. @throws DiskError */
   async add(partitionId: PartitionId, replicaId: ReplicaId, error: LogboomError): Promise<void> {
     if (this.#fences.get(partitionId)?.replicaId === replicaId) return;
     const { message } = error;

@@ -1,6 +1,6 @@
 /**
- * Rids a node's write-ahead log of all that was written before its replicas had applied certain LSNs. Nothing of this is stored:
- * after a restart every file counts as old again.
+ * Removes from a node's WAL everything that was written before its replicas had applied given LSNs. The progress is not
+ * stored, so after a restart every file counts as old again.
  */
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
@@ -29,9 +29,12 @@ const waits = (waitsFor: string): PurgeProgress => ({ isDone: false, waitsFor })
 export class LogPurge<Result, Machine extends StateMachine<Result>> {
   readonly #parts: LogPurgeParts<Result, Machine>;
   readonly #setAside: SetAsideFiles;
-  /** What the replicas had applied when the purge in progress began. Later requests wait for its end, so that it has one. */
+  /**
+   * The replicas' applied LSNs when the current purge began. Later requests wait for it, because restarting it for each
+   * could keep it from finishing.
+   */
   #underWay: Lsns | undefined;
-  /** The same of the last purge that has ended. */
+  /** The replicas' applied LSNs when the last completed purge began. */
   #purged: Lsns | undefined;
   #waitsFor = '';
 
@@ -62,7 +65,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     this.#purged = undefined;
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): void {
     if (this.#underWay === undefined) return;
     const { wal } = this.#parts;
@@ -81,7 +84,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     this.#waitsFor = (held.find(({ isStuck }) => isStuck) ?? held[0])?.waitsFor ?? own;
   }
 
-  /** A partition of which the node had no replica then has had none since. */
+  /** A partition that had no replica here during the last purge is covered, because adding a replica resets `#purged`. */
   #covers(lsns: Lsns): boolean {
     const purged = this.#purged;
     return purged !== undefined && [...lsns].every(([id, lsn]) => (purged.get(id) ?? Infinity) >= lsn);
@@ -94,7 +97,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     this.tick();
   }
 
-  /** Has a partition trim its log up to `lsn`. */
+  /** Asks a partition to trim its log up to `lsn`. */
   #release(partitionId: PartitionId, lsn: Lsn): { readonly waitsFor: string; readonly isStuck: boolean } {
     const replica = this.#parts.replicas.get(partitionId);
     const name = `partition ${partitionId}`;

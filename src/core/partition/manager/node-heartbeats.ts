@@ -15,7 +15,7 @@ interface Heard {
   readonly atTick: number;
 }
 
-/** Number of epoch changes that a process can make before it could reuse an epoch of another process of this node. */
+/** The number of epoch changes that a process can make before it could reuse an epoch of another process of this node. */
 const epochsOfOneProcess = 2 ** 20;
 
 export class NodeHeartbeats {

@@ -21,7 +21,7 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
    * WAL. All other replicas in the WAL are opened too.
    */
   readonly replicas: readonly ReplicaPlacement[];
-  /** Included in the snapshots that replicas send to each other. */
+  /** The id is included in the snapshots that replicas send to each other. */
   readonly clusterId: string;
   readonly transport: ReplicaTransport;
   /** Undefined disables quiescence. */
@@ -30,9 +30,9 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly nodesKnown: () => number;
   readonly storeProvider: OrderedStoreProvider;
   readonly createMachine: (partitionId: PartitionId) => Machine;
-  /** Needed if a state machine has sealed segments. */
+  /** A codec is required if a state machine has sealed segments. */
   readonly segmentCodec?: SegmentCodec;
-  /** For reads of the segments that only the repository has. */
+  /** The options for reading segments that only the repository has. */
   readonly cold?: ColdOptions;
   readonly wal?: Partial<WalOptions>;
   readonly storeSizes?: StateStoreSizes;
@@ -52,9 +52,9 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly recordedRepository?: (partitionId: PartitionId, replicaId: ReplicaId) => string;
   /** Sizes for the snapshots that replicas send to each other. */
   readonly snapshotSizes?: Partial<SnapshotSizes>;
-  /** Maximum number of states that this node's replicas offer to others at once. */
+  /** The maximum number of states that this node's replicas offer to others at once. */
   readonly offersMax?: number;
-  /** Maximum number of concurrent imports on this node. */
+  /** The maximum number of concurrent imports on this node. */
   readonly importsMax?: number;
   /** Whether a partition's imports are exempt from `importsMax`. */
   readonly importsAtOnce?: (partitionId: PartitionId) => boolean;

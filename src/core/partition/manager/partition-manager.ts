@@ -130,7 +130,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
   }
 
-  /** Undefined when this node has no replica of the partition. */
+  /** Returns undefined when this node has no replica of the partition. */
   findReplica(id: PartitionId): Replica<Result, Machine> | undefined {
     return this.#replicas.get(id);
   }
@@ -152,7 +152,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.#storage.findLeftovers(id, this.#replicas.has(id));
   }
 
-  /** Drops what is cached of the other segments, and answers whether its files are gone. */
+  /** Drops the cached data of the segments that `isKept` rejects, and returns whether their cache files are gone. */
   purgeColdCache(isKept: (partitionId: number, segmentId: number) => boolean): boolean {
     return this.#factory.coldCache.purge(isKept);
   }
@@ -161,7 +161,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.#wal.stats;
   }
 
-  /** Bytes that the log holds in memory. */
+  /** The bytes that the WAL holds in memory. The simulator checks them against their limits. */
   get walMemory(): Pick<WriteAheadLog, 'pendingBytes' | 'cacheBytes'> {
     return this.#wal;
   }
@@ -175,8 +175,9 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Done when no file of the write-ahead log holds an entry that was written before this node's replicas had applied these LSNs,
-   * and none of them has left an older state in the repository. To be called until then, after the leaders' `purgeArchive`.
+   * The purge is done when no file of the write-ahead log holds an entry that was written before this node's replicas
+   * had applied these LSNs, and none of them has left an older state in the repository. Poll until then, after the
+   * leaders' `purgeArchive`.
    */
   purgeLog(lsns: ReadonlyMap<PartitionId, Lsn>): PurgeProgress {
     if (this.#stopping !== undefined) return { isDone: false, waitsFor: 'the node is stopping' };
@@ -326,7 +327,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     };
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   #maintain(): void {
     this.#trimWarnings.check(this.#replicas.values());
     reclaimWal({

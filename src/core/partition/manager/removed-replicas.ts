@@ -48,7 +48,7 @@ export class RemovedReplicas {
     return replicaId <= (this.#removals.get(partitionId)?.replicaId ?? 0);
   }
 
-  /** The commit point of a removal. Durable when it resolves. */
+  /** The commit point of a removal. The change is durable on return. */
   async begin(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     if (!this.has(partitionId, replicaId)) await this.#put(partitionId, { replicaId, isDone: false });
   }

@@ -78,8 +78,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
         restoreSnapshot({
           ...restoreOptions,
           keepsProgress: true,
-          // A returning replica pins shared WAL segments until its import finishes, so waiting for space could last
-          // forever.
+          // A replica that already has a log pins shared WAL segments until its import finishes, so waiting for space
+          // could last forever.
           reserveBytes: log.lastLsn === 0 ? (options.importReserveBytes?.(id) ?? 0) : 0,
           source,
           manifest,

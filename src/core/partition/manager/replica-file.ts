@@ -10,7 +10,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 export interface ReplicaFileParts {
   readonly disk: Disk;
   readonly crc32: Environment['crc32'];
-  /** Absolute. */
+  /** The path must be absolute. */
   readonly path: string;
 }
 
@@ -45,7 +45,7 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
   return rows as Rows;
 }
 
-/** Durable when it resolves. */
+/** The change is durable on return. */
 export async function writeRows({ disk, crc32, path }: ReplicaFileParts, field: string, rows: Rows): Promise<void> {
   const value = { format, [field]: rows, crc32: checksum(crc32, rows) };
   await writeJsonFile(disk, path, value);

@@ -22,7 +22,7 @@ import { RemovedReplicas } from './removed-replicas.js';
 type ReplicaName = Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>;
 
 export class ReplicaStorage {
-  /** Absolute; holds `partitions/<id>/` and `diverged/<id>/`, each with its `<id>.segments/`. */
+  /** The absolute path that holds `partitions/<id>/` and `diverged/<id>/`, each with its `<id>.segments/`. */
   readonly directory: string;
   readonly fenced: FencedReplicas;
   readonly #removed: RemovedReplicas;
@@ -91,7 +91,7 @@ export class ReplicaStorage {
     return log;
   }
 
-  /** The commit point of a removal. Durable when it resolves. */
+  /** The commit point of a removal. The change is durable on return. */
   async beginRemoval(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     // Make the fence durable first. A start that resumes the removal learns only from it that the state must be kept.
     await this.fenced.settled();
@@ -131,8 +131,8 @@ export class ReplicaStorage {
   }
 
   /**
-   * A sentence about a directory that an earlier replica of the partition has left; undefined if there is none. A diverged state may be
-   * the only correct one, so only the operator deletes it.
+   * Returns a sentence about a directory that an earlier replica of the partition has left; undefined if there is none.
+   * A diverged state may be the only correct one, so only the operator deletes it.
    *
    * @throws DiskError
    */
@@ -140,7 +140,7 @@ export class ReplicaStorage {
     const { disk } = this.#environment;
     for (const path of hasReplica ? [] : stateDirectories(this.directoryOf(partitionId)))
       if (await disk.exists(path)) return `${path} is still there, although this node runs no replica in it`;
-    // The removal of a replica may not have come to its own sync yet.
+    // A removal in progress may not have synced the directory yet.
     if (!hasReplica) await syncRemovals(disk, this.directoryOf(partitionId));
     const kept = `${this.directory}/diverged/${partitionId}`;
     for (const path of [kept, segmentsDirectory(kept)])
@@ -178,7 +178,8 @@ export class ReplicaStorage {
         await disk.removeTree(segmentsDirectory(target));
         await disk.rename(state, target);
       }
-      // The segments follow the store, so a start that resumes this never deletes the ones that it has kept.
+      // The segments are moved after the store, so a start that resumes the move never deletes segments that were
+      // already set aside.
       if ((await disk.exists(segmentsDirectory(state))) && !(await disk.exists(segmentsDirectory(target))))
         await disk.rename(segmentsDirectory(state), segmentsDirectory(target));
       await disk.syncDirectory(folder);

@@ -6,14 +6,14 @@ import { isWalFile } from '../../wal/index.js';
 
 interface SetAside {
   readonly path: string;
-  /** Undefined if it may hold records of any. */
+  /** The id is undefined if the file may hold records of any partition. */
   readonly partitionId?: number;
 }
 
 export class SetAsideFiles {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** The files of the last look, or why it failed. */
+  /** The files that the last scan found, or its error message. */
   #found: readonly SetAside[] | string | undefined;
   #looking: Promise<void> | undefined;
 
@@ -22,7 +22,7 @@ export class SetAsideFiles {
     this.#directory = directory;
   }
 
-  /** The next answer is from a new look. */
+  /** Discards the last result, and starts a new scan. */
   forget(): void {
     this.#found = undefined;
     this.#look();
@@ -53,7 +53,7 @@ export class SetAsideFiles {
       (name) => /\.wal/.test(name) && !isWalFile(name),
     );
     const states = names.includes('diverged') ? await this.#disk.list(`${directory}/diverged`) : [];
-    // A power loss must not bring back what the operator has just deleted.
+    // A power loss must not bring back files that the operator has just deleted.
     for (const folder of [`${directory}/diverged`, `${directory}/wal`, directory])
       await syncIfThere(this.#disk, folder);
     return [

@@ -7,7 +7,7 @@ export interface TickerParts {
   /** Ticks delivered at once while idle. Waking the process is most of an idle node's cost. */
   readonly ticksAtRest: number;
   readonly isAtRest: () => boolean;
-  /** @param ticks that have passed since the last call */
+  /** @param ticks the number of ticks since the last call */
   readonly onTicks: (ticks: number) => void;
 }
 

@@ -55,7 +55,10 @@ export class TrimWarnings {
     this.#before = found;
   }
 
-  /** A proof is missing for a moment after each snapshot and while a node is replaced, so two checks may meet two such moments. */
+  /**
+   * Forgets holds that have cleared between checks. Repository access is briefly unverified after each snapshot and
+   * while a node is replaced, so two checks could mistake two such moments for one lasting hold.
+   */
   #forgetProved(replicas: Iterable<TrimmedReplica>): void {
     const unproved = this.#before.get('REPOSITORY_NOT_PROVED');
     if (unproved === undefined) return;

@@ -5,22 +5,22 @@ import type { Entry, StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
-/** At least what the WAL adds to an entry. */
+/** An upper bound of the bytes that the WAL adds to an entry. */
 const entryOverheadBytes = 64;
 
 export class WalHealth {
-  /** Set by the node while its disk is below the low-water mark. */
+  /** The node sets this while its disk is below the low-water mark. */
   isShortOfSpace = false;
-  /** Set by the node: the free bytes of the disk, and the amount below which it rejects appends. */
+  /** The node sets this to the free bytes of the disk, and the amount below which it rejects appends. */
   disk: { readonly freeBytes: number; readonly lowWaterMarkBytes: number } | undefined;
-  /** Set by the node. It is called at the tick after `isOutOfSpace` has changed. */
+  /** The node sets this callback, which runs at the first tick after `isOutOfSpace` has changed. */
   onSpaceChanged: (() => void) | undefined;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #wasOutOfSpace = false;
   /** `disk` at the last call of `checkReserveTaken`. */
   #formerDisk: WalHealth['disk'];
-  /** Of the entries taken since the last tick. The WAL may not have been given them yet. */
+  /** The size of the entries accepted since the last tick, which may not have reached the WAL yet. */
   #takenBytes = 0;
   /** A leader has sent entries that are too large for the last segment. */
   #isOutgrown = false;
@@ -31,7 +31,7 @@ export class WalHealth {
     this.#stalls = new WalStallDetector({ wal, hangMs, isFull: () => this.#isFull, logger });
   }
 
-  /** As of the last tick. */
+  /** The value is updated once per tick. */
   get fault(): StorageFault | undefined {
     return this.#stalls.fault;
   }
@@ -47,7 +47,7 @@ export class WalHealth {
   }
 
   /**
-   * Whether appends are rejected for lack of space, or soon may be: the room that is left for them is smaller than the
+   * Whether appends are rejected for lack of space, or soon may be: the space that is left for them is smaller than the
    * WAL, or than the low-water mark.
    */
   isRunningOut(walBytes: number): boolean {
@@ -95,7 +95,7 @@ export class WalHealth {
     this.onSpaceChanged?.();
   }
 
-  /** Why appends are rejected now; undefined if they are accepted. */
+  /** The reason why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined {
     if (this.#wal.canAccept) return undefined;
     if (this.#wal.space === 'low') {

@@ -23,7 +23,7 @@ export interface WalReclaimerParts<Result, Machine extends StateMachine<Result>>
   readonly scheduler: Pick<ReplicaScheduler<Result, Machine>, 'sampleSoon'>;
 }
 
-/** To be called about once a second. */
+/** Call about once a second. */
 export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   parts: WalReclaimerParts<Result, Machine>,
 ): void {

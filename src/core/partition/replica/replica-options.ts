@@ -20,10 +20,10 @@ import type { ReplicaHost } from '../common/replica-host.js';
 
 export interface ReplicaOptions extends CoreOptions {
   readonly processor: ProcessorOptions;
-  /** Maximum number of unapplied proposals. */
+  /** The maximum number of unapplied proposals. */
   readonly proposalsMax: number;
   readonly proposalBytesMax: number;
-  /** Maximum number of waiting reads, for linearizable and for bounded reads separately. */
+  /** The maximum number of waiting reads, for linearizable and for bounded reads separately. */
   readonly readsMax: number;
   readonly trimMode: TrimMode;
   readonly archiving: ArchivingOptions;
@@ -54,7 +54,7 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly openStore: (events: StoreEvents) => Promise<StateStore>;
   /** The state store's directory. Imports use sibling directories. */
   readonly directory: string;
-  /** Undefined: no snapshot repository is configured. */
+  /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
   /** The id of the repository to which a replica's node has recorded verified access; empty if there is none. */
   readonly recordedRepository: (replicaId: ReplicaId) => string;
@@ -77,9 +77,9 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   /** Limits how many states the node's replicas offer at once. */
   readonly offerSlots: Semaphore;
   readonly importPermits: ImportPermits;
-  /** Shared by the snapshots of all replicas of the node. */
+  /** All replicas of the node share the throttle and the caches. */
   readonly throttle: SnapshotThrottle;
-  /** Shared likewise. Undefined on a node without a codec for segments. */
+  /** The cache is undefined on a node without a codec for segments. */
   readonly segmentCache: SegmentCache | undefined;
   readonly coldCache: ColdCache;
   readonly softwareVersion: string;

@@ -20,7 +20,7 @@ export interface ReplicaProposalsParts {
   readonly stopped: () => LogboomError | undefined;
   /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
-  /** Why the node rejects appends, if it does. */
+  /** The reason why the node rejects appends, if it does. */
   readonly appendsRefused: () => LogboomError | undefined;
 }
 
@@ -118,7 +118,7 @@ const drainPollMs = 2;
 export class PendingProposals<Result> {
   readonly #itemsMax: number;
   readonly #bytesMax: number;
-  /** Ascending by LSN; `#head` is the first that still waits. */
+  /** The proposals ascend by LSN; `#head` is the first that still waits. */
   #queue: Pending<Result>[] = [];
   #head = 0;
   #bytes = 0;
@@ -193,7 +193,7 @@ export class PendingProposals<Result> {
   #shift(first: Pending<Result>): void {
     this.#bytes -= first.bytes;
     this.#head += 1;
-    // Amortized: the array is cut when half of it is spent.
+    // The array is compacted only when half of it is spent, which amortizes the copy.
     if (this.#head > 64 && this.#head * 2 > this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;

@@ -51,7 +51,7 @@ export class ReplicaReads {
     this.#bounded = new AppliedReads({ partitionId, readersMax, appliedLsn, heldUp, isBootstrapping });
   }
 
-  /** Number of waiting reads of each kind. Each kind is limited to `readsMax`. */
+  /** The number of waiting reads of each kind. Each kind is limited to `readsMax`. */
   get waiting(): { readonly linearizable: number; readonly bounded: number } {
     return { linearizable: this.#linearizable.waiting, bounded: this.#bounded.waiting };
   }

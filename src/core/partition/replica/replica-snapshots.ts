@@ -313,7 +313,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#tickArchiving();
   }
 
-  /** A segment's file from the repository. @throws LogboomError as `ArchivedSegments.readAny` does */
+  /** Reads a segment's file from the repository. @throws LogboomError as `ArchivedSegments.readAny` does */
   readSegment(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     return this.#archivedSegments.readAny(segment, signal);
   }
@@ -328,7 +328,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   tick(): void {
     if (!this.#stopping.signal.aborted) this.#tickArchiving();
-    // After the archiver: if a snapshot is due too, it starts first and compares the states itself.
+    // The comparison ticks after the archiver: if a snapshot is due too, it starts first and compares the states
+    // itself.
     this.#comparison.tick();
     this.#sender.tick();
     if (!this.#isInstalling) this.#bootstrap.tick();
@@ -477,7 +478,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return { state, lsn, term, confState: this.#replica.confStateAt(lsn) };
   }
 
-  /** Undefined if the checkpoint is not committed in time. */
+  /** Returns undefined if the checkpoint is not committed in time. */
   async #pinCheckpoint(signal: AbortSignal): Promise<PinnedCheckpoint | undefined> {
     const { environment, options } = this.#parts;
     const checkpoint = this.#checkpoint();

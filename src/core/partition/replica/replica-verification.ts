@@ -49,8 +49,9 @@ export async function verifyReplica(
 }
 
 /**
- * The view makes the digest independent of what a replica has deleted physically. It adds the segment of each live entry that it is
- * asked about to `segments`. Undefined if the state is too damaged to have one: the scan then tells where.
+ * Returns a logical view, which makes the digest independent of a replica's physical deletions. As the scan checks
+ * entries, the view collects the live segments in `segments`. Returns undefined if the state is too damaged to have a
+ * view; the scan then locates the damage.
  */
 async function notingView(
   machine: VerifiedParts['machine'],

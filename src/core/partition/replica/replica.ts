@@ -39,7 +39,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
   readonly segments: ReplicaSegments;
   readonly #components: ReplicaAssembly<Result, Machine>;
-  /** Allocated once, because it is called about twenty times a second. */
+  /** The closure is allocated once, because it is called about twenty times a second. */
   readonly #tickNow = (): void => {
     const { group, reads } = this.#components;
     group.tick();
@@ -101,7 +101,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#components.processor.store;
   }
 
-  /** Statistics for the flush scheduler. Available even while the store is being reopened. */
+  /** The statistics for the flush scheduler, which are available even while the store is being reopened. */
   get lastStats(): StateStoreStats {
     return this.#components.processor.storeStats;
   }
@@ -305,13 +305,13 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     group.report(() => snapshots.takeSoon());
   }
 
-  /** Has the leader archive and trim as soon as it safely can, because this node's disk is running out. */
+  /** Asks the leader to archive and trim as soon as it safely can, because this node's disk is running out. */
   askForSpace(): void {
     const { group, snapshots } = this.#components;
     group.report(() => snapshots.askForSpace());
   }
 
-  /** Has the leader archive and trim up to the LSN as soon as it safely can. */
+  /** Asks the leader to archive and trim up to the LSN as soon as it safely can. */
   askToPurge(lsn: Lsn): void {
     const { group, snapshots } = this.#components;
     group.report(() => snapshots.askToPurge(lsn));
@@ -331,13 +331,16 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#components.snapshots.unarchivedBytes;
   }
 
-  /** Answers another replica. @throws LogboomError as `SnapshotSender.answer` and `ReplicaSegments.answer` do */
+  /**
+   * Responds to another replica's request. @throws LogboomError as `SnapshotSender.answer` and `ReplicaSegments.answer`
+   * do
+   */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     if (isSegmentRequest(request)) return this.segments.answer(request, signal);
     return this.#components.snapshots.answerPeer(from, request, signal);
   }
 
-  /** Deletes what an interrupted import has left. Answers false while one is under way. */
+  /** Deletes the files of an interrupted import. Returns false while an import is in progress. */
   discardImport(): Promise<boolean> {
     return this.#components.snapshots.discardImport();
   }
@@ -347,7 +350,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     group.report(() => snapshots.tick());
   }
 
-  /** A message of another replica of the group. */
+  /** Delivers a message from another replica of the group. */
   deliver(message: WireMessage): void {
     const { group, snapshots } = this.#components;
     if (message.type !== 'host') group.deliver(message);
@@ -365,7 +368,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
    */
   caughtUp(): Promise<void> {
     const { lifecycle, events } = this.#components;
-    // It may have stopped while other partitions were being opened.
+    // The replica may have stopped while other partitions were being opened.
     if (lifecycle.fault !== undefined) return Promise.resolve();
     return events.caughtUp();
   }

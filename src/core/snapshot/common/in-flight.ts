@@ -2,7 +2,7 @@
 
 export interface InFlightLimits {
   readonly chunksInFlightMax: number;
-  /** One item may be larger. */
+  /** A single item may exceed this limit. */
   readonly bytesInFlightMax: number;
 }
 

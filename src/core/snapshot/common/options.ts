@@ -21,7 +21,7 @@ export const defaultGraceMs = 6 * 60 * 60 * 1000;
 /** Dependencies shared by all parts of this package. */
 export interface SnapshotTools {
   readonly store: ObjectStore;
-  /** Undefined until it has been read, and for a snapshot that is not stored. */
+  /** The id is undefined until it has been read, and for a snapshot that is not stored. */
   readonly repositoryId?: string;
   readonly clock: Clock;
   readonly crc32: Crc32;
@@ -40,6 +40,6 @@ export interface SnapshotTools {
 export interface SnapshotOptions extends Omit<SnapshotTools, 'logger' | 'sizes' | 'graceMs'> {
   readonly logger?: Logger;
   readonly sizes?: Partial<SnapshotSizes>;
-  /** Default six hours. */
+  /** The default is six hours. */
   readonly graceMs?: number;
 }

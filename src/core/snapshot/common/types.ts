@@ -18,21 +18,21 @@ export interface SnapshotFacts {
 interface ChunkFacts {
   /** The last part of the object's name: the content's SHA-256 in hex, a dash, and a random suffix. */
   readonly name: string;
-  /** Size of the uncompressed content. */
+  /** The size of the uncompressed content. */
   readonly bytes: number;
-  /** Size of the stored object. */
+  /** The size of the stored object. */
   readonly storedBytes: number;
   readonly entries: number;
 }
 
-/** Records values, by LSN. */
+/** A chunk of records values, in LSN order. */
 export interface RecordsChunk extends ChunkFacts {
   readonly kind: 'records';
   readonly firstLsn: Lsn;
   readonly lastLsn: Lsn;
 }
 
-/** Index entries, by key. */
+/** A chunk of index entries, in key order. */
 export interface IndexChunk extends ChunkFacts {
   readonly kind: 'index';
   readonly firstKeyHex: string;
@@ -46,18 +46,21 @@ export interface ManifestSegment extends SegmentRef {
   /** The last part of the object's name. */
   readonly name: string;
   /**
-   * A replica that installs the snapshot fetches only the segments without one. `remote`: the repository may be the only copy.
-   * `missing`: it was, and has lost the object.
+   * `remote` means that the repository may have the only copy. `missing` means that it had the only copy, and has lost
+   * it. A replica that installs the snapshot fetches only the segments without a `place`.
    */
   readonly place?: 'remote' | 'missing';
 }
 
 export interface Manifest extends SnapshotFacts {
   readonly clusterId: string;
-  /** Of the repository to which it was written, if it has segments. It tells a copy that is incomplete from a loss. */
+  /**
+   * The id of the repository to which the manifest was written, set only if it has segments. The id distinguishes a
+   * lost object from one that was never copied to a new repository.
+   */
   readonly repositoryId?: string;
   readonly partitionId: PartitionId;
-  /** By the wall clock of the node that wrote it. Informational only. */
+  /** The writing node's wall time. Garbage collection picks the hourly snapshots by it. */
   readonly createdUnixMs: number;
   /** SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. */
   readonly digest: string;
@@ -83,7 +86,7 @@ export interface WrittenSnapshot {
   readonly reusedBytes: number;
 }
 
-/** In bytes of content. The total is an estimate that becomes exact at the end. */
+/** Progress is counted in bytes of content. The total is an estimate that becomes exact at the end. */
 export interface SnapshotProgress {
   readonly bytesDone: number;
   readonly bytesTotal: number;
@@ -94,9 +97,9 @@ export interface SnapshotSizes {
   readonly recordsChunkBytes: number;
   /** Average content size of an index chunk. */
   readonly indexChunkBytes: number;
-  /** Maximum number of chunks that are compressed, stored or fetched at once. */
+  /** The maximum number of chunks that are compressed, stored or fetched at once. */
   readonly chunksInFlightMax: number;
-  /** Maximum content size of the chunks in flight. A single chunk may be larger. */
+  /** The maximum content size of the chunks in flight. A single chunk may be larger. */
   readonly bytesInFlightMax: number;
   /** Content bytes imported between two checkpoints, from which an interrupted restore resumes. */
   readonly checkpointBytes: number;

@@ -27,7 +27,6 @@ export const indexEntryBytes = (key: Uint8Array, value: Uint8Array): number => 6
 
 const firstCapacity = 64 * 1024;
 
-/** Puts a chunk together. */
 export class ChunkBuilder {
   readonly kind: ChunkKind;
   entries = 0;

@@ -21,7 +21,7 @@ export interface Confirmation {
   readonly partitionId: PartitionId;
   /** The manifest's name. */
   readonly manifest: string;
-  /** Its `sha256`. */
+  /** The manifest's `sha256` field. */
   readonly manifestSha256: string;
 }
 

@@ -75,7 +75,7 @@ export class Fields {
     return value;
   }
 
-  /** Positive integers, each once. */
+  /** Reads a list of distinct positive integers. */
   ids(name: string): readonly number[] {
     const value = this.#take(name);
     const isId = (id: unknown): boolean => typeof id === 'number' && Number.isSafeInteger(id) && id > 0;

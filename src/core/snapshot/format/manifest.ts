@@ -27,7 +27,10 @@ const anyText = /^[^\p{Cc}]{1,200}$/u;
 
 export const encodeManifest = (manifest: Manifest): Uint8Array => atOnce(encodingOf(manifest));
 
-/** A manifest of 100,000 segments takes half a second, which would look to the other replicas like a dead leader. */
+/**
+ * Encodes in steps. A manifest of 100,000 segments takes half a second, and a leader that blocked for so long would
+ * seem dead to its followers.
+ */
 export function* encodingOf(manifest: Manifest): Steps<Uint8Array> {
   const { chunks, segments } = manifest;
   const lines = [
@@ -229,11 +232,11 @@ export function recordsChunksOf(chunks: readonly ManifestChunk[]): RecordsChunk[
 export const fileBytesOf = (segments: readonly { readonly fileBytes: number }[]): number =>
   segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
 
-/** Those that a replica must have before it installs the snapshot. */
+/** Returns the segments that a replica must have before it installs the snapshot. */
 export const localSegmentsOf = ({ segments }: Manifest): ManifestSegment[] =>
   segments.filter(({ place }) => place === undefined);
 
-/** The content of a snapshot's chunks, and its segments. */
+/** Returns the uncompressed size of a snapshot's chunks plus the size of its segment files. */
 export const snapshotBytes = ({ chunks, segments }: Manifest): number =>
   chunks.reduce((sum, { bytes }) => sum + bytes, fileBytesOf(segments));
 

@@ -27,7 +27,7 @@ export const isClusterId = (text: string): boolean => clusterIdPattern.test(text
 
 /** Prefixes of a partition's objects. */
 export interface PartitionPrefixes {
-  /** Of all the others. */
+  /** The common prefix of all the other prefixes. */
   readonly partition: string;
   readonly manifests: string;
   /** A confirmation has the same name as its manifest. */
@@ -55,7 +55,7 @@ export function manifestName(of: { lsn: Lsn; term: Term; replicaId: ReplicaId },
 /** The common name prefix of all manifests of one LSN. */
 export const manifestPrefix = (lsn: Lsn): string => `${descending(lsn)}-`;
 
-/** Undefined if `name` is not a manifest name. */
+/** Returns undefined if `name` is not a manifest name. */
 export function parseManifestName(name: string): ManifestEntry | undefined {
   const match = manifestPattern.exec(name);
   if (match === null) return undefined;
@@ -81,7 +81,7 @@ export function segmentName(segment: SegmentRef, snapshotLsn: Lsn, random: Rando
   return `${segmentPrefix(segment)}${snapshotLsn}-${randomHex(random, 2)}`;
 }
 
-/** Undefined if `name` is not a segment's name. */
+/** Returns undefined if `name` is not a segment's name. */
 export function parseSegmentName(name: string): { id: number; sha256: string; snapshotLsn: number } | undefined {
   const [, id, sha256, snapshotLsn] = segmentPattern.exec(name) ?? [];
   return sha256 === undefined ? undefined : { id: Number(id), sha256, snapshotLsn: Number(snapshotLsn) };
@@ -103,5 +103,5 @@ const descending = (number: number): string =>
   (Number.MAX_SAFE_INTEGER - number).toString(16).padStart(numberDigits, '0');
 const ascending = (hex: string): number => whole(Number.MAX_SAFE_INTEGER - Number.parseInt(hex, 16));
 
-/** Of the document that a restore stores under the new cluster's id. */
+/** The name of the document that a restore stores under the new cluster's id. */
 export const restorePlanName = 'restore.json';

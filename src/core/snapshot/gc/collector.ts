@@ -27,21 +27,23 @@
  *
  * A collector that lists manifests after p sees M. A delayed delete request cannot hit a later upload (unique names).
  *
- * Segments are collected like chunks, but a writer may also take up one that an interrupted attempt has left, however long ago.
- * Its name has the LSN of that attempt. A collector counts it as unreferenced only after it has seen a confirmation of that LSN
- * or a later one, and a writer takes it up only if it sees none after t. The newest confirmation stays, so again all observations
- * are later than t. A lost segment is stored again under its name, but only while a manifest references it, as in case 2.
+ * Segments are collected like chunks, but a writer may also reuse one that an interrupted attempt has left, however
+ * long ago. Its name has the LSN of that attempt. A collector counts it as unreferenced only after it has seen a
+ * confirmation of that LSN or a later one, and a writer reuses it only if it sees none after t. The newest confirmation
+ * stays, so again all observations are later than t. A lost segment is stored again under its name, but only while a
+ * manifest references it, as in case 2.
  *
- * A purge deletes manifests sooner (sweep.ts), but only below an archived one, from which all later writers take their chunks.
- * A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as unreferenced.
+ * A purge deletes manifests sooner (sweep.ts), but only below an archived one, from which all later writers take their
+ * chunks. A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as
+ * unreferenced.
  *
  * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
  * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
  * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
  * misses a chunk fails, and its caller tries an older snapshot.
  *
- * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the archived
- * manifest is gone, and other objects of a segment whose named object is gone or damaged (spare-objects.ts).
+ * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the
+ * archived manifest is gone, and other objects of a segment whose named object is gone or damaged (spare-objects.ts).
  *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
  * exists.
@@ -71,9 +73,9 @@ export class CollectionMemory {
 }
 
 export interface CollectionOptions extends ObjectOptions {
-  /** Number of newest intact snapshots to keep; at least 1. */
+  /** The number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
-  /** Number of hours of which the first intact snapshot is kept too. */
+  /** The number of hours of which the first intact snapshot is kept too. */
   readonly keepHourly?: number;
   /** The repository's grace period is used instead if it is longer. */
   readonly graceMs: number;
@@ -91,7 +93,7 @@ export interface CollectionReport {
   /** Segments count as chunks, here and below. */
   readonly deletedChunks: number;
   readonly deletedBytes: number;
-  /** Number of chunks that no manifest references, including the deleted ones. */
+  /** The number of chunks that no manifest references, including the deleted ones. */
   readonly unreferencedChunks: number;
   /** Manifests that cannot be read. No chunk is deleted while there are any. */
   readonly unreadableManifests: readonly string[];
@@ -176,7 +178,7 @@ class CollectionRun {
   readonly #options: ObjectOptions;
   readonly #named: NamedChunks;
   readonly #flawed = new Map<string, 'damaged' | 'unreadable'>();
-  /** Names of manifests. */
+  /** The names of the manifests that have a confirmation. */
   #confirmed: ReadonlySet<string> = new Set();
 
   constructor(archive: ArchivedObjects, named: NamedChunks, signal: AbortSignal | undefined) {
@@ -210,7 +212,7 @@ class CollectionRun {
     });
   }
 
-  /** Newest first. */
+  /** Returns the manifests, newest first. */
   async findManifests(chunks: ReadonlyMap<string, number>): Promise<FoundManifest[]> {
     const found: FoundManifest[] = [];
     for (const entry of await this.#archive.manifests(this.#options)) {

@@ -4,8 +4,9 @@ import { parseSegmentName } from '../format/names.js';
 export const segmentsFolder = 'segments/';
 
 /**
- * The stored size of each object that a manifest references. A chunk goes by its name, and a segment has its folder before that. One
- * that is marked as missing has no size: the manifest is whole without it, and keeps it if somebody puts it back.
+ * Yields the name and stored size of each object that a manifest references. A segment's name is prefixed with its
+ * folder. A segment that is marked as missing has no size: the manifest is intact without it, but protects the object
+ * if an operator puts it back.
  */
 export function* referencesOf({
   chunks,
@@ -22,11 +23,11 @@ export const segmentOf = (name: string): ReturnType<typeof parseSegmentName> =>
 
 /** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {
-  /** The manifests: name to the wall time of its creation. */
+  /** Maps each manifest's name to the wall time of its creation. */
   readonly manifests = new Map<string, number>();
-  /** As `referencesOf` gives them. */
+  /** Maps object names to stored sizes, as `referencesOf` yields them. */
   readonly chunks = new Map<string, number | undefined>();
-  /** By the name of the manifest. */
+  /** Maps each manifest's name to its number of segments. */
   readonly #segmentCounts = new Map<string, number>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
@@ -44,7 +45,7 @@ export class NamedChunks {
     return true;
   }
 
-  /** Whether the others reference a segment that this manifest does not. False if it is not among them. */
+  /** Returns whether other manifests reference a segment that this one does not; false if this one is not cached. */
   hasSegmentsBeyond(manifest: string): boolean {
     let left = this.#segmentCounts.get(manifest) ?? Infinity;
     for (const name of this.chunks.keys()) if (name.startsWith(segmentsFolder)) left -= 1;

@@ -7,14 +7,14 @@ import type { ManifestEntry } from '../common/types.js';
  */
 export interface FoundManifest extends ManifestEntry {
   readonly state: 'whole' | 'damaged' | 'unconfirmed';
-  /** Undefined if the manifest cannot be read. */
+  /** This is undefined if the manifest cannot be read. */
   readonly createdUnixMs?: number | undefined;
 }
 
 export interface RetentionRule {
-  /** Number of newest intact snapshots to keep; at least 1. */
+  /** The number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
-  /** Number of hours of which the first intact snapshot is kept too: the newest hours that have one. */
+  /** The number of hours of which the first intact snapshot is kept too: the newest hours that have one. */
   readonly keepHourly?: number;
   /** Manifests to keep regardless of age. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;

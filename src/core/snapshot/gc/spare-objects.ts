@@ -1,25 +1,29 @@
 /**
- * A spare object holds a segment that the manifests name by another object. It may be the segment's last sound copy, and a listing
- * does not show all damage. So the collector deletes a spare only after it has read a named object.
+ * A spare is an unreferenced object of a segment for which the manifests reference another object. The spare may be the
+ * last intact copy, and a listing does not show all damage. So the collector deletes a spare only after it has read a
+ * referenced object of that segment.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ManifestSegment } from '../common/types.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 import { type NamedChunks, segmentOf, segmentsFolder } from './named-chunks.js';
 
-/** Snapshots and purges wait for a collection, and a whole history may have spares. The next run goes on where one has stopped. */
+/**
+ * The checks of one run have a time limit, because snapshots and purges wait for a collection, and every segment may
+ * have spares. The next run continues where this one stopped.
+ */
 const checkMsMax = 30_000;
 
 export interface SparedSegment {
   readonly id: number;
   readonly named: ManifestSegment[];
-  /** By the names of `referencesOf`. */
+  /** The names have the form that `referencesOf` yields. */
   readonly spares: string[];
 }
 
 export class SpareObjects {
   readonly #named: NamedChunks;
-  /** A run begins above it, so that objects which are slow to fail do not use up the time of every run. */
+  /** A run begins above this segment id, so that objects which are slow to fail do not use up the time of every run. */
   #checkedId = 0;
 
   constructor(named: NamedChunks) {
@@ -43,7 +47,7 @@ export class SpareObjects {
     return { spared: [...byId.values()], others };
   }
 
-  /** Reads the named objects of as many segments as a run has time for. One that cannot be read is not sound. */
+  /** Reads the named objects of as many segments as a run has time for. An unreadable object counts as damaged. */
   async *check(
     archive: ArchivedObjects,
     spared: readonly SparedSegment[],

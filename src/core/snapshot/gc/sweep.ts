@@ -29,7 +29,7 @@ import type { ArchivedObjects } from '../read/archived-objects.js';
 
 const deletionObjects = 1000;
 
-/** What a partition had in the repository at one time. */
+/** The objects and unfinished uploads that a partition had in the repository at one time. */
 export interface Inventory {
   readonly chunks: readonly string[];
   readonly segments: readonly string[];
@@ -37,7 +37,7 @@ export interface Inventory {
 }
 
 export interface SweepRule extends ObjectOptions {
-  /** The snapshots at or above it stay. */
+  /** The snapshots at or above this LSN stay. */
   readonly keptLsn: Lsn;
 }
 
@@ -78,7 +78,7 @@ export async function sweep(
   for (const upload of inventory.uploads) await onObject(store, upload.name, () => upload.discard(options));
 }
 
-/** The whole names of the objects. */
+/** Returns the full names of the objects to delete. */
 async function findGarbage(
   archive: ArchivedObjects,
   inventory: Inventory,
@@ -111,7 +111,7 @@ async function findGarbage(
   ];
 }
 
-/** A manifest in a newer format is not passed over, because it is of use to others. */
+/** A manifest in a newer format fails the sweep, because a newer build may need its objects. */
 function unlessGoneOrDamaged(error: unknown): undefined {
   if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND') || isLogboomError(error, 'SNAPSHOT_CORRUPT')) return undefined;
   throw error;

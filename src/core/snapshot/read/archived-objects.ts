@@ -27,7 +27,7 @@ export const isUnusable = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
   isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
 
-/** For `catch`. */
+/** A `catch` handler that turns a missing, damaged or unsupported object into undefined. */
 export function unlessUnusable(error: unknown): undefined {
   if (!isUnusable(error)) throw error;
   return undefined;
@@ -40,7 +40,7 @@ export function unlessUnusable(error: unknown): undefined {
 export class ArchivedObjects implements ChunkSource {
   readonly clusterId: string;
   readonly partitionId: PartitionId;
-  /** For the other parts of this package. */
+  /** The tools are public only for the other files of this package. */
   readonly tools: SnapshotTools;
   readonly prefixes: PartitionPrefixes;
 
@@ -59,7 +59,7 @@ export class ArchivedObjects implements ChunkSource {
     return this.#getNamed(this.objectOf(chunk), chunk.storedBytes, signal);
   }
 
-  /** A segment's file, checked against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
+  /** Reads a segment's file, checked against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
   async readSegment(segment: ManifestSegment, signal: AbortSignal): Promise<Uint8Array> {
     const object = `${this.prefixes.segments}${segment.name}`;
     const bytes = await this.#getNamed(object, segment.fileBytes, signal);
@@ -68,7 +68,10 @@ export class ArchivedObjects implements ChunkSource {
     throw corrupt(object, `is damaged: it has ${bytes.length} bytes with SHA-256 ${hash}`);
   }
 
-  /** Exactly so many bytes of it, unchecked. @throws LogboomError SNAPSHOT_CORRUPT if it is shorter, SNAPSHOT_NOT_FOUND */
+  /**
+   * Reads exactly `bytesMax` bytes of a segment, without checking them.
+   * @throws LogboomError SNAPSHOT_CORRUPT if the object is shorter, SNAPSHOT_NOT_FOUND
+   */
   async readSegmentRange(
     { name }: ManifestSegment,
     offset: number,
@@ -82,7 +85,10 @@ export class ArchivedObjects implements ChunkSource {
     return bytes;
   }
 
-  /** Whether a segment's object is there and sound. It is read twice if not, to rule out a transfer error. */
+  /**
+   * Returns whether a segment's object exists and is intact. A failed check is repeated once, to rule out a transfer
+   * error.
+   */
   async isSound(segment: ManifestSegment, signal: AbortSignal): Promise<boolean> {
     try {
       await this.readSegment(segment, signal).catch((error: unknown) => {
@@ -131,7 +137,7 @@ export class ArchivedObjects implements ChunkSource {
     }
   }
 
-  /** Newest first. */
+  /** Lists the manifests, newest first. */
   async manifests(options: ObjectOptions = {}): Promise<ManifestEntry[]> {
     const { manifests: prefix } = this.prefixes;
     const entries: ManifestEntry[] = [];
@@ -161,7 +167,10 @@ export class ArchivedObjects implements ChunkSource {
     return false;
   }
 
-  /** Whether a manifest of that LSN exists. One small listing, for callers that have checked the full snapshot. */
+  /**
+   * Whether a manifest of that LSN exists. This takes one small listing, for callers that have checked the full
+   * snapshot.
+   */
   async hasManifestOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
     return (await this.#manifestsOf(lsn, options)).length > 0;
   }

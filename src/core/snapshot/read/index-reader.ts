@@ -9,7 +9,8 @@ import { indexChunksOf } from '../format/manifest.js';
 import type { Manifest, RecordsChunk } from '../common/types.js';
 
 /**
- * The live index entries of a snapshot, by key, without restoring it. For small states.
+ * Reads the live index entries of a snapshot, by key, without restoring it. All are held in memory, so the state must
+ * be small.
  *
  * @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED
  */

@@ -21,35 +21,35 @@ import { parseSegmentName } from '../format/names.js';
 import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
-  /** False if no quorum has confirmed the snapshot. It is then never used. */
+  /** This is false if no quorum has confirmed the snapshot. It is then never used. */
   readonly isConfirmed: boolean;
-  /** Undefined when the manifest cannot be read. */
+  /** This is undefined when the manifest cannot be read. */
   readonly createdUnixMs: number | undefined;
   /** Uncompressed size of its chunks, and the size of its segments. */
   readonly bytes: number;
-  /** Empty if the snapshot is intact. */
+  /** This is empty if the snapshot is intact. */
   readonly problems: readonly string[];
 }
 
 export interface DamagedObject {
   readonly object: string;
   readonly problem: string;
-  /** It is a segment that may have left the disks. Left out if not. */
+  /** This is set if the object holds a segment that the replicas may have evicted from their disks. */
   readonly mayBeOnlyCopy?: true;
 }
 
 export interface ArchiveVerification {
-  /** Newest first. */
+  /** The newest snapshot comes first. */
   readonly snapshots: readonly VerifiedSnapshot[];
-  /** Number of chunks that were read. */
+  /** The number of chunks that were read. */
   readonly chunks: number;
-  /** Number of segments that were read. */
+  /** The number of segments that were read. */
   readonly segments: number;
   /** Stored size of those chunks and segments. */
   readonly storedBytes: number;
-  /** Number of chunks that no manifest references. They belong to unfinished or deleted snapshots. */
+  /** The number of chunks that no manifest references. They belong to unfinished or deleted snapshots. */
   readonly unreferencedChunks: number;
-  /** Likewise. */
+  /** The number of segment objects that no manifest references. */
   readonly unreferencedSegments: number;
   /** Objects that exist but have the wrong content. */
   readonly damaged: readonly DamagedObject[];
@@ -82,7 +82,7 @@ class Verification {
   readonly #damaged = new Map<string, string>();
   /** Maps each chunk that was read to its problem; empty if it has none. */
   readonly #read = new Map<string, string>();
-  /** Likewise. */
+  /** Maps each segment object that was read to its problem; empty if it has none. */
   readonly #readSegments = new Map<string, string>();
   #storedBytes = 0;
   #bytesDone = 0;

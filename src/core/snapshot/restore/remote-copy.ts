@@ -1,4 +1,7 @@
-/** Copies the segments that a restore leaves in the repository under the new cluster's prefix, because the old one may be deleted. */
+/**
+ * A restore leaves evicted segments in the repository. This file copies them to the new cluster's prefix, because the
+ * old prefix may be deleted.
+ */
 import { linkAbort } from '../../../lib/async/abort.js';
 import { readAhead } from '../common/in-flight.js';
 import type { Manifest, ManifestSegment, SnapshotProgress } from '../common/types.js';
@@ -10,15 +13,18 @@ export interface RemoteCopyParts {
   readonly source: ArchivedObjects;
   readonly target: ArchivedObjects;
   readonly manifest: Manifest;
-  /** From 0 to below 1: where in the list this node begins. The nodes of one restore then share the work. */
+  /**
+   * The position in the list at which this node begins, as a fraction in [0, 1). Nodes with different positions share
+   * the work.
+   */
   readonly start: number;
   readonly signal: AbortSignal;
   readonly onProgress: (progress: SnapshotProgress) => void;
 }
 
 /**
- * Each object keeps its name, so the new cluster's first snapshot takes it up, and reads it back. It can be called again after an
- * interruption, and by several nodes at once.
+ * Each object keeps its name, so the new cluster's first snapshot reuses it, and reads it back. This function can be
+ * called again after an interruption, and by several nodes at once.
  *
  * @returns the segments of which the source has no sound object. The new cluster reports them as lost
  * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_CORRUPT
@@ -55,7 +61,7 @@ async function copy(
   segment: ManifestSegment,
   signal: AbortSignal,
 ): Promise<boolean> {
-  // Its last byte shows that another node, or an earlier attempt, has copied it.
+  // If the last byte can be read, another node or an earlier attempt has copied the object.
   if (await target.readSegmentRange(segment, segment.fileBytes - 1, 1, signal).catch(unlessUnusable)) return true;
   const read = (): Promise<Uint8Array | undefined> => source.readSegment(segment, signal).catch(unlessUnusable);
   // The second attempt rules out a transfer error.

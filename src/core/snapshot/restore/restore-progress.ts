@@ -22,7 +22,7 @@ export interface RestoreProgress {
   readonly lastRecordsLsn: Lsn;
 }
 
-/** Undefined if the file is missing or unusable. The restore then starts over. */
+/** Returns undefined if the file is missing or unusable. The restore then starts over. */
 export async function readProgress(disk: Disk, directory: string, crc32: Crc32): Promise<RestoreProgress | undefined> {
   try {
     return parseProgress(await disk.readFile(`${directory}/${fileName}`), crc32);
@@ -32,7 +32,7 @@ export async function readProgress(disk: Disk, directory: string, crc32: Crc32):
   }
 }
 
-/** Durable when it resolves. To be called after both databases were flushed. */
+/** The change is durable on return. Call after both databases were flushed. */
 export async function writeProgress(
   disk: Disk,
   directory: string,
@@ -42,7 +42,7 @@ export async function writeProgress(
   await replaceFile(disk, `${directory}/${fileName}`, encodeProgress(progress, crc32));
 }
 
-/** Afterwards the directory is a finished store, and no restore can resume from it. Durable when it resolves. */
+/** Afterwards the directory is a finished store, and no restore can resume from it. The change is durable on return. */
 export async function removeProgress(disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
     if (name.startsWith(fileName)) await disk.removeFile(`${directory}/${name}`);
@@ -50,7 +50,7 @@ export async function removeProgress(disk: Disk, directory: string): Promise<voi
   await disk.syncDirectory(directory);
 }
 
-/** Deletes all else in the directory. */
+/** Deletes everything in the directory except the progress file. */
 export async function keepOnlyProgress(disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) if (name !== fileName) await disk.removeTree(`${directory}/${name}`);
 }

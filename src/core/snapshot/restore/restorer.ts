@@ -49,7 +49,7 @@ import type {
   SnapshotProgress,
 } from '../common/types.js';
 
-/** Where the files of a snapshot's segments go. They stay there, whatever becomes of the restore. */
+/** The destination of a snapshot's segment files. The files stay there even if the restore fails. */
 export interface SegmentTarget {
   has(segment: SegmentRef): boolean;
   /** Resolves when the file is checked and durable. */
@@ -66,7 +66,7 @@ export interface RestoreSnapshotParts {
   readonly sizes?: StateStoreSizes;
   readonly crc32: Crc32;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
-  /** Required if the manifest has segments. */
+  /** A target is required if the manifest has segments. */
   readonly segments?: SegmentTarget;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: SnapshotProgress) => void;
@@ -163,7 +163,8 @@ class Restore {
     const missing = local.filter((segment) => this.#parts.segments?.has(segment) !== true);
     this.#bytesDone += fileBytesOf(local) - fileBytesOf(missing);
     await this.#requireSpace(isResumed);
-    // The files may be most of the snapshot, and the next attempt must know that this one was admitted.
+    // Write the progress first. The files may be most of the snapshot, and a retry must know that the space check has
+    // passed.
     if (missing.length > 0) await writeProgress(disk, directory, this.#progress, this.#parts.crc32);
     await this.#fetchSegments(missing);
     try {
@@ -195,7 +196,7 @@ class Restore {
     if (this.#parts.keepsProgress !== true) await removeProgress(disk, directory);
   }
 
-  /** Resumes from an earlier call for the same manifest, and then answers true, or starts with an empty directory. */
+  /** Returns true if an earlier call for the same manifest can be resumed. Otherwise it empties the directory. */
   async #prepareDirectory(): Promise<boolean> {
     const { directory, disk, crc32 } = this.#parts;
     const found = (await disk.exists(directory)) ? await readProgress(disk, directory, crc32) : undefined;

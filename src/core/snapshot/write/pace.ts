@@ -35,7 +35,7 @@ export class Pace {
     const workedMs = Math.max(0, startedMs - this.#stepSinceMs - this.#waitedMs);
     const leftMs = (): number => workedMs * (1 / this.#share() - 1) - (this.#clock.monotonicMs() - startedMs);
     let leftNowMs = leftMs();
-    // Too short for a timer: carry it over into the next step.
+    // A pause that is too short for a timer is carried over into the next step.
     if (leftNowMs > 0 && leftNowMs < restMsMin) return;
     for (; leftNowMs >= restMsMin && !signal.aborted; leftNowMs = leftMs()) {
       await sleep(this.#clock, Math.min(leftNowMs, lookEveryMs), signal);

@@ -29,7 +29,7 @@ export interface PinSnapshotParts {
   readonly environment: Pick<Environment, 'clock' | 'crc32' | 'sha256' | 'compressor' | 'random' | 'logger'>;
   readonly clusterId: string;
   readonly partitionId: PartitionId;
-  /** Must be exactly at `facts.lsn`. The snapshot takes ownership of it, even if pinning fails. */
+  /** The state must be exactly at `facts.lsn`. The snapshot takes ownership of it, even if pinning fails. */
   readonly state: StateSnapshot;
   readonly logicalView: (state: StateSnapshot) => Promise<LogicalView>;
   /** See `SegmentSources`. */
@@ -48,7 +48,7 @@ export interface PinSnapshotParts {
  */
 export class PinnedSnapshot {
   readonly manifest: Manifest;
-  /** Unique: two pinned snapshots have different ids, even if they are of the same state. */
+  /** Two pinned snapshots have different ids, even if they are of the same state. */
   readonly id: string;
   readonly encodedManifest: Uint8Array;
   readonly #parts: PinSnapshotParts;

@@ -1,4 +1,4 @@
-/** Decides which records chunks of an earlier snapshot to reuse, and which LSN ranges to read from the store. Pure. */
+/** Decides which records chunks of an earlier snapshot to reuse, and which LSN ranges to read from the store. */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { recordsEntryBytes } from '../format/chunk.js';
 import type { RecordsChunk } from '../common/types.js';
@@ -27,7 +27,10 @@ export class RecordsPlan {
   readonly #chunks: readonly RecordsChunk[];
   readonly #chunkBytes: number;
   readonly #endLsn: Lsn;
-  /** Gap 0, chunk 0, gap 1, ... gap n. The last gap holds the values written after the earlier snapshot. */
+  /**
+   * The elements alternate: gap 0, chunk 0, gap 1, ... gap n. The last gap holds the values written after the earlier
+   * snapshot.
+   */
   readonly #live: Live[];
 
   /**

@@ -8,13 +8,19 @@ import type { Manifest, ManifestSegment } from '../common/types.js';
 import { newestLsn, parseSegmentName, segmentPrefix } from '../format/names.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 
-/** Maximum number of confirmed manifests that are tried until one can be read. */
+/** The maximum number of confirmed manifests that are tried until one can be read. */
 const manifestsMax = 8;
 
 export interface SegmentSources {
-  /** A segment's file, checked against its hash. Without this, the manifest only lists the segments, for a replica that fetches them. */
+  /**
+   * Loads a segment's file, checked against its hash. Without this, the manifest only lists the segments, for a replica
+   * that fetches them.
+   */
   readonly loadSegment?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>;
-  /** The segments that were sealed up to this LSN were put into the repository, so replicas may have given them up. Default: 0. */
+  /**
+   * The segments that were sealed up to this LSN were put into the repository, so replicas may have evicted them.
+   * Default: 0.
+   */
   readonly remoteLsn?: number;
   /** The group has no archived snapshot yet. */
   readonly isFirst?: boolean;
@@ -25,25 +31,30 @@ export interface SegmentSources {
 interface FoundObject {
   readonly name: string | undefined;
   /**
-   * `sound`: it was read back before. `unchecked`: an interrupted attempt has left it. `lost`: a snapshot names it, but it is missing
-   * or has the wrong size. Storing it again under that name mends the older snapshots too. `none`: there is no name.
+   * - `sound`: the object was read back before.
+   * - `unchecked`: an interrupted attempt has left the object.
+   * - `lost`: a snapshot references the object, but it is missing or has the wrong size. Storing it again under that
+   *   name repairs the older snapshots too.
+   * - `none`: no object can be reused, and `name` is undefined.
    */
   readonly state: 'sound' | 'unchecked' | 'lost' | 'none';
-  /** The newest snapshot has marked it as remote or as missing. */
+  /** The newest snapshot has marked the segment as remote or as missing. */
   readonly wasRemote: boolean;
-  /** The newest snapshot has marked it as missing. */
+  /** The newest snapshot has marked the segment as missing. */
   readonly wasMissing: boolean;
   /** Some object has the segment's id and hash in its name. */
   readonly hasCopy: boolean;
-  /** The newest snapshot names it, and was written to this repository and not copied from another. */
+  /** The newest snapshot references the segment, and was written to this repository and not copied from another. */
   readonly wasHere: boolean;
 }
 
 /**
- * Answers what the repository has of a segment. It takes a few requests, however many segments there are.
+ * Returns a function that looks up a segment's object. Preparing it takes a few requests, however many segments there
+ * are.
  *
  * @param earlier a manifest that the caller has read already
- * @param checked the objects that this process has read back. Those that have since been confirmed or deleted are removed from it
+ * @param checked the objects that this process has read back. Those that have since been confirmed or deleted are
+ *   removed from it
  */
 export async function findObjects(
   archive: ArchivedObjects,
@@ -97,7 +108,10 @@ export async function findObjects(
   };
 }
 
-/** Whether the segment has left the disks and is not back. That lasts for days after its stream's limits are removed. */
+/**
+ * Whether the segment was evicted and has not been downloaded again, which can take days after its stream's limits are
+ * removed.
+ */
 export function isAway(segment: SegmentRef, found: FoundObject, sources: SegmentSources): boolean {
   const { hasFile, remoteLsn = 0, isFirst = false } = sources;
   const isRestored = isFirst && segment.id <= remoteLsn;
@@ -108,15 +122,16 @@ interface SegmentToKeep {
   readonly sealed: NamedSegment;
   readonly segment: ManifestSegment;
   readonly found: FoundObject;
-  /** Waits for the bandwidth. */
+  /** Waits until the bandwidth limit allows the transfer. */
   readonly admit: () => Promise<void>;
 }
 
 /**
- * Makes sure that the object of a segment is sound. If the repository was its only copy and has lost it, it is `missing`: a snapshot
- * that waited for it would only keep the log from being trimmed.
+ * Makes sure that a segment has an intact object. Returns `missing` if the repository had the only copy and has lost
+ * it, because a snapshot that waited for the segment would only keep the log from being trimmed.
  *
- * @throws LogboomError SEGMENT_UNAVAILABLE if no copy is found of any other segment; as `storeSegment` does
+ * @throws LogboomError SEGMENT_UNAVAILABLE if a segment that is not known to be lost has no copy; as `storeSegment`
+ *   does
  */
 export async function keepSegment(
   archive: ArchivedObjects,
@@ -126,7 +141,7 @@ export async function keepSegment(
 ): Promise<'found' | 'uploaded' | 'missing'> {
   const { loadSegment, hasFile, remoteLsn = 0, isFirst = false } = sources;
   const wasGivenUp = (sealed.tieredLsn ?? Infinity) <= remoteLsn || isAway(segment, found, sources);
-  // The replicas have been asked for it before, and there may be thousands of these.
+  // An earlier snapshot has already asked the replicas for this segment, and thousands of segments may be missing.
   const isHopeless = wasGivenUp && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
   if (loadSegment === undefined || isHopeless) return 'missing';
   await admit();
@@ -137,7 +152,8 @@ export async function keepSegment(
   } catch (error) {
     if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasGivenUp || found.wasMissing)) throw error;
     if (found.wasMissing || found.wasHere) return 'missing';
-    // A cluster may be restored from one repository and started with another, which then lacks what the restore has copied.
+    // A cluster may be restored from one repository and started with another, which then lacks the objects that the
+    // restore has copied.
     if (isFirst && (await archive.hasRestorePlan(signal))) return 'missing';
     throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
   }

@@ -36,7 +36,7 @@ import type {
 } from '../common/types.js';
 
 export interface WriteSnapshotParts extends ObjectOptions, SegmentSources {
-  /** Exactly at `facts.lsn`. It stays open. */
+  /** The state must be exactly at `facts.lsn`. The writer does not close it. */
   readonly state: StateSnapshot;
   /** The logical view of `state`. */
   readonly view: LogicalView;
@@ -56,7 +56,7 @@ export interface WriteSnapshotParts extends ObjectOptions, SegmentSources {
 
 const pageEntries = 1000;
 const pageBytes = 1 << 20;
-/** Maximum number of earlier manifests tried as the base for chunk reuse. */
+/** The maximum number of earlier manifests tried as the base for chunk reuse. */
 const previousMax = 8;
 /** A chunk's kind and its range of keys or LSNs. */
 type Range =
@@ -76,14 +76,14 @@ export class SnapshotWriter {
   readonly #pace: Pace;
   readonly #abort = new AbortController();
   readonly #tasks: TasksInFlight;
-  /** Monotonic. Moves earlier when a chunk from an earlier attempt is reused. */
+  /** The deadline is a monotonic time. It moves earlier when a chunk from an earlier attempt is reused. */
   #deadlineMs: number;
   /** The earlier snapshot's chunks that still exist, by content hash. */
   readonly #earlier = new Map<string, ManifestChunk>();
-  /** In the order of the manifest; filled as uploads end. */
+  /** The chunks are in manifest order. Each slot is filled when its upload ends. */
   readonly #chunks: (ManifestChunk | undefined)[] = [];
   #earlierSnapshot: { readonly name: string; readonly manifest: Manifest } | undefined;
-  /** Those that the index names. */
+  /** The segments that the index references. */
   readonly #sealed: NamedSegment[] = [];
   #uploadedBytes = 0;
   #reusedBytes = 0;
@@ -98,8 +98,8 @@ export class SnapshotWriter {
     this.#bandwidth = new Bandwidth(clock, parts.bytesPerSecondMax);
     this.#tasks = new TasksInFlight(sizes, (error) => this.#abort.abort(error));
     this.#deadlineMs = clock.monotonicMs() + graceMs / 2;
-    // No throttling in the last quarter of a grace period before the deadline. Reusing chunks of an earlier attempt may
-    // leave only that much time.
+    // The writer is not throttled in the last quarter of a grace period before the deadline. Reusing chunks of an
+    // earlier attempt may leave only that much time.
     const hasTime = (): boolean => clock.monotonicMs() + graceMs / 4 < this.#deadlineMs;
     this.#pace = new Pace(clock, () => (hasTime() ? (parts.share?.() ?? 1) : 1));
     const { state, facts } = parts;
@@ -134,7 +134,7 @@ export class SnapshotWriter {
     const digest = await this.#writeIndex(plan);
     const steps = plan.steps(this.#parts.isOnlyLive);
     this.#bytesTotal = this.#bytesDone + steps.reduce((sum, step) => sum + bytesOf(step), fileBytesOf(this.#sealed));
-    // The segments go first, because they last from one attempt to the next.
+    // The segments go first, because a later attempt can reuse their uploads however old they are.
     const segments = await this.#writeSegments();
     for (const step of steps) {
       if ('reuse' in step) this.#reuse(this.#chunks.push(undefined) - 1, step.reuse);
@@ -229,7 +229,7 @@ export class SnapshotWriter {
     return digest.digest('hex');
   }
 
-  /** Resolves when the last upload has begun. The uploads complete the answer. */
+  /** Resolves when the last upload has begun. An upload may still mark its element of the returned array as missing. */
   async #writeSegments(): Promise<ManifestSegment[]> {
     if (this.#sealed.length === 0) return [];
     const { facts, loadSegment, remoteLsn = 0 } = this.#parts;
