@@ -15,7 +15,7 @@ import { precedence } from './words.js';
 
 const widthMax = 100;
 
-/** The lines of a part of a query, and the same as one line. */
+/** The two ways to print a part of a query: on one line, and broken into lines where that is too wide. */
 interface Layout {
   readonly flat: string;
   readonly lines: readonly string[];
@@ -43,7 +43,7 @@ function call(head: string, parts: readonly Layout[], tail = ''): Layout {
   ]);
 }
 
-/** Backticks spare a regular expression or a template its escapes. */
+/** Prefers backticks for a text with quotes or backslashes, so that regular expressions and templates need no escapes. */
 function quoted(text: string): string {
   return /["\\]/.test(text) && !/[`\p{Cc}]/u.test(text) ? `\`${text}\`` : JSON.stringify(text);
 }

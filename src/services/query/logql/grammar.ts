@@ -13,9 +13,9 @@ import { type Token, tokenize } from './tokens.js';
 import { comparisons, keywords, listWords, stageWords } from './words.js';
 
 export interface Node {
-  /** The grammar's. */
+  /** The name of the node's type in the grammar. */
   readonly name: string;
-  /** Its first. */
+  /** The first token that the node covers. */
   readonly token: Token;
   readonly children: readonly Node[];
 }
@@ -75,7 +75,8 @@ function standInsOf(tokens: readonly Token[]): StandIn[] {
     if (token.kind === 'word') text = isInNames ? anyName : standInOfWord(token.text, previous, next, afterNext);
     else text = token.kind === 'symbol' ? token.text : standInOfKind[token.kind];
 
-    // The grammar has no empty selector. The matcher that fills it is known by its token, the brace.
+    // The grammar does not accept `{}`, so a dummy matcher fills it. The dummy is recognized later by its token, the
+    // brace.
     if (text === '}' && previous === '{') standIns.push({ text: `${anyName}=""`, token });
     // `| a="1" b="2"` means `and`.
     const endsFilter = previous === ')' || Object.values(standInOfKind).includes(previous);
@@ -106,12 +107,15 @@ function standInOfWord(word: string, previous: string, next?: Token, afterNext?:
   return comparisons.has(following) || following === ')' || beforeName.has(previous) ? anyName : keyword;
 }
 
-/** Of the forms of a range with `unwrap`, the grammar has all only where the range follows the selector. */
+/**
+ * Moves each range that follows an `unwrap` to just after its selector. The grammar accepts all forms of `unwrap` only
+ * in that order.
+ */
 function withRangesFirst(standIns: StandIn[]): StandIn[] {
   const textAt = (index: number): string => standIns[index]?.text ?? '';
   let selectorEnd = -1;
   let hasUnwrap = false;
-  /** Parentheses that may close before the range does: those around the selector, and those opened since. */
+  /** This counts the parentheses that may close before the range: those around the selector, and those opened since. */
   let open = 0;
   for (let index = 0; index < standIns.length; index++) {
     const text = textAt(index);
@@ -135,14 +139,14 @@ export function child(node: Node, name: string): Node | undefined {
   return node.children.find((each) => each.name === name);
 }
 
-/** For a child that the grammar guarantees. */
+/** Returns a child whose existence the grammar guarantees. */
 export function childAt(node: Node, index: number): Node {
   const found = node.children.at(index);
   if (!found) throw new Error(`${node.name} has no child ${index}`);
   return found;
 }
 
-/** The outermost nodes of these names, from the left. */
+/** Returns the outermost nodes that have one of these names, from left to right. */
 export function all(node: Node | undefined, ...names: string[]): Node[] {
   const found: Node[] = [];
   const pending = node ? [node] : [];
@@ -157,7 +161,7 @@ export function stringOf({ token }: Node): string {
   return token.kind === 'string' ? token.value : token.text;
 }
 
-/** Of a Number, Bytes or LiteralExpr. */
+/** Returns the value of a Number, Bytes or LiteralExpr node. */
 export function numberOf(node: Node): number {
   const { token } = node.children.at(-1) ?? node;
   const value = 'value' in token ? Number(token.value) : NaN;

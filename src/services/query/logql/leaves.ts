@@ -1,6 +1,6 @@
 import type { MetricQuery, RangeAggregation } from '../common/syntax.js';
 
-/** The parts of a metric query that read records, from the left. */
+/** Returns the parts of a metric query that read records, from left to right. */
 export function leavesOf(query: MetricQuery): RangeAggregation[] {
   switch (query.type) {
     case 'range':

@@ -1,4 +1,4 @@
-/** From the grammar's nodes to a selector and its stages. */
+/** Converts the grammar's nodes into a selector and its stages. */
 import { invalidQuery } from '../common/errors.js';
 import type {
   Comparison,

@@ -154,7 +154,10 @@ function isScalar(query: MetricQuery): boolean {
   return query.type === 'literal' || (query.type === 'binary' && isScalar(query.left) && isScalar(query.right));
 }
 
-/** Operands, with an operator and its modifier between each two, up to the next parentheses. */
+/**
+ * Flattens nested binary operations into [operand, operator, modifier, operand, ...]. An expression in parentheses
+ * stays one operand.
+ */
 function chainOf(node: Node): Node[] {
   return node.children.flatMap((part) => {
     const inner = part.name === 'Expr' ? childAt(childAt(part, 0), 0) : part;

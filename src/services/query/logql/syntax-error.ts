@@ -1,4 +1,4 @@
-/** Says why the grammar stopped at a token, and what to write. */
+/** Explains why parsing stopped at a token, and suggests a correction. */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { invalidQuery } from '../common/errors.js';
 import { type Token, excerpt } from './tokens.js';
@@ -10,9 +10,9 @@ const unsupportedFunctions = new Map([
   ['variants', 'Send one query for each variant.'],
 ]);
 
-/** @param stop undefined at the end of the query */
+/** @param stop the token at which parsing stopped, or undefined if it stopped at the end of the query */
 export function syntaxError(query: string, tokens: readonly Token[], stop: Token | undefined): LogboomError {
-  // A function's name alone, such as count, is a word that somebody searches for.
+  // A query that is only a function's name, such as count, is treated as a word that the user wants to search for.
   const found = tokens.length === 1 && tokens[0]?.kind === 'word' ? tokens[0] : stop;
   const index = found ? tokens.indexOf(found) : tokens.length;
   const position = found?.position ?? query.trimEnd().length;

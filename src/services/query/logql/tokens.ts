@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { invalidQuery } from '../common/errors.js';
 import type { FilterScope } from '../common/syntax.js';
 
-/** They bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
+/** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
 export type Token = { readonly text: string; readonly position: number } & (
@@ -173,13 +173,13 @@ function quantity(query: string, position: number, text: string): Token {
     const size = /^(\d+(?:\.\d*)?|\.\d+)(?:([kmgtpe])(i?))?b$/.exec(text.toLowerCase());
     if (size) {
       const power = size[2] === undefined ? 0 : 'kmgtpe'.indexOf(size[2]) + 1;
-      // By the exponent, because 4.35 * 1000 is not 4350 in floating point.
+      // Decimal units are applied as an exponent, because multiplying a fraction by a power of 1000 may round it down.
       const value = size[3] === 'i' ? Number(size[1]) * 1024 ** power : Number(`${size[1]}e${3 * power}`);
       return { kind: 'bytes', text, position, value: Math.floor(value) };
     }
     const nanos = durationNanos(text.replace(/^-/, ''));
     if (nanos !== undefined) {
-      // Enough for one range to cover all event times.
+      // This limit is large enough for one range to cover all event times.
       if (nanos > 2n ** 64n) throw invalidQuery(query, position, 'A duration is at most 584 years. Shorten it.');
       return { kind: 'duration', text, position, value: text.startsWith('-') ? -nanos : nanos };
     }

@@ -17,7 +17,7 @@ export const precedence: readonly (readonly string[])[] = [
 export const stageWords = setOf(
   'json logfmt unpack pattern regexp unwrap label_format line_format decolorize drop keep',
 );
-/** Label names in parentheses follow. */
+/** The keywords that are followed by a list of label names in parentheses. */
 export const listWords = setOf('by without on ignoring group_left group_right');
 export const rangeFunctions = setOf(`count_over_time rate rate_counter bytes_over_time bytes_rate absent_over_time
   sum_over_time avg_over_time min_over_time max_over_time first_over_time last_over_time stddev_over_time stdvar_over_time
