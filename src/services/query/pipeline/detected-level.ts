@@ -9,7 +9,7 @@ export const detectedLevelLabel = 'detected_level';
 const levelOfLabels = rememberingLast(levelOfFields);
 const levelOfAttributes = rememberingLast(levelOfFields);
 
-/** The level that a label states, else an attribute, else the line. */
+/** Returns the level that a label states, or else an attribute, or else the line. */
 export function detectLevel(record: RecordView): string {
   const { stated } = levelOfLabels(record.labels);
   if (stated !== undefined) return stated;

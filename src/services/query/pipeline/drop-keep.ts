@@ -1,4 +1,4 @@
-/** `| drop a, b="x"` and `| keep a, b="x"`. */
+/** Implements `| drop a, b="x"` and `| keep a, b="x"`. */
 import type { Stage } from '../common/syntax.js';
 import { compileMatcher } from './matcher.js';
 import type { CompiledStage, Fields, Known, Place, View } from './stage.js';
@@ -18,14 +18,14 @@ export function compileDropOrKeep(
     names.has(name) || (conditional.has(name) && matchers.some((it) => it.name === name && it.matches(value)));
   const removes = (name: string, value: string): boolean =>
     type === 'drop' ? isListed(name, value) : !isListed(name, value) && !isErrorLabel(name);
-  /** Whatever its value, which then need not be computed. */
+  /** Whether the label is removed regardless of its value, which then need not be computed. */
   const alwaysRemoves = (name: string): boolean => (names.has(name) || !conditional.has(name)) && removes(name, '');
   const mayRemoveError = type === 'drop' && (names.has(errorLabel) || conditional.has(errorLabel));
 
   const labelAfter = <T extends string | undefined>(before: (name: string) => T, name: string): T | '' => {
     if (alwaysRemoves(name)) return '';
     if (name === errorDetailsLabel && mayRemoveError) {
-      // The details go with their error.
+      // The details are removed together with their error.
       const error = labelAfter(before, errorLabel);
       if (error === '' || error === undefined) return error;
     }

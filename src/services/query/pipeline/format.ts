@@ -1,7 +1,9 @@
 /**
- * `| line_format "template"` and `| label_format a=b, c="template"`. Where a template fails, the line or label stays.
+ * Implements `| line_format "template"` and `| label_format a=b, c="template"`. If a template fails, the line or label
+ * is unchanged.
  *
- * Templates are filled in at once. On demand, each would call the one before it, and a long query could overflow the stack.
+ * Templates are evaluated eagerly. With lazy evaluation each would call the one before it, and a long query could
+ * overflow the stack.
  */
 import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';

@@ -1,7 +1,9 @@
 /**
- * Names that Loki stores and Logboom works out from what a record has: `service_name`, and Loki's names for the fields of OTLP.
+ * Names that Loki stores and Logboom derives from a record's stored fields: `service_name`, and Loki's names for the
+ * fields of OTLP.
  *
- * They exist only in Loki mode. Any other query sees what was stored, so `{service_name=""}` finds the records without one.
+ * These names exist only in Loki mode. Any other query sees what was stored, so `{service_name=""}` finds the records
+ * without one.
  */
 import { isLokiMode, withoutMode } from '../common/loki-mode.js';
 import type { Labels, RecordView } from '../common/records.js';
@@ -13,24 +15,27 @@ import { detectedLevelLabel } from './detected-level.js';
 import type { Fields } from './stage.js';
 import { extractedSuffix, isErrorLabel } from './stage.js';
 
-/** The attributes in which OTLP's listener stores a field. It takes the first where the record has the second itself. */
+/**
+ * The attributes in which the OTLP listener stores each field. The listener uses the first name if the record has its
+ * own attribute with the second.
+ */
 const storedAs: ReadonlyMap<string, readonly string[]> = new Map([
   ['severity_text', ['otel_level', 'level']],
   ['observed_timestamp', ['otel_observed_time_unix_nano', 'observed_time_unix_nano']],
 ]);
 
 const scopePrefix = 'scope_';
-/** These describe the scope itself, and have the same names in Loki. */
+/** These attributes describe the scope itself, and have the same names in Loki. */
 const scopeFields = ['scope_name', 'scope_version', 'scope_schema_url', 'scope_dropped_attributes_count'];
 const otlpSigns = [...scopeFields, 'severity_number', 'observed_time_unix_nano'];
 
 const isOtlp = (attributes: Labels): boolean => otlpSigns.some((name) => attributes.has(name));
 const serviceOfLast = rememberingLast(serviceOf);
 
-/** Whether a record can have this name although it stores neither the name nor `scopeAttributeOf` it. */
+/** Whether a record can have this name although it stores neither the name nor `scopeAttributeOf(name)`. */
 export const isDerived = (name: string): boolean => name === serviceLabel || storedAs.has(name);
 
-/** The attribute in which OTLP's listener stores the scope's attribute of this name. */
+/** Returns the attribute in which OTLP's listener stores the scope's attribute of this name. */
 export function scopeAttributeOf(name: string): string | undefined {
   const attribute = scopePrefix + name;
   const isReserved = scopeFields.includes(attribute) || name === detectedLevelLabel || isErrorLabel(name);
@@ -39,7 +44,10 @@ export function scopeAttributeOf(name: string): string | undefined {
 
 let last: { readonly text: string; readonly names: ReadonlySet<string> } | undefined;
 
-/** Every word that may be the name of a label. Each range aggregation of a query asks for them. */
+/**
+ * Returns every word of the query that may be a label name. The result is cached, because each range aggregation asks
+ * for it.
+ */
 export function namesIn(text: string): ReadonlySet<string> {
   if (last?.text === text) return last.names;
   const tokens = tokenize(withoutMode(text));
@@ -54,16 +62,16 @@ export function namesIn(text: string): ReadonlySet<string> {
   return names;
 }
 
-/** Undefined outside Loki mode. */
+/** Returns undefined outside Loki mode. */
 export function impliedNamesOf(text: string, selector: LogQuery['selector'] = []): ImpliedNames | undefined {
   return isLokiMode(text) ? new ImpliedNames(namesIn(text), selector) : undefined;
 }
 
-/** Its methods are for names that the record does not store. */
+/** Derives implied values. The methods apply only to names that the record does not store. */
 export class ImpliedNames {
   readonly #names: ReadonlySet<string>;
   readonly #firm: ReadonlySet<string>;
-  /** The attributes that may give a name, filled as names are asked for. */
+  /** A cache of the attributes from which each name may be derived. */
   readonly #sources = new Map<string, readonly string[]>();
 
   constructor(used: ReadonlySet<string>, selector: LogQuery['selector']) {
@@ -74,14 +82,14 @@ export class ImpliedNames {
   }
 
   /**
-   * A parser replaces an implied value, since a field of the line has always had that name. But a query that selects by the name, or
-   * uses it with `_extracted`, takes it for a stored one.
+   * Whether the implied name is treated as a stored one, which holds if the query selects by it or uses it with
+   * `_extracted`. Otherwise a parser replaces the implied value, so that a field of the line keeps its own name.
    */
   isFirm(name: string): boolean {
     return this.#firm.has(name);
   }
 
-  /** '' when there is none. */
+  /** Returns '' if the record implies no value. */
   of(record: RecordView, name: string): string {
     if (name === serviceLabel) return serviceOfLast(record.labels);
     const attributes = record.attributes();
@@ -89,19 +97,19 @@ export class ImpliedNames {
     for (const source of this.#sourcesOf(name)) {
       const value = attributes.get(source);
       if (value === undefined) continue;
-      // A severity may be all that shows a record to be OTLP's.
+      // A severity may be the only sign that a record came from OTLP.
       return (this.#names.has(name) && storedAs.has(name)) || isOtlp(attributes) ? value : '';
     }
     return '';
   }
 
-  /** The value in all records with these labels; undefined when their attributes decide. */
+  /** Returns the value that all records with these labels imply, or undefined if it depends on their attributes. */
   ofSource(labels: Labels, name: string, mayHaveAttribute: (name: string) => boolean): string | undefined {
     if (name === serviceLabel) return serviceOfLast(labels);
     return this.#sourcesOf(name).some(mayHaveAttribute) ? undefined : '';
   }
 
-  /** All names that `addTo` can give a record whose attributes are among these. */
+  /** Returns all names that `addTo` can give a record whose attributes are among these. */
   namesBeside(attributeNames: readonly string[]): string[] {
     const scoped = attributeNames.filter((name) => name.startsWith(scopePrefix));
     return [serviceLabel, ...storedAs.keys(), ...scoped.map((name) => name.slice(scopePrefix.length))];
@@ -124,7 +132,7 @@ export class ImpliedNames {
     if (sources !== undefined) return sources;
     const scoped = scopeAttributeOf(name);
     sources = storedAs.get(name) ?? (scoped === undefined ? [] : [scoped]);
-    // Other names come from records, and have no limit.
+    // Other names are not cached, because they come from records and their number is unbounded.
     if (this.#names.has(name) || storedAs.has(name)) this.#sources.set(name, sources);
     return sources;
   }

@@ -72,7 +72,7 @@ function addressOf(text: string): Address | undefined {
   return { bits: 128, value: BigInt(`0x${head}${tail.padStart(32 - head.length, '0')}`) };
 }
 
-/** Of a range of digits and dots; -1 when it is no address. */
+/** Parses a range that holds only digits and dots. Returns -1 if it is not an address. */
 function ipv4At(bytes: Buffer, start: number, end: number): number {
   let value = 0;
   let at = start;
@@ -86,7 +86,7 @@ function ipv4At(bytes: Buffer, start: number, end: number): number {
   return at > end ? value : -1;
 }
 
-/** The text with which every address of the range begins. */
+/** Returns the text with which every address of the range begins. */
 function sharedPrefix(first: number, last: number): string {
   const shared = [24, 16, 8, 0].filter((shift) => first >>> shift === last >>> shift);
   return shared.map((shift) => `${(first >>> shift) & 255}${shift === 0 ? '' : '.'}`).join('');

@@ -1,4 +1,7 @@
-/** `| json`, `| json name="a.b[0]"` and `| unpack`. `json` takes the fields before a mistake, such as a cut. */
+/**
+ * Implements `| json`, `| json name="a.b[0]"` and `| unpack`. `json` keeps the fields that precede a syntax error, as
+ * in a truncated line.
+ */
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { invalidQuery } from '../common/errors.js';
@@ -14,7 +17,7 @@ const nestingMax = 200;
 export const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
 const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
-/** A metric query uses such a line. */
+/** Unlike other failures, this one does not fail a metric query, which uses the fields that were read. */
 export const partlyRead: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON to its end' };
 
 interface Leniency {
@@ -27,7 +30,7 @@ interface Leniency {
 function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Leniency): Failure | undefined {
   const { bytes, end } = line;
   scanner.reset(bytes, textStart(line), end);
-  // Plain text is told by its first character, because an exception costs more than a line of JSON.
+  // Plain text is recognized by its first character, because an exception costs more than parsing a line of JSON.
   const first = scanner.isAtEnd() ? 0 : bytes[scanner.position];
   if (first !== 0x7b && !(leniency?.allowsArray === true && first === 0x5b)) return notAnObject;
   try {
@@ -40,7 +43,7 @@ function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Len
   }
 }
 
-/** All strings, numbers and booleans outside arrays, under their keys joined by `_`. */
+/** Extracts all strings, numbers and booleans outside arrays, under their keys joined by `_`. */
 export function jsonParser({ text }: Pick<Place, 'text'>): BytesParser {
   const leniency = { allowsRest: isLokiMode(text) };
   const fields = new JsonFields(nestingMax);
@@ -74,15 +77,15 @@ export function jsonParser({ text }: Pick<Place, 'text'>): BytesParser {
   };
 }
 
-/** The expressions of a stage, merged where they begin alike. */
+/** A node of the trie of a stage's path expressions. */
 interface PathNode {
-  /** The extractions that end here. */
+  /** The indexes of the extractions whose path ends at this node. */
   readonly targets: number[];
   readonly keys: { readonly key: Buffer; readonly node: PathNode }[];
   readonly items: Map<number, PathNode>;
 }
 
-/** An array or an object is given as it was written. */
+/** An extracted array or object keeps its original JSON text. */
 export function jsonExtractor(extractions: readonly Extraction[], place: Place): Parser {
   const names = extractions.map(({ name }) => name);
   const root = pathTree(extractions.map(({ expression }) => parsePath(expression, place)));
@@ -155,7 +158,7 @@ function pathTree(paths: readonly (readonly (string | number)[])[]): PathNode {
   return root;
 }
 
-/** `a.b[0]["c d"]`. */
+/** Parses a path such as `a.b[0]["c d"]`. */
 function parsePath(expression: string, { text, position }: Place): (string | number)[] {
   const step = /(?:^|(?!^)\.)([^\s.[\]"]+)|\[ *(?:(\d+)|"((?:[^"\\]|\\.)*)") *\]/y;
   const path: (string | number)[] = [];

@@ -1,4 +1,4 @@
-/** `| status >= 500 and method = "GET"`. */
+/** Implements label filters, such as `| status >= 500 and method = "GET"`. */
 import type { Requirements } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
@@ -24,7 +24,7 @@ export const comparisons: Readonly<Record<Comparison, (left: number, right: numb
   '<=': (left, right) => left <= right,
 };
 
-/** What a condition reads, and where it reports a value that it cannot convert. */
+/** The record as a condition sees it. The condition calls `fail` for a value that it cannot convert. */
 interface Subject {
   label(name: string): string;
   fail(failure: Failure): void;
@@ -70,7 +70,7 @@ export function compileLabelFilterStage(filter: LabelFilter, place: Place, input
   };
 }
 
-/** For the filters behind `unwrap`. A value that cannot be converted passes, and is reported to `fail`. */
+/** Compiles a filter that follows `unwrap`. A value that cannot be converted passes, and is reported to `fail`. */
 export function compileLabelFilter(
   text: string,
   stage: Stage & { readonly type: 'label-filter' },

@@ -1,4 +1,4 @@
-/** `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
+/** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { FieldKind } from '../common/searched-text.js';
@@ -15,7 +15,7 @@ type LineFilter = Stage & { readonly type: 'line-filter' };
 
 export interface LineTest {
   testLine(line: Line): boolean;
-  /** A line that passes contains one of each group. The most selective group is first. */
+  /** A line that passes contains one literal of each group. The most selective group is first. */
   readonly required: readonly (readonly Literal[])[];
   readonly matchesEverything: boolean;
 }
@@ -40,7 +40,10 @@ export function compileLineFilter(filter: LineFilter, place: Place, input: View)
   };
 }
 
-/** `|= decoded "text"` and `|= anywhere "text"`. Labels and attributes are the stored ones, which the index knows. */
+/**
+ * Compiles `|= decoded "text"` and `|= anywhere "text"`. Only stored labels and attributes are searched, which are
+ * those that the index knows.
+ */
 function compileWideFilter(
   { values, isNegated, scope }: LineFilter,
   tests: readonly LineTest[],

@@ -1,4 +1,4 @@
-/** `| logfmt`: `key=value key="quoted value" key`. */
+/** Implements `| logfmt`, for lines such as `key=value key="quoted value" key`. */
 import { indexOfByte } from '../../../lib/parsers/common/fields.js';
 import { LogfmtPairs } from '../../../lib/parsers/common/logfmt.js';
 import { labelName } from '../common/records.js';

@@ -1,4 +1,4 @@
-/** Comparing the value of a label with a text or a regular expression. */
+/** Compares the value of a label with a text or a regular expression. */
 import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
@@ -6,7 +6,7 @@ import { compileRegexp } from './regexp.js';
 import type { Known, Place, Verdict } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
-/** Labels have few values, and to look one up is much cheaper than to match it. */
+/** Results are cached, because labels have few values and a lookup is much cheaper than a match. */
 const rememberedValuesMax = 1024;
 const rememberedLengthMax = 128;
 
@@ -49,7 +49,7 @@ function wholeMatch(source: string, place: Place): (value: string) => boolean {
   };
 }
 
-/** What a record that it matches has stored, unless the name is implied. */
+/** Returns the fields that every matching record stores, unless the name is implied. */
 export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
   const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
   const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name);

@@ -1,7 +1,7 @@
 /** Finds a literal in a range of bytes. */
 import type { Literal } from '../common/records.js';
 
-/** `bytes[start, end)`. */
+/** The range `bytes[start, end)`. */
 export interface Line {
   readonly bytes: Buffer;
   readonly start: number;
@@ -13,25 +13,28 @@ export function lineOf(text: string): Line {
   return { bytes, start: 0, end: bytes.length };
 }
 
-/** Cheaper than `Buffer.subarray`. */
+/** Returns a plain view, which is cheaper than `Buffer.subarray`. */
 export function bytesOf({ bytes, start, end }: Line): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 
-/** Above it a view of the range costs little beside the search, and the native search has the better worst case. */
+/**
+ * Longer ranges use the native search: making a view then costs little in comparison, and that search has the better
+ * worst case.
+ */
 const shortRangeBytes = 1024;
 const unchanged = Uint8Array.from({ length: 256 }, (_, byte) => byte);
 const lowerCase = unchanged.map((byte) => (byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte));
 
 /**
- * Horspool's algorithm. `Buffer.indexOf` takes no end, so it would search the rest of the batch for every line without a match.
- * Of letters that ignore case, only the ASCII forms are found.
+ * Searches with Horspool's algorithm. `Buffer.indexOf` takes no end, so it would search the rest of the batch for every
+ * line without a match. A case-insensitive search finds only the ASCII forms of letters.
  */
 export class Needle {
   readonly length: number;
   readonly #bytes: Uint8Array;
   readonly #fold: Uint8Array;
-  /** How far the window may move when it ends in a byte. */
+  /** For each byte value, the distance that the window may move when it ends in that byte. */
   readonly #shifts = new Uint8Array(256);
 
   constructor({ bytes, ignoresCase }: Literal) {
@@ -46,7 +49,7 @@ export class Needle {
     }
   }
 
-  /** Where it first begins in `bytes[start, end)`, or -1. */
+  /** Returns the index of the first occurrence in `bytes[start, end)`, or -1. */
   find(bytes: Buffer, start: number, end: number): number {
     const needle = this.#bytes;
     const fold = this.#fold;

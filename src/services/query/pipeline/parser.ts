@@ -1,4 +1,4 @@
-/** What the stages that take labels from the line have in common. */
+/** The code shared by the stages that extract labels from the line. */
 import { labelName } from '../common/records.js';
 import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
@@ -8,27 +8,30 @@ import { addFailure, extractedSuffix as suffix, failureLabel, isErrorLabel, Laye
 
 /** Reads one line at a time into numbered fields. A name may occur twice. */
 export interface Parser {
-  /** All names that it can give, if the query decides them. */
+  /** All names that the parser can extract. The list is absent if they depend on the line. */
   readonly names?: readonly string[];
   readonly canFail: boolean;
   read(line: Line): Failure | undefined;
   count(): number;
   name(index: number): string;
-  /** As `name(index) === name`, but faster. */
+  /** Returns `name(index) === name`, but is faster. */
   hasName?(index: number, name: string): boolean;
   value(index: number): string;
-  /** The line that takes the place of the one that was read, if any. */
+  /** Returns the line that replaces the parsed one, if any. */
   newLine?(): Line | undefined;
 }
 
-/** A line that is written into, so that no object is made for each field. */
+/** A reusable output parameter, which avoids an object for each field. */
 export type LineRoom = { -readonly [Field in keyof Line]: Line[Field] };
 
-/** A parser that also shows its fields as bytes, from which a segment's columns are made. They last until its next call. */
+/**
+ * A parser that also exposes its fields as bytes, from which a segment's columns are made. The bytes are valid until
+ * the parser's next call.
+ */
 export interface BytesParser extends Parser {
-  /** `nameOfKey` makes the field's name of it. */
+  /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
   showKey(index: number, into: LineRoom): void;
-  /** `value` is its text. */
+  /** Points `into` at the bytes of `value(index)`. */
   showValue(index: number, into: LineRoom): void;
 }
 
@@ -38,7 +41,7 @@ export function show(into: LineRoom, bytes: Buffer, start: number, end: number):
   into.end = end;
 }
 
-/** Behind the byte order mark that the first line of a file may have. */
+/** Returns the start of the text, after the byte order mark that the first line of a file may have. */
 export function textStart({ bytes, start, end }: Line): number {
   const isMarked = end - start >= 3 && bytes[start] === 0xef && bytes[start + 1] === 0xbb && bytes[start + 2] === 0xbf;
   return isMarked ? start + 3 : start;
@@ -140,7 +143,7 @@ class ParserLayer extends Layer {
     return this.#isTaken(name) ? name + suffix : name;
   }
 
-  /** By the stored record, even where a stage has dropped the label. */
+  /** Whether the name is reserved or the stored record has it, even if a stage has dropped the label. */
   #isTaken(name: string): boolean {
     const record = this.record();
     if (name === detectedLevelLabel || isErrorLabel(name)) return true;
@@ -149,7 +152,7 @@ class ParserLayer extends Layer {
   }
 }
 
-/** What `labelName` makes of each ASCII character that is not the first. */
+/** The character to which `labelName` maps each ASCII character that is not the first of a name. */
 const nameCharacters = Uint8Array.from({ length: 128 }, (_, byte) =>
   labelName(`a${String.fromCharCode(byte)}`).charCodeAt(1),
 );
@@ -159,7 +162,7 @@ export function nameOfKey(bytes: Buffer, start: number, end: number): string {
   return /^[a-zA-Z_]\w*$/.test(key) ? key : labelName(key);
 }
 
-/** As `nameOfKey(...) === name`. It makes no string of an ordinary key. */
+/** Returns `nameOfKey(...) === name`, without making a string for an ordinary key. */
 export function isKeyOf(name: string, bytes: Buffer, start: number, end: number): boolean {
   // An empty key and one that begins with a digit get a `_` in front.
   if (name.charCodeAt(0) === 0x5f) return nameOfKey(bytes, start, end) === name;

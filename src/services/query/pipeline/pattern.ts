@@ -10,7 +10,7 @@ import type { Place } from './stage.js';
 const unnamed = '_';
 
 interface Pattern {
-  /** One more than captures: before, between and behind them. Only the first and the last can be empty. */
+  /** The texts before, between and after the captures. Only the first and the last can be empty. */
   readonly literals: readonly Literal[];
   readonly captures: readonly string[];
 }
@@ -27,7 +27,10 @@ function parsePattern(expression: string, place: Place): Pattern {
   return { literals: literals.map(literalOf), captures: parts.filter((_, index) => index % 2 === 1) };
 }
 
-/** A capture ends where the next literal first occurs. If that is missing, it takes the rest of the line and is the last. */
+/**
+ * A capture ends where the next literal first occurs. If the literal is missing, the capture takes the rest of the line
+ * and is the last.
+ */
 export function patternParser(expression: string, place: Place): Parser {
   const { literals, captures } = parsePattern(expression, place);
   const names = captures.filter((name) => name !== unnamed);
@@ -68,7 +71,7 @@ export function patternParser(expression: string, place: Place): Parser {
   };
 }
 
-/** It must match the whole line, and `<_>` stands for any text: in Loki mode, for one byte at least. */
+/** The pattern must match the whole line. `<_>` matches any text, which in Loki mode must have at least one byte. */
 export function compilePatternFilter(
   expression: string,
   place: Place,

@@ -25,8 +25,8 @@ import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './st
 export { compileLabelFilter } from './label-filter.js';
 
 /**
- * @param text the query, for the places of errors
- * @param query the same for all parts of a metric query
+ * @param text the query, for the positions in errors
+ * @param query must be the same object for all parts of a metric query
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
 export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): QueryPipeline {
@@ -37,7 +37,10 @@ const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'patt
 
 class CompiledPipeline implements QueryPipeline {
   readonly requirements: Requirements;
-  /** For each required field, what a record has in which OTLP's scope gives that field. */
+  /**
+   * For each required field, the alternative requirements on a record that has the field as an attribute of its OTLP
+   * scope.
+   */
   readonly #scoped: readonly { readonly name: string; readonly requirements: Requirements }[];
   readonly #implied: ImpliedNames | undefined;
   readonly #hasParser: boolean;
@@ -84,7 +87,7 @@ class CompiledPipeline implements QueryPipeline {
       const implied = this.#implied.ofSource(labels, name, mayHaveAttribute);
       return implied !== '' && this.#hasParser && !this.#implied.isFirm(name) ? undefined : implied;
     };
-    // A stored label with the name of an error is hidden, which is a change.
+    // A stored error label is hidden. That changes the record, so the verdict cannot be `all`.
     let verdict: Verdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
     for (const stage of this.#stages) {
       verdict = both(verdict, stage.judge(known));

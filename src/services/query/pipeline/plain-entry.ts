@@ -1,4 +1,4 @@
-/** A record as it is stored, and the entry that shows a view to the pipeline's callers. */
+/** The view of a record as it is stored, and the adapter that presents a view to the pipeline's callers as an `Entry`. */
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Entry, RecordView } from '../common/records.js';
@@ -10,7 +10,7 @@ import type { Fields, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
 import { Budget } from './templates/values.js';
 
-/** A record with no stage applied. */
+/** Returns the entry of a record to which no stage is applied. */
 export function plainEntry(record: RecordView): Entry {
   const view = new StoredView();
   view.show(record);
@@ -108,7 +108,8 @@ export class ViewEntry implements Entry {
 }
 
 /**
- * Before the labels of a record are written out. A query can make hundreds of labels that each hold the whole line.
+ * Limits the size of a record's labels before they are written out. A query can make hundreds of labels that each hold
+ * the whole line.
  *
  * @throws LogboomError QUERY_FAILED
  */

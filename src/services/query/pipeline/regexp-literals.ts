@@ -6,29 +6,32 @@ import { ignoresCase, operatorOf } from '../../../lib/parsers/regexp-tree.js';
 const alternativesMax = 32;
 const classSizeMax = 4;
 const groupsMax = 4;
-/** Guards the stack. What lies deeper may be any text. */
+/** This limit prevents a stack overflow. Deeper nodes are assumed to match any text. */
 const depthMax = 50;
-/** Bounds the worst case of a search that ignores case. */
+/** This limit bounds the worst case of a case-insensitive search. */
 const wordLengthMax = 256;
 
 interface Word {
   readonly text: string;
   readonly ignoresCase: boolean;
-  /** False when the word stands for more than the expression matches: beside `\b`, or where only a part ignores case. */
+  /**
+   * This is false if the word matches more than the expression does: next to `\b`, or where only a part of it ignores
+   * case.
+   */
   readonly isExact: boolean;
 }
 
 interface Facts {
-  /** Every match is one of them. */
+  /** Every match equals one of these words. */
   readonly words?: readonly Word[] | undefined;
-  /** Every match contains one of each group. */
+  /** Every match contains one word of each group. */
   readonly groups: readonly (readonly Word[])[];
 }
 
 export interface RegexpLiterals {
-  /** A text with a match contains one of each group. The most selective group is first. */
+  /** A text with a match contains one literal of each group. The most selective group is first. */
   readonly required: readonly (readonly Literal[])[];
-  /** If given, a text has a match exactly when it contains one of them. */
+  /** If this list is defined, a text has a match exactly when it contains one of these literals. */
   readonly equivalent: readonly Literal[] | undefined;
 }
 
@@ -108,7 +111,7 @@ function wordsOfClass(ranges: ArrayLike<number>): Word[] | undefined {
 
 function factsOfSequence(parts: readonly RegexpNode[], depth: number): Facts {
   const groups: (readonly Word[])[] = [];
-  // What the parts since the last gap match together.
+  // The words that the parts since the last gap match together.
   let run: readonly Word[] = [emptyWord];
   let hasGap = false;
   for (const part of parts) {
@@ -143,7 +146,10 @@ function factsOfAlternatives(branches: readonly Facts[]): Facts {
   return { groups: oneOf(best).groups };
 }
 
-/** The groups that rule something out, by their shortest word. */
+/**
+ * Returns the most selective groups, ranked by the length of their shortest word. Groups that rule nothing out are
+ * dropped.
+ */
 function ranked(groups: Facts['groups']): (readonly Word[])[] {
   return groups
     .map((group) => ({ group, length: Math.min(...group.map((word) => Buffer.byteLength(searchablePart(word)))) }))
@@ -154,8 +160,8 @@ function ranked(groups: Facts['groups']): (readonly Word[])[] {
 }
 
 /**
- * The longest part that can be looked for as bytes. U+FFFD also matches invalid UTF-8, and a `Literal` folds ASCII only. A code
- * point that this runtime does not know may have a case in re2js.
+ * Returns the longest part that can be searched for as bytes. U+FFFD also matches invalid UTF-8, and a `Literal` folds
+ * ASCII only. A code point that this runtime does not know may have a case in re2js.
  */
 function searchablePart(word: Word): string {
   const gaps = word.ignoresCase ? /(?![a-zA-Z])[\p{Cased}\p{Cn}\ufffd]/u : /\ufffd/;

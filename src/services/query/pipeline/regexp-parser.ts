@@ -1,4 +1,4 @@
-/** `| regexp "(?P<name>...)"`. */
+/** Implements `| regexp "(?P<name>...)"`. */
 import { invalidQuery } from '../common/errors.js';
 import { labelName } from '../common/records.js';
 import type { Parser } from './parser.js';

@@ -9,20 +9,23 @@ import { bytesOf, Needle } from './needle.js';
 import { literalsOfRegexp } from './regexp-literals.js';
 import type { Place } from './stage.js';
 
-/** Of all regular expressions of a query: about 30 MB. One large allocation beyond a thread's heap ends the whole process. */
+/**
+ * The limit on the instructions of all regular expressions of a query, which is about 30 MB. One large allocation
+ * beyond a thread's heap would crash the whole process.
+ */
 const queryStepsMax = 100_000;
 /** The table of a class such as `\pL` takes as much memory as this many instructions, and is built for each use. */
 const unicodeClassSteps = 100;
 const stepsMin = 250;
-/** A search for groups keeps the places of all of them at each instruction. */
+/** Groups are limited, because a capturing search keeps the offsets of all groups at each instruction. */
 const groupsMax = 200;
-/** The cache of a matcher grows to 8 MB. Behind the first few of a query it stays small. */
+/** The cache of a matcher grows to 8 MB, so only this many expressions of a query get a full one. */
 const fullCachesMax = 4;
 const smallCacheBytes = 256 * 1024;
 
 const unanchored = 0;
 
-/** The whole match, then the groups. One that took no part is ''. */
+/** The whole match, followed by the groups. A group that did not participate is ''. */
 export type Groups = readonly string[];
 
 export interface Match {
@@ -31,7 +34,10 @@ export interface Match {
   readonly groups: Groups;
 }
 
-/** `part`: it matches anywhere in a text. `whole`: it must match all of the text, and `.` also matches a newline. */
+/**
+ * With `part`, the expression may match anywhere in a text. With `whole`, it must match the entire text, and `.` also
+ * matches a newline.
+ */
 type Extent = 'part' | 'whole';
 
 /** @throws LogboomError QUERY_INVALID */
@@ -62,12 +68,12 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
 export class Regexp {
   /** The numbers of the named groups. */
   readonly groupNumbers: ReadonlyMap<string, number>;
-  /** A text with a match contains one of each group. */
+  /** A text with a match contains one literal of each group. */
   readonly required: readonly (readonly Literal[])[];
   readonly matchesEverything: boolean;
   readonly #engine: RE2JS;
   readonly #isWhole: boolean;
-  /** Where the expression is no more than a search for one of them. */
+  /** The needles are defined if the expression is equivalent to a search for any one of them. */
   readonly #needles: readonly Needle[] | undefined;
   /** A needle has a `k` or an `s` that ignores case, and so also matches U+212A or U+017F. */
   readonly #hasWideForms: boolean;
@@ -75,7 +81,7 @@ export class Regexp {
   constructor(source: string, tree: RegexpNode, extent: Extent, cacheBytes: number | undefined) {
     this.#isWhole = extent === 'whole';
     this.#engine = RE2JS.compile(source, this.#isWhole ? RE2JS.DOTALL : 0);
-    // re2js, whose version is pinned, has no option for it.
+    // re2js, whose version is pinned, has no option for the size of its cache.
     if (cacheBytes !== undefined)
       Object.assign(this.#engine.re2().dfa, { stateBudget: cacheBytes, memBudget: cacheBytes });
     this.groupNumbers = new Map(Object.entries(this.#engine.namedGroups()));
@@ -107,7 +113,7 @@ export class Regexp {
     return this.#isWhole ? this.#engine.testExact(bytesOf(line)) : this.#engine.test(bytesOf(line));
   }
 
-  /** The first match. */
+  /** Returns the first match. */
   exec(text: string): Groups | undefined {
     if (this.#isWhole) {
       const matcher = this.#engine.matcher(text);
@@ -119,8 +125,8 @@ export class Regexp {
   }
 
   /**
-   * All matches that do not overlap, from the left. As in Go, an empty one right behind another does not count. The search for
-   * each may read the rest of the text, so a caller bounds how many it takes.
+   * Yields all non-overlapping matches from left to right. As in Go, an empty match directly after another does not
+   * count. Each search may read the rest of the text, so the caller must limit how many matches it takes.
    */
   *matches(text: string): Generator<Match> {
     const input = MatcherInput.utf16(text);
@@ -150,7 +156,7 @@ export class Regexp {
   }
 }
 
-/** The start and the end of each group; -1 for one that took no part. */
+/** The start and end offset of each group, or -1 for a group that did not participate. */
 type Places = ArrayLike<number>;
 
 function groupsAt(text: string, places: Places): Groups {

@@ -1,4 +1,4 @@
-/** `{name="value", ...}`, which matches labels and attributes. */
+/** Implements `{name="value", ...}`, which matches labels and attributes. */
 import type { Labels } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import type { CompiledMatcher } from './matcher.js';
@@ -8,7 +8,10 @@ import { isErrorLabel } from './stage.js';
 
 export function compileSelector(selector: LogQuery['selector'], query: Compilation, input: View): CompiledStage {
   const matchers = selector.map((matcher) => compileMatcher(matcher, { ...query, position: matcher.position }));
-  /** For a label set, the matchers that it leaves to each record; false when it fails one. */
+  /**
+   * For each label set, the matchers that must still be tested on each record, or false if the set already fails a
+   * matcher.
+   */
   const remaining = new WeakMap<Labels, readonly CompiledMatcher[] | false>();
   let lastLabels: Labels | undefined;
   let lastRemaining: readonly CompiledMatcher[] | false = false;

@@ -1,8 +1,9 @@
 /**
- * What all stages have in common.
+ * The types and helpers that all stages share.
  *
- * A stage that changes a record does not copy it: it is a `View` of the one before, and computes a label or the line only when
- * somebody asks. So `| json` costs nothing where only stream labels are used, and makes one string for `| status = 500`.
+ * A stage that changes a record does not copy it: it is a `View` of the one before, and computes a label or the line
+ * only when that is read. So `| json` costs nothing where only stream labels are used, and makes one string for `|
+ * status = 500`.
  */
 import type { Literal, RecordView, Requirements } from '../common/records.js';
 import type { Line } from './needle.js';
@@ -11,7 +12,7 @@ import type { Budget } from './templates/values.js';
 export const errorLabel = '__error__';
 export const errorDetailsLabel = '__error_details__';
 
-/** A parser adds it to a name that the record has already. */
+/** A parser adds this suffix to a name that the record has already. */
 export const extractedSuffix = '_extracted';
 
 export function isErrorLabel(name: string): boolean {
@@ -30,17 +31,20 @@ export type Fields = Readonly<Record<'labels' | 'attributes' | 'parsed', Map<str
 export interface View {
   record(): RecordView;
   line(): Line;
-  /** '' when there is none. */
+  /** Returns '' if the label is missing. */
   label(name: string): string;
-  /** For a name that has a value: whether that is implied (implied.ts), and a parser may replace it. */
+  /**
+   * Whether the label's value is only implied (implied.ts), so that a parser may replace it. The label must have a
+   * value.
+   */
   yields(name: string): boolean;
-  /** New maps, which the caller may change. They agree with `label`. */
+  /** Returns new maps, which the caller may modify. Their values agree with `label`. */
   fields(): Fields;
-  /** What is left for the record's templates, all of which share it. */
+  /** Returns the budget that all templates share for this record. */
   budget(): Budget;
 }
 
-/** A view that shows the one before, but for what a subclass changes. */
+/** A view that delegates to its input. A subclass overrides the methods that its stage changes. */
 export abstract class Layer implements View {
   protected readonly input: View;
 
@@ -94,28 +98,34 @@ export function addFailure(fields: Fields, failure: Failure | undefined): Fields
 
 export type Verdict = 'none' | 'some' | 'all';
 
-/** The value that a label has in all records of a group, '' for none; undefined when it is not known or may differ. */
+/**
+ * Returns the value that a label has in all records of a group: '' if all lack it, and undefined if it is unknown or
+ * may differ.
+ */
 export type Known = (name: string) => string | undefined;
 
 export interface CompiledStage {
-  /** What the next stage sees; absent when that is the input. */
+  /** The view that the next stage reads. If it is absent, the next stage reads this stage's input. */
   readonly output?: View;
-  /** Called once for each record that gets here: forgets the record before, and says whether this one goes on. */
+  /**
+   * Resets the stage for a new record, and returns whether the record passes. The pipeline calls it once for each
+   * record that reaches the stage.
+   */
   enter(): boolean;
-  /** As `Pipeline.judge`. */
+  /** Judges a group of records for this stage alone; see `Pipeline.judge`. */
   judge(known: Known): Verdict;
-  /** What is known behind the stage; absent when it changes no label. */
+  /** Returns the label values that are known after the stage. A stage that changes no label omits this method. */
   knownAfter?(known: Known): Known;
-  /** What the input's line has if it passes: one of each group. */
+  /** A line that passes the stage contains one literal of each group. */
   readonly literals?: readonly (readonly Literal[])[];
-  /** What the input's labels have if it passes. */
+  /** A record that passes the stage has these label values. */
   readonly equalities?: Requirements['fields'];
   readonly changesLine?: boolean;
-  /** It may add a label or change the value of one. */
+  /** The stage may add a label or change the value of one. */
   readonly setsLabels?: boolean;
 }
 
-/** A query that is being compiled. Its regular expressions share one limit, and this counts what they have taken. */
+/** A query that is being compiled. Its regular expressions share one limit, and `regexps` counts their use of it. */
 export interface Compilation {
   readonly text: string;
   readonly regexps: { count: number; steps: number };
@@ -125,7 +135,7 @@ export function compilationOf(text: string): Compilation {
   return { text, regexps: { count: 0, steps: 0 } };
 }
 
-/** Where a stage stands in its query, for errors. */
+/** The position of a stage in its query, for error messages. */
 export interface Place extends Compilation {
   readonly position: number;
 }

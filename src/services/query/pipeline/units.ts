@@ -1,9 +1,9 @@
-/** Numbers, durations and sizes as LogQL reads them from labels. Each function answers undefined for other text. */
+/** Numbers, durations and sizes as LogQL reads them from labels. Each function returns undefined for other text. */
 
 const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const infinity = /^[+-]?inf(?:inity)?$/i;
 
-/** Decimal, with an optional exponent; also `Inf` and `NaN`. */
+/** Parses a decimal with an optional exponent, `Inf` or `NaN`. */
 export function parseNumber(text: string): number | undefined {
   if (decimal.test(text)) {
     const value = Number(text);
@@ -18,11 +18,11 @@ const unitNanos: ReadonlyMap<string, number> = new Map(
 );
 const durationPart = /(\d+(?:\.\d*)?|\.\d+)([^\d.]+)/y;
 
-/** As Go writes durations: `300ms`, `-1.5h`, `2h45m`. Only `0` needs no unit. */
+/** Parses Go's durations, such as `300ms`, `-1.5h`, `2h45m`. Only `0` needs no unit. */
 export function parseDurationSeconds(text: string): number | undefined {
   const start = text.startsWith('-') || text.startsWith('+') ? 1 : 0;
   if (text.length === start + 1 && text.endsWith('0')) return 0;
-  // Summed in whole nanoseconds, so that `100ms` and `0.1s` are equal.
+  // The parts are summed in whole nanoseconds, so that `100ms` and `0.1s` are equal.
   let nanos = 0;
   durationPart.lastIndex = start;
   do {
@@ -37,13 +37,16 @@ export function parseDurationSeconds(text: string): number | undefined {
 
 const size = /^(\d[\d,]*(?:\.\d*)?|\.\d+) *(?:([kmgtpe])(i?))?b?$/i;
 
-/** `20B`, `42 MB`, `1.5KiB`, in either case, rounded down to whole bytes. A number alone is bytes. */
+/**
+ * Parses sizes such as `20B`, `42 MB` or `1.5KiB`, ignoring case, and rounds down to whole bytes. A bare number means
+ * bytes.
+ */
 export function parseBytes(text: string): number | undefined {
   const [, amount, prefix, binary] = size.exec(text) ?? [];
   if (amount === undefined) return undefined;
   const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix.toLowerCase()) + 1;
   const digits = amount.replaceAll(',', '');
-  // With an exponent, because 1.001 * 1000 is a little less than 1001.
+  // Decimal units are applied as an exponent, because 1.001 * 1000 is a little less than 1001.
   const bytes = Math.floor(binary ? Number(digits) * 1024 ** power : Number(`${digits}e${3 * power}`));
   return bytes < 2 ** 64 ? bytes : undefined;
 }

@@ -1,10 +1,10 @@
-/** How a function of templates is declared. */
+/** The helpers with which template functions are declared. */
 import type { Regexp } from '../regexp.js';
 import type { View } from '../stage.js';
 import type { Budget, Value } from './values.js';
 import { floatOf, integerOf, TemplateError, textOf, Time } from './values.js';
 
-/** Of one record, or of one alert, which has no view. */
+/** The context of one evaluation, for a record or for an alert. An alert has no view. */
 export interface Context {
   readonly view: View | undefined;
   readonly budget: Budget;
@@ -18,7 +18,7 @@ const conversions = {
   float: floatOf,
   count: (value: Value): number => Number(integerOf(value)),
   regexp: (value: Value, context: Context): Regexp => context.regexp(textOf(value)),
-  /** Nanoseconds. An integer is seconds. */
+  /** Returns nanoseconds. An integer argument is read as seconds. */
   time(value: Value): bigint {
     if (value instanceof Time) return value.nanos;
     if (typeof value === 'bigint' && value > -1e12 && value < 1e12) return value * 1_000_000_000n;
@@ -53,7 +53,7 @@ export function fixed<const Kinds extends readonly Kind[]>(
   };
 }
 
-/** Takes `least` arguments or more, all of one kind. */
+/** Declares a function that takes `least` or more arguments, all of one kind. */
 export function variadic<K extends Kind>(
   kind: K,
   least: number,

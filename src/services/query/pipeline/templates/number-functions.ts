@@ -56,7 +56,7 @@ export const numberFunctions: Functions = {
   }),
 };
 
-/** Days, seconds, milliseconds, microseconds and nanoseconds. */
+/** The number of digits gives the unit: days, seconds, milliseconds, microseconds or nanoseconds. */
 const nanosByDigits: ReadonlyMap<number, bigint> = new Map([
   [5, 86_400_000_000_000n],
   [10, 1_000_000_000n],
@@ -73,13 +73,13 @@ function divisor<T extends bigint | number>(value: T): T {
   return Number(value) === 0 ? fail('division by zero') : value;
 }
 
-/** So that 0.1 + 0.2 is 0.3. Numbers that need all their digits keep them. */
+/** Rounds to 15 digits, so that 0.1 + 0.2 is 0.3. Numbers that need all their digits are not rounded. */
 function withoutNoise(result: number, a: number, b: number): number {
   const short = (value: number): number => Number(value.toPrecision(15));
   return Math.abs(result) < 1e9 && short(a) === a && short(b) === b ? short(result) : result;
 }
 
-/** Rounded down. */
+/** Rounds down, also for negative times. */
 function wholeUnits(nanos: bigint, unit: bigint): string {
   return String(nanos / unit - (nanos % unit < 0n ? 1n : 0n));
 }

@@ -7,7 +7,7 @@ const prefixes: ReadonlyMap<string, string> = new Map(Object.entries({ b: '0b', 
 const escapes: ReadonlyMap<string, string> = new Map(
   [...'\x07\b\f\n\r\t\v"\\'].map((character, index) => [character, `\\${'abfnrtv"\\'.charAt(index)}`]),
 );
-/** The most that JavaScript formats. */
+/** JavaScript formats at most this many digits. */
 const digitsMax = 100;
 
 interface Directive {
@@ -91,7 +91,10 @@ function floatDigits(size: number, { precision, verb }: Directive): string | und
   return isPlain ? String(rounded) : exponential(rounded);
 }
 
-/** `size`, but without a half that Go rounds down to an even digit and JavaScript would round up. */
+/**
+ * Rounds `size` down to `digits` if it is a tie that Go rounds down to even and JavaScript would round up. Other values
+ * are unchanged.
+ */
 function significant(size: number, digits: number): number {
   const [mantissa = '', exponent] = size.toExponential(digitsMax).split('e');
   const kept = mantissa.slice(0, digits === 1 ? 1 : digits + 1);

@@ -15,32 +15,35 @@ import { itemOf, valueFunctions } from './value-functions.js';
 import type { Budget, Value } from './values.js';
 import { isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
 
-/** Those that need no record. */
+/** The functions that need no record. */
 export const commonFunctions: Functions = { ...textFunctions, ...numberFunctions, ...valueFunctions };
 const functions = new Map(Object.entries({ ...commonFunctions, ...recordFunctions }));
 const constants = new Map<string, Value>(Object.entries({ true: true, false: false, nil: null }));
 const unsupportedActions = new Set(['define', 'template', 'block', 'break', 'continue']);
-/** Guards the stack: actions, parentheses, pipes and fields within one another. */
+/** This limit on the nesting of actions, parentheses and pipes prevents a stack overflow. */
 const depthMax = 100;
 const computedRegexpsMax = 4;
-/** Those that templates have made of records' text; for the whole thread, so that many templates take no more memory than one. */
+/**
+ * A cache of the regular expressions that templates compute at run time. The whole thread shares it, so that many
+ * templates take no more memory than one.
+ */
 const computedRegexps = new Map<string, Regexp>();
 
 export type Construct = 'action' | 'function' | 'method';
 
-/** What differs between the templates of a query and those of an alert. Offsets are in the template. */
+/** The differences between the templates of a query and those of an alert. Offsets are relative to the template. */
 export interface Dialect {
   readonly functions: ReadonlyMap<string, TemplateFunction>;
-  /** Those that are defined from the start. `.` and `$` are the view's labels unless they are among them. */
+  /** The predefined variables. `.` and `$` are the view's labels unless they are listed here. */
   readonly variables: readonly string[];
-  /** Where a regular expression stands. */
+  /** Returns the position that errors report for a regular expression at this offset. */
   placeOf(offset: number): Place;
   invalid(offset: number, problem: string): Error;
   unsupported(offset: number, what: Construct, name: string): Error;
 }
 
 /**
- * @param values of the dialect's variables; the array is the template's to change
+ * @param values the values of the dialect's variables; the template may modify the array
  * @throws TemplateError
  */
 export type Fill = (budget: Budget, values: Value[], view?: View) => string;
@@ -75,7 +78,7 @@ export function compileTemplate(source: string, place: Place): Template {
 
 function queryDialect(source: string, place: Place): Dialect {
   const { text, position } = place;
-  /** The stage's position, where the template is written with unusual escapes. */
+  /** Falls back to the stage's position if the template is written with unusual escapes. */
   const positionOf = (offset: number): number => {
     const raw = text.indexOf(`\`${source}\``, position);
     if (raw >= 0) return raw + 1 + offset;
@@ -132,7 +135,7 @@ function computedRegexp(source: string): Regexp {
   }
 }
 
-/** Recursive descent. Each method reads one construct and answers the function that evaluates it. */
+/** A recursive descent compiler. Each method reads one construct and returns the function that evaluates it. */
 class Compiler {
   readonly #dialect: Dialect;
   readonly #tokens: readonly Token[];
@@ -140,7 +143,7 @@ class Compiler {
   #at = 0;
   #depth = 0;
   #slotCount = 0;
-  /** The slots of the variables in scope. `.` has one where it is not the labels. */
+  /** The slots of the variables in scope. `.` has a slot only where it does not mean the labels. */
   #scope = new Map<string, number>();
 
   constructor(source: string, dialect: Dialect) {
@@ -159,7 +162,7 @@ class Compiler {
     return this.#constantRegexps.get(source) ?? computedRegexp(source);
   }
 
-  /** Up to `{{else`, `{{end` or the end of the text. */
+  /** Reads up to `{{else`, `{{end` or the end of the text. */
   #statements(): Statement {
     const statements: Statement[] = [];
     for (let token = this.#peek(); token.kind !== 'stop'; token = this.#peek()) {
@@ -187,7 +190,7 @@ class Compiler {
     return (run) => void (run.slots[slot] = value(run));
   }
 
-  /** From its keyword to its `{{end}}`. */
+  /** Reads an `if`, `with` or `range` action from its keyword to its `{{end}}`. */
   #control(): Statement {
     const keyword = this.#next();
     const outer = this.#scope;
@@ -221,7 +224,7 @@ class Compiler {
     };
   }
 
-  /** The rest of a control action behind its body. */
+  /** Reads the optional `else` branch and the `{{end}}` of a control action. */
   #otherwise(keyword: Token): Statement | undefined {
     let otherwise: Statement | undefined;
     if (this.#is('else', 1)) {
@@ -235,7 +238,7 @@ class Compiler {
     return otherwise;
   }
 
-  /** `$a :=` or `$a, $b :=`, if that comes next. */
+  /** Reads `$a :=` or `$a, $b :=`, if one of them comes next. */
   #declaredNames(max: 1 | 2): string[] {
     const count = max === 2 && this.#is(',', 1) ? 2 : 1;
     const names = Array.from({ length: count }, (_, index) => this.#peek(2 * index));
@@ -281,7 +284,7 @@ class Compiler {
     return operands[0] as Expression;
   }
 
-  /** Of a name that was just read. Undefined for `and` and `or`. */
+  /** Looks up the function whose name was just read. Returns undefined for `and` and `or`. */
   #function(name: Token): TemplateFunction | undefined {
     const found = this.#dialect.functions.get(name.text);
     if (found === undefined && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
@@ -305,7 +308,7 @@ class Compiler {
       const values = operands.map((operand) => charged(run, operand(run)));
       const result = callee.call(run, values);
       if (typeof result === 'string') run.budget.allow(result.length);
-      // Variables may keep every result.
+      // Results are charged too, because variables may keep all of them.
       run.budget.spend(typeof result === 'string' ? result.length : 0);
       return result;
     };
@@ -391,7 +394,7 @@ class Compiler {
   }
 }
 
-/** By what a function would make of it as text, so that many copies of one large map cannot fill the heap. */
+/** Charges a value by its size as text, so that many copies of one large map cannot fill the heap. */
 function charged(run: Run, value: Value): Value {
   run.budget.spend(sizeOf(value));
   return value;
@@ -405,7 +408,7 @@ function sizeOf(value: Value): number {
   return size;
 }
 
-/** The first operand whose truth is `stopsAt`, or the last. */
+/** Evaluates to the first operand whose truth value is `stopsAt`, or else to the last operand. */
 function shortCircuit(operands: readonly Expression[], stopsAt: boolean): Expression {
   return (run) => {
     let value: Value = null;

@@ -10,7 +10,7 @@ const lower = fixed(['text'], (text) => text.toLowerCase());
 const upper = fixed(['text'], (text) => text.toUpperCase());
 const trimSpace = fixed(['text'], (text) => text.trim());
 
-/** Those with a capital take the text first, as Go's do. The others take it last, where a pipe puts it. */
+/** The capitalized functions take the text first, as Go's do. The others take it last, where a pipe puts it. */
 export const textFunctions: Functions = {
   lower,
   upper,
@@ -93,7 +93,7 @@ function trimSuffix(text: string, suffix: string): string {
   return text.endsWith(suffix) ? text.slice(0, text.length - suffix.length) : text;
 }
 
-/** @param times all, if it is negative */
+/** @param times the maximum number of replacements; a negative number means no limit */
 function replace(text: string, old: string, by: string, times: number, { budget }: Context): string {
   const parts = old === '' ? ['', ...text, ''] : text.split(old);
   const count = Math.min(times < 0 ? Infinity : times, parts.length - 1);
@@ -124,7 +124,10 @@ function needsSpace(before: Value | undefined, value: Value): boolean {
   return before !== undefined && typeof before !== 'string' && typeof value !== 'string';
 }
 
-/** A search may read all that is left, and few do: a share of it is charged, which bounds the quadratic case. */
+/**
+ * Each search may read all the remaining text, although few do. Charging a fraction of that text bounds the quadratic
+ * case.
+ */
 function* matchesOf(regexp: Regexp, text: string, { budget }: Context): Generator<Match> {
   for (const match of regexp.matches(text)) {
     budget.spend((text.length - match.end) / 16);

@@ -7,7 +7,7 @@ const elements =
   /(January|Jan(?![a-z])|Monday|Mon(?![a-z])|MST|2006|002|__2|_2(?!006)|0[1-6]|15|[1-5]|PM|pm|[-Z]07(?::00:00|0000|:00|00)?|[.,](?:0+|9+)(?!\d))/;
 const dayMs = 86_400_000;
 
-/** In UTC. */
+/** The time is formatted in UTC. */
 export function formatTime(layout: string, nanos: bigint): string {
   const fraction = ((nanos % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
   const date = new Date(Number((nanos - fraction) / 1_000_000n));
@@ -65,7 +65,7 @@ function formatElement(element: string, date: Date, fraction: string): string {
 }
 
 type Field = 'year' | 'month' | 'day' | 'yearDay' | 'hour' | 'minute' | 'second' | 'nanos' | 'half' | 'offsetSeconds';
-/** How an element is written, the field that it gives, and its value; -1 for an unknown name. */
+/** The pattern of a layout element, the field that it sets, and the conversion of its text to a value. */
 type Reader = readonly [form: RegExp, field?: Field, value?: (text: string) => number];
 
 const [two, oneOrTwo] = [/\d\d/y, /\d\d?/y];
@@ -79,7 +79,7 @@ const readers: ReadonlyMap<string, Reader> = new Map(
     Jan: [namesIn(months, 3), 'month', monthOf],
     Monday: [namesIn(weekdays)],
     Mon: [namesIn(weekdays, 3)],
-    // An abbreviation does not tell its offset: the time is taken to be in the given zone.
+    // An abbreviation does not determine its offset: the time is taken to be in the given zone.
     MST: [/[A-Z]{3,5}/y],
     '2006': [/\d{4}/y, 'year'],
     '06': [two, 'year', (text) => Number(text) + (Number(text) < 69 ? 2000 : 1900)],
@@ -110,7 +110,10 @@ function offsetSecondsOf(text: string): number {
   return (text.startsWith('-') ? -1 : 1) * (hours * 3600 + minutes * 60 + seconds);
 }
 
-/** Nanoseconds since the Unix epoch; undefined when the text does not fit. `zone` is for a text without an offset. */
+/**
+ * Returns nanoseconds since the Unix epoch, or undefined if the text does not fit the layout. `zone` applies to a text
+ * without an offset.
+ */
 export function parseTime(layout: string, text: string, zone: TimeZone): bigint | undefined {
   const fields = new Map<Field | undefined, number>();
   let at = 0;

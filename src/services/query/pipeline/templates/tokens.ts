@@ -3,9 +3,9 @@
 export interface Token {
   /** `open` and `close` are the braces of an action. `stop` follows the last token. */
   readonly kind: 'text' | 'open' | 'close' | 'string' | 'number' | 'field' | 'variable' | 'name' | 'sign' | 'stop';
-  /** As it is written; of a string, its value. */
+  /** The token as it is written, or the unquoted value if it is a string. */
   readonly text: string;
-  /** In the template. */
+  /** The offset in the template. */
   readonly offset: number;
   readonly followsSpace: boolean;
 }
@@ -35,7 +35,7 @@ export function tokensOf(template: string, refuse: Refuse): Token[] {
     return form.exec(template);
   };
 
-  /** Answers the end of the action. */
+  /** Returns the offset at which the action ends. */
   function readAction(open: number, start: number): number {
     add('open', '{{', open);
     for (let at = start; ;) {

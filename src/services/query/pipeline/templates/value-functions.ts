@@ -27,7 +27,7 @@ export const valueFunctions: Functions = {
   fromJson: fixed(['text'], (text, { budget }) => fromJson(text, budget)),
 };
 
-/** What is missing is ''. */
+/** Returns '' for a missing key or index. */
 export function itemOf(container: Value, key: Value): Value {
   if (container instanceof Map) return container.get(textOf(key)) ?? '';
   if (Array.isArray(container) && typeof key === 'bigint') return container[Number(key)] ?? '';
@@ -50,7 +50,7 @@ function isNumber(value: Value): value is number | bigint {
   return typeof value === 'number' || typeof value === 'bigint';
 }
 
-/** '' when the text is not JSON. A whole number stays an integer, so that an id keeps its digits. */
+/** Returns '' if the text is not JSON. A whole number stays an integer, so that an id keeps its digits. */
 function fromJson(text: string, budget: Budget): Value {
   const scanner = new JsonScanner(200);
   scanner.reset(Buffer.from(text));

@@ -31,19 +31,19 @@ export class Budget {
   readonly #lengthMax: number;
   #work: number;
 
-  /** By the stored line, so that a chain of stages that each double their input is bounded too. */
+  /** The limits depend on the stored line, so that a chain of stages that each double their input is bounded too. */
   constructor(storedLineBytes: number) {
     this.#lengthMax = 256 * 1024 + 4 * storedLineBytes;
     this.#work = 16 * this.#lengthMax;
   }
 
-  /** Before a text of this length is made. */
+  /** Throws if a text of this length is too long. Callers check before they make the text, where they can. */
   allow(length: number): void {
     if (length > this.#lengthMax)
       throw new TemplateError('the template makes a text longer than 256 KiB plus four times the line');
   }
 
-  /** For one step, and the text that it reads. */
+  /** Charges for one step that processes a text of this length. */
   spend(length: number): void {
     this.#work -= 32 + length;
     if (this.#work < 0) throw new TemplateError('the template takes too many steps');
@@ -55,7 +55,7 @@ export function isTrue(value: Value): boolean {
   return value instanceof Map ? value.size > 0 : Boolean(value) || Number.isNaN(value);
 }
 
-/** As Go's `%v`. */
+/** Formats a value as Go's `%v` does. */
 export function textOf(value: Value): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return floatText(value);
@@ -81,18 +81,18 @@ function floatText(value: number): string {
   return size === 0 || (size >= 1e-4 && size < 1e6) ? String(value) : exponential(value);
 }
 
-/** With two digits of exponent at least. */
+/** The exponent has at least two digits, as in Go. */
 export function exponential(value: number, digits?: number): string {
   return value.toExponential(digits).replace(/(?<=e[+-])\d$/, '0$&');
 }
 
-/** What is not a number is 0. */
+/** Returns 0 for a value that is not a number. */
 export function floatOf(value: Value): number {
   if (typeof value === 'string') return parseNumber(value) ?? 0;
   return typeof value === 'object' ? 0 : Number(value);
 }
 
-/** What is not a number is 0, and a fraction is cut off. */
+/** Returns 0 for a value that is not a number, and truncates a fraction. */
 export function integerOf(value: Value): bigint {
   if (typeof value === 'bigint') return value;
   const isWhole = typeof value === 'string' && /^[+-]?\d{1,19}$/.test(value);
@@ -101,7 +101,7 @@ export function integerOf(value: Value): bigint {
   return BigInt.asIntN(64, integer) === integer ? integer : 0n;
 }
 
-/** As Go names it in messages. */
+/** Returns the type's name for messages, in Go's style. */
 export function typeOf(value: Value): string {
   if (typeof value === 'string') return 'string';
   if (typeof value === 'bigint') return 'int';
@@ -111,7 +111,7 @@ export function typeOf(value: Value): string {
   return value instanceof Time ? 'time' : Array.isArray(value) ? 'list' : 'map';
 }
 
-/** Characters, not UTF-16 units, so that no cut splits one. */
+/** Returns a value that is indexed by characters, not UTF-16 units, so that a slice never splits a character. */
 export function charactersOf(text: string): string | string[] {
   return /[\ud800-\udfff]/.test(text) ? [...text] : text;
 }
