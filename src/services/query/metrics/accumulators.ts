@@ -1,4 +1,4 @@
-/** What each range aggregation keeps of the samples of one series in one interval. */
+/** Defines the state that each range aggregation keeps for the samples of one series in one interval. */
 import type { RecordView } from '../common/records.js';
 import { topicLabel } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
@@ -11,32 +11,33 @@ import { ValueList } from './value-list.js';
 
 /** The order and the grouping of merges never change the value of a window. */
 export interface Accumulator<State = unknown> {
-  /** What a state counts for against query.resultBytes. */
+  /** Returns the number of bytes that a state counts against query.resultBytes. */
   bytes(state: State): number;
   of(value: number, record: RecordView, shard: number): State;
   /**
-   * What merging `of` of each value gives. Only accumulators that need no record have it.
+   * Returns the same state as calling `of` on each value and merging the results. Only accumulators that need no record
+   * have this method.
    *
-   * @param values one at least; the caller may use the array again
+   * @param values at least one value; the caller may reuse the array
    */
   ofAll?(values: Float64Array): State;
-  /** May change and return `a`. */
+  /** An implementation may modify `a` and return it. */
   merge(a: State, b: State): State;
-  /** To and from what JSON can hold. */
+  /** Converts a state to a value that JSON can hold. `load` converts it back. */
   save(state: State): unknown;
   load(saved: never): State;
-  /** @param states of one series, ascending by time */
+  /** @param states the states of one series, ascending by time */
   slider(states: readonly State[]): WindowSlider;
 }
 
-/** A `Slider` that is also told the time at which the window ends. */
+/** A `Slider` that also receives the time at which the window ends. */
 export type WindowSlider = (from: number, to: number, endNanos: bigint) => number;
 
 /** JSON has no infinities and no NaN. */
 type SavedNumber = number | string;
 const saveNumber = (value: number): SavedNumber => (Number.isFinite(value) ? value : String(value));
 
-/** For states that `merge` does not change. */
+/** Makes an accumulator whose windows are computed by merging states. `parts.merge` must not modify its arguments. */
 function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (state: State) => number): Accumulator {
   const merge = (a: State, b: State): State => parts.merge(a, b);
   const constant =
@@ -44,7 +45,7 @@ function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (sta
     () =>
       value;
   const slider = (states: readonly State[]): Slider => {
-    // Of very many series, most have one state.
+    // When a query has very many series, most of them have a single state.
     if (states.length === 1) return constant(valueOf(states[0] as State));
     const window = slidingMerge(states, merge);
     return (from, to) => valueOf(window(from, to));
@@ -64,14 +65,14 @@ function numbers(merge: (a: number, b: number) => number, divisor = 1): Accumula
   );
 }
 
-/** NaN only if both are. */
+/** Returns NaN only if both numbers are NaN. */
 export const lesser = (a: number, b: number): number => (b < a || Number.isNaN(a) ? b : a);
 export const greater = (a: number, b: number): number => (b > a || Number.isNaN(a) ? b : a);
 
 interface Moments {
   readonly count: number;
   readonly sum: Exact;
-  /** Zero where no variance is asked for. */
+  /** The sum of the squares, or zero if the query needs no variance. */
   readonly squares: Exact;
 }
 
@@ -113,12 +114,12 @@ function moments(valueOf: (state: Moments) => number, hasSquares = false): Accum
   );
 }
 
-/** (n Σx² - (Σx)²) / n². With doubles the subtraction would cancel the digits that matter. */
+/** Computes (n Σx² - (Σx)²) / n² exactly. With doubles the subtraction would cancel the significant digits. */
 function variance({ count, sum, squares }: Moments): number {
   return rounded(plus(times(exactOf(count), squares), times(exactOf(-1), times(sum, sum))), BigInt(count) ** 2n);
 }
 
-/** A sample with its record's place in the order of hits. */
+/** A sample with the fields by which hits are ordered. */
 interface Point {
   readonly nanos: bigint;
   readonly topic: string;
@@ -198,7 +199,7 @@ interface Run {
   readonly first: Point;
   readonly last: Point;
   readonly count: number;
-  /** The sum of the values that it had before it was reset. */
+  /** The sum of the values that the counter had just before each reset. */
   readonly lost: number;
 }
 
@@ -208,8 +209,9 @@ function joinRuns(a: Run, b: Run): Run {
 }
 
 /**
- * The samples span less than their window, so their slope is continued towards each edge. Where a further sample was due before
- * the edge, the series begins or ends there, and half an interval is added instead. A counter is never continued below zero.
+ * The samples span less than their window, so their slope is extrapolated to each edge. If another sample would have
+ * been due before the edge, the series is taken to begin or end there, and only half an interval is added. A counter is
+ * never extrapolated below zero.
  */
 function increaseOver({ first, last, count, lost }: Run, startNanos: bigint, endNanos: bigint): number {
   const increase = last.value - first.value + lost;
@@ -244,7 +246,7 @@ function counter(rangeNanos: bigint): Accumulator<Point[]> {
   };
 }
 
-/** Without `unwrap` a state is a number: records, or bytes. */
+/** Without `unwrap`, a state is a plain count of records or bytes. */
 export function accumulatorOf(leaf: RangeAggregation): Accumulator {
   const seconds = Number(leaf.rangeNanos) / 1e9;
   const add = (a: number, b: number): number => a + b;

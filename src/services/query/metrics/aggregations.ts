@@ -10,7 +10,7 @@ const sum = (samples: Vector): number => samples.reduce((total, { value }) => to
 const mean = (samples: Vector): number => sum(samples) / samples.length;
 
 function variance(samples: Vector): number {
-  // Measured from one of the values, so that equal values give exactly 0.
+  // Values are taken relative to the first one, so that equal values give exactly 0.
   const origin = samples[0]?.value ?? 0;
   const middle = samples.reduce((total, { value }) => total + (value - origin), 0) / samples.length;
   return samples.reduce((total, { value }) => total + (value - origin - middle) ** 2, 0) / samples.length;
@@ -36,7 +36,10 @@ function byValue(sign: 1 | -1): (a: Sample, b: Sample) => number {
     compareLabelSets(a.labels, b.labels);
 }
 
-/** The first in `order`, sorted. A sample that is behind the last of those so far costs one comparison. */
+/**
+ * Returns the first `count` samples in `order`, sorted. A sample that sorts after all kept ones costs only one
+ * comparison.
+ */
 function firstOf(samples: Vector, count: number, order: (a: Sample, b: Sample) => number): Vector {
   let kept: Sample[] = [];
   let last: Sample | undefined;
@@ -49,7 +52,7 @@ function firstOf(samples: Vector, count: number, order: (a: Sample, b: Sample) =
   return kept.sort(order).slice(0, count);
 }
 
-/** @param intern gives one object for equal sets */
+/** @param intern returns the same object for equal label sets */
 export function compileAggregation(
   { operation, parameter = 0, grouping = oneGroup }: VectorAggregation,
   intern: (labels: LabelSet) => LabelSet,

@@ -18,23 +18,26 @@ import type { SampleLimits } from './sample-table.js';
 export interface Evaluation {
   readonly steps: Steps;
   readonly limits: SampleLimits;
-  /** One for each range aggregation, from the left. */
+  /** The partial result of each range aggregation, from left to right. */
   readonly partials: readonly Uint8Array[];
 }
 
 export interface ResultSeries {
   readonly labels: LabelSet;
-  /** Ascending, one for each value. */
+  /** The step of each value, in ascending order. */
   readonly steps: number[];
   readonly values: number[];
 }
 
-/** A time and a value. */
+/** The size of a sample in a result: a time and a value. */
 export const sampleBytes = 16;
-/** All range aggregations are in memory at once. Together they may have as much as the two of a ratio. */
+/**
+ * All range aggregations are in memory at once. Together they may use this many times query.resultBytes, which is
+ * enough for both sides of a ratio.
+ */
 const fullLeavesMax = 2;
 
-/** Undefined for a query that gives a vector. */
+/** Returns the value of a constant expression, or undefined if the query gives a vector. */
 export function scalarOf(query: MetricQuery, asLoki = false): number | undefined {
   if (query.type === 'literal') return query.value;
   if (query.type !== 'binary') return undefined;
@@ -44,7 +47,7 @@ export function scalarOf(query: MetricQuery, asLoki = false): number | undefined
 }
 
 /**
- * Ascending by labels, unless the query sorts and has one step.
+ * Returns the series in ascending order of their labels, unless the query sorts and has one step.
  *
  * @throws LogboomError QUERY_FAILED, QUERY_INVALID, QUERY_LIMIT_EXCEEDED
  */
@@ -77,7 +80,7 @@ function isSorted(query: MetricQuery): boolean {
   return 'operand' in query && isSorted(query.operand);
 }
 
-/** For the label sets that one operator makes, which are bounded as series are. */
+/** Returns a function that interns the label sets of one operator, and applies the limits on series to them. */
 function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => LabelSet {
   const known = new Map<string, LabelSet>();
   let bytes = 0;
@@ -133,7 +136,7 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
         if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left', asLoki));
         if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right', asLoki));
         const [leftAt, rightAt] = [visit(query.left), visit(query.right)];
-        // It makes label sets for the left, the right and the result.
+        // Matching makes label sets for the left operand, the right operand and the result.
         const apply = compileMatching(query, interning(limits, 3), asLoki);
         return (step) => apply(leftAt(step), rightAt(step));
       }

@@ -3,11 +3,11 @@
  * the records are spread over blocks, threads and nodes. These are rounded once, at the end.
  */
 
-/** `mantissa * 2^exponent + nonFinite`. */
+/** The number `mantissa * 2^exponent + nonFinite`. */
 export interface Exact {
   readonly mantissa: bigint;
   readonly exponent: number;
-  /** 0, an infinity or NaN. */
+  /** This term is 0, an infinity or NaN. */
   readonly nonFinite: number;
 }
 
@@ -29,23 +29,26 @@ export function plus(a: Exact, b: Exact): Exact {
   return { mantissa: a.mantissa + aligned, exponent: a.exponent, nonFinite: a.nonFinite + b.nonFinite };
 }
 
-/** NaN unless both are finite. */
+/** The product is NaN unless both factors are finite. */
 export function times(a: Exact, b: Exact): Exact {
   const nonFinite = a.nonFinite === 0 && b.nonFinite === 0 ? 0 : NaN;
   return { mantissa: a.mantissa * b.mantissa, exponent: a.exponent + b.exponent, nonFinite };
 }
 
-/** A sum in a few doubles, each of which takes the rounding errors of the one before. Only what the last loses needs a bigint. */
+/**
+ * A sum that is held in a few doubles, each of which absorbs the rounding errors of the one before. Only the errors of
+ * the last need a bigint.
+ */
 class RunningSum {
   readonly #levels = [0, 0, 0, 0];
   #rest = exactOf(0);
 
-  /** @param term far from overflowing */
+  /** @param term must be small enough that the sum cannot overflow */
   add(term: number): void {
     const levels = this.#levels;
     let error = term;
     for (let level = 0; level < levels.length; level++) {
-      // Knuth's sum of two doubles with its error.
+      // Knuth's two-sum gives the sum of two doubles and its rounding error.
       const before = levels[level] ?? 0;
       const sum = before + error;
       const taken = sum - before;
@@ -65,7 +68,7 @@ class RunningSum {
   }
 }
 
-/** Between these, neither sums nor squares overflow or lose digits to underflow. */
+/** Between these magnitudes, neither sums nor squares overflow or lose digits to underflow. */
 const [tiny, huge] = [2 ** -400, 2 ** 400];
 
 export function exactSum(values: Float64Array): Exact {
@@ -83,7 +86,7 @@ export function exactSumOfSquares(values: Float64Array): Exact {
   for (let at = 0; at < values.length; at++) {
     const value = values[at] ?? NaN;
     if (Math.abs(value) > tiny && Math.abs(value) < huge) {
-      // Veltkamp's split into two halves of 26 bits, whose products are exact.
+      // Veltkamp's split gives two halves of 26 bits, whose products are exact.
       const scaled = value * (2 ** 27 + 1);
       const high = scaled - (scaled - value);
       const low = value - high;
@@ -96,10 +99,10 @@ export function exactSumOfSquares(values: Float64Array): Exact {
   return sum.total;
 }
 
-/** Up to three more than it has. */
+/** The result may exceed the true length by up to three bits. */
 const bitLength = (value: bigint): number => value.toString(16).length * 4;
 
-/** The double nearest to `value / divisor`, for a positive divisor. */
+/** Returns the double nearest to `value / divisor`. The divisor must be positive. */
 export function rounded({ mantissa, exponent, nonFinite }: Exact, divisor = 1n): number {
   if (nonFinite !== 0) return nonFinite;
   if (mantissa === 0n) return 0;
@@ -109,7 +112,8 @@ export function rounded({ mantissa, exponent, nonFinite }: Exact, divisor = 1n):
   const dividend = shift > 0 ? magnitude << BigInt(shift) : magnitude;
   const scaledDivisor = shift > 0 ? divisor : divisor << BigInt(-shift);
   const quotient = Number((dividend / scaledDivisor) | (dividend % scaledDivisor === 0n ? 0n : 1n));
-  // In two factors, because the power alone may be no double while the product is one.
+  // The power of two is applied as two factors, because it may be outside the range of a double although the product is
+  // inside.
   const half = Math.trunc((exponent - shift) / 2);
   return (mantissa < 0n ? -quotient : quotient) * 2 ** half * 2 ** (exponent - shift - half);
 }

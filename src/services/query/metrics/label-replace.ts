@@ -11,8 +11,8 @@ import type { SampleLimits } from './sample-table.js';
 /**
  * A series whose source label the expression does not match stays as it is.
  *
- * @param intern gives one object for equal sets
- * @throws LogboomError QUERY_INVALID; the function that it returns QUERY_FAILED, QUERY_LIMIT_EXCEEDED
+ * @param intern returns the same object for equal label sets
+ * @throws LogboomError QUERY_INVALID; the returned function throws QUERY_FAILED, QUERY_LIMIT_EXCEEDED
  */
 export function compileLabelReplace(
   compilation: Compilation,

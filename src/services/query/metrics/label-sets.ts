@@ -4,21 +4,21 @@ import type { Grouping } from '../common/syntax.js';
 export type Pair = readonly [name: string, value: string];
 
 export interface LabelSet {
-  /** Ascending by name, without empty values. */
+  /** The pairs are sorted by name, and none has an empty value. */
   readonly pairs: readonly Pair[];
-  /** Equal for equal sets only. */
+  /** Two sets have the same key exactly when they are equal. */
   readonly key: string;
 }
 
 const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** @param pairs with different names */
+/** @param pairs must have distinct names */
 export function labelSetOf(pairs: Iterable<Pair>): LabelSet {
   const sorted = [...pairs].filter(([, value]) => value !== '').sort(([a], [b]) => compareText(a, b));
   return { pairs: sorted, key: JSON.stringify(sorted) };
 }
 
-/** Merging needs only the keys of series, so the pairs are read when they are asked for. */
+/** Merging needs only the keys of series, so the pairs are parsed on demand. */
 class KeyedSet implements LabelSet {
   readonly key: string;
   #pairs: readonly Pair[] | undefined;
@@ -59,7 +59,7 @@ export function compareLabelSets({ pairs: a }: LabelSet, { pairs: b }: LabelSet)
   return a.length - b.length;
 }
 
-/** For messages: long values are cut. */
+/** Formats labels for an error message, and truncates long ones. */
 export function formatLabels(labels: LabelSet): string {
   const shown = labels.pairs.slice(0, 12).map(([name, value]) => `${excerpt(name)}=${JSON.stringify(excerpt(value))}`);
   return `{${[...shown, ...(labels.pairs.length > shown.length ? ['...'] : [])].join(', ')}}`;
@@ -69,7 +69,7 @@ export function excerpt(text: string): string {
   return text.length > 120 ? `${text.slice(0, 120)}...` : text;
 }
 
-/** A series is one object at all steps, so what follows from its labels is worked out once. */
+/** Memoizes `derive` by object identity, which works because a series has the same label set object at every step. */
 export function remembered<Value>(derive: (labels: LabelSet) => Value): (labels: LabelSet) => Value {
   const known = new Map<LabelSet, Value>();
   return (labels) => {

@@ -13,7 +13,7 @@ const arithmetic: Partial<Record<Operator, (a: number, b: number) => number>> = 
   '*': (a, b) => a * b,
   '/': (a, b) => a / b,
   '%': (a, b) => a % b,
-  // IEEE 754 has 1 in these two cases, JavaScript NaN.
+  // IEEE 754 gives 1 in these two cases, but JavaScript gives NaN.
   '^': (a, b) => (a === 1 || (a === -1 && Math.abs(b) === Infinity) ? 1 : a ** b),
 };
 
@@ -26,9 +26,9 @@ const comparisons: Record<Comparison, (a: number, b: number) => boolean> = {
   '<=': (a, b) => a <= b,
 };
 
-/** Not for `and`, `or` and `unless`. A comparison gives 1 or 0. */
+/** A comparison gives 1 or 0. The operator must not be `and`, `or` or `unless`. */
 export function scalarOperator(operator: Operator, isLokiMode: boolean): (a: number, b: number) => number {
-  // An infinity would set off an alert on a ratio that Loki leaves alone.
+  // Loki gives NaN here. An infinity would fire an alert on a ratio that does not fire in Loki.
   if (isLokiMode && operator === '/') return (a, b) => (b === 0 ? NaN : a / b);
   const compare = comparisons[operator as Comparison];
   return arithmetic[operator] ?? ((a, b) => Number(compare(a, b)));
@@ -62,9 +62,9 @@ export function compileWithScalar(
 }
 
 /**
- * The function that it returns throws LogboomError QUERY_FAILED when series cannot be matched.
+ * The returned function throws LogboomError QUERY_FAILED when series cannot be matched.
  *
- * @param intern gives one object for equal sets
+ * @param intern returns the same object for equal label sets
  */
 export function compileMatching(
   query: BinaryOperation,

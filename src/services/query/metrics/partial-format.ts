@@ -1,10 +1,12 @@
 /**
- * The bytes of a partial result, which passes between workers and nodes, and is never stored. It is a run of frames, so two that
- * follow each other are one. A frame, little-endian and padded to 8 bytes, has:
+ * The bytes of a partial result, which passes between workers and nodes, and is never stored. It is a sequence of
+ * frames, so two partial results can be joined by concatenation. A frame, little-endian and padded to 8 bytes, has:
  *
  * - six 32-bit words: the mark, and the numbers of rows, states, values, bytes of keys and bytes of JSON;
- * - the values as doubles: one for a state that is a number, and for a list its single values and then its counted ones;
- * - 32-bit words: each row's number of states, each state's interval, and the doubles of both parts of each list (zero for other states);
+ * - the values as doubles: one for a state that is a number, and for a list its single values and then its counted
+ *   ones;
+ * - 32-bit words: each row's number of states, each state's interval, and the doubles of both parts of each list (zero
+ *   for other states);
  * - the keys of the rows' label sets, with line feeds between;
  * - a JSON array of the states that are neither numbers nor lists.
  *
@@ -19,7 +21,7 @@ import { ValueList } from './value-list.js';
 
 export interface Row {
   readonly labels: LabelSet;
-  /** By the keys of intervals. */
+  /** The state of each interval, indexed by `Interval.key`. */
   readonly states: Map<number, unknown>;
 }
 
@@ -31,7 +33,7 @@ interface Table {
 
 type SavedRow = [labels: readonly Pair[], intervals: number[], states: unknown[]];
 
-/** Its first byte begins no JSON. */
+/** The first byte of the mark cannot begin a JSON text, which distinguishes the two formats. */
 const mark = 0x4c42_5001;
 const headWords = 6;
 const headBytes = 4 * headWords;
@@ -40,7 +42,10 @@ export const isJsonPartial = (partial: Uint8Array): boolean => partial[0] === 0x
 
 const padded = (bytes: number): number => Math.ceil(bytes / 8) * 8;
 
-/** Views of the frame that begins at a multiple of 8 in `buffer`, and whose head is there. */
+/**
+ * Returns views of the parts of the frame at `start`, which must be a multiple of 8. The frame's header must be written
+ * already.
+ */
 function partsOf(
   buffer: ArrayBufferLike,
   start: number,
@@ -70,7 +75,7 @@ function partsOf(
   };
 }
 
-/** The bytes have a buffer of their own. There are none without rows. */
+/** The result has a buffer of its own, and is empty if there are no rows. */
 export function encodePartial(rows: readonly Row[], accumulator: Accumulator): Uint8Array {
   if (rows.length === 0) return new Uint8Array(0);
   const saved: unknown[] = [];
@@ -135,7 +140,7 @@ export function addPartialTo(table: Table, partial: Uint8Array): void {
   for (let start = byteOffset; start < byteOffset + length;) start = addFrameTo(table, buffer, start);
 }
 
-/** Answers its end. */
+/** Returns the offset at which the frame ends. */
 function addFrameTo(table: Table, buffer: ArrayBufferLike, start: number): number {
   const { values, counts, intervals, singles, counted, keys, json, end } = partsOf(buffer, start);
   const saved = json.length === 0 ? undefined : (JSON.parse(json.toString()) as never[]);

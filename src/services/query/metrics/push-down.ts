@@ -1,23 +1,32 @@
-/** Which labels the series of a range aggregation need to have. */
+/**
+ * Pushes the groupings of outer aggregations down to range aggregations, so that their series keep only the labels that
+ * are needed.
+ */
 import { assert } from '../../../lib/base/assert.js';
 import type { Grouping, MetricQuery, RangeAggregation, RangeOperation, VectorOperation } from '../common/syntax.js';
 
 export interface LeafRange extends RangeAggregation {
-  /** Something around it, such as `topk` or a comparison, can make few series of many. */
+  /** An enclosing operator, such as `topk` or a comparison, may reduce the number of series. */
   readonly isReduced?: boolean;
 }
 
 export interface Leaf {
   readonly range: LeafRange;
-  /** Its own, narrowed by the aggregations around it where that leaves their result the same. */
+  /**
+   * The range aggregation's own grouping, narrowed by the enclosing aggregations where that does not change their
+   * result.
+   */
   readonly grouping: Grouping;
-  /** The aggregation right around it is done by the grouping, and has nothing left to do. */
+  /** `grouping` already does the work of the directly enclosing aggregation, which is then skipped. */
   readonly isCombined: boolean;
 }
 
 export const oneGroup: Grouping = { mode: 'by', names: [] };
 
-/** The aggregation of series that gives what the range aggregation gives for their samples together. */
+/**
+ * For each range aggregation, the vector aggregation that can be pushed into it: aggregating the series gives the same
+ * result as pooling their samples.
+ */
 const combinedBy: Partial<Record<RangeOperation, VectorOperation>> = {
   count_over_time: 'sum',
   rate: 'sum',
@@ -33,7 +42,7 @@ interface Outer {
   readonly grouping: Grouping;
 }
 
-/** Keeps the labels that both keep. */
+/** Returns the grouping that keeps only the labels that both groupings keep. */
 function both(a: Grouping, b: Grouping): Grouping {
   if (a.mode === 'by') {
     return { mode: 'by', names: a.names.filter((name) => b.names.includes(name) === (b.mode === 'by')) };
@@ -47,7 +56,7 @@ function ownGrouping({ operation, grouping, unwrap }: RangeAggregation): Groupin
   return { mode: 'without', names: [...(grouping?.names ?? []), ...(unwrap === undefined ? [] : [unwrap.name])] };
 }
 
-/** @param outers the aggregations around the query with nothing between, innermost first */
+/** @param outers the aggregations that enclose the query with no other operator between, innermost first */
 function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: boolean): Leaf[] {
   switch (query.type) {
     case 'range': {
@@ -73,10 +82,10 @@ function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: bo
 
 const reduces = ({ operation }: Outer): boolean => operation !== 'sort' && operation !== 'sort_desc';
 
-/** From the left. */
+/** Returns the query's range aggregations from left to right. */
 export const pushedDown = (query: MetricQuery): Leaf[] => leavesUnder(query, [], false);
 
-/** @param index from the left, from 0 */
+/** @param index the position among the query's range aggregations, counted from the left and from 0 */
 export function leafAt(query: MetricQuery, index: number): Leaf {
   const leaf = pushedDown(query)[index];
   assert(leaf !== undefined, () => `the query has no range aggregation ${index}`);

@@ -3,7 +3,7 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Slider } from './sliding.js';
 import type { ValueList } from './value-list.js';
 
-/** Sorting a value and passing it through the tree costs about as much as selecting among it this often. */
+/** Sorting the values and passing them through the tree of ranks costs about as much as this many selections among them. */
 const selectionsMax = 16;
 
 /** Selects in each window by itself, until the windows have overlapped so much that a tree of ranks is cheaper. */
@@ -33,7 +33,7 @@ const countOf = (items: readonly ValueList[]): number => items.reduce((count, it
 
 interface Joined {
   readonly values: Float64Array;
-  /** So many at the front are NaN. */
+  /** The number of NaNs, all of which are at the front of `values`. */
   readonly nans: number;
 }
 
@@ -57,7 +57,7 @@ function sorted({ values, nans }: Joined): Float64Array {
   return values;
 }
 
-/** For ranks that do not go back. */
+/** The returned function must be called with ranks that never decrease. */
 function selector({ values, nans }: Joined): (rank: number) => number {
   let settled = nans;
   return (rank) => {
@@ -67,7 +67,10 @@ function selector({ values, nans }: Joined): (rank: number) => number {
   };
 }
 
-/** Hoare's selection among the values from `first` on. Its pivots are random, so that no order of values makes it slow. */
+/**
+ * Runs Hoare's quickselect on the values from `first` on. Its pivots are random, so that no order of values makes it
+ * slow.
+ */
 function select(values: Float64Array, first: number, rank: number): void {
   for (let low = first, high = values.length - 1; low < high;) {
     const pivot = values[low + Math.floor(Math.random() * (high - low + 1))] as number;
@@ -119,7 +122,7 @@ class Ranks {
     this.size += by;
   }
 
-  /** @param rank from 0 */
+  /** @param rank 0 for the least value */
   at(rank: number): number {
     let position = 0;
     let left = rank;

@@ -16,18 +16,21 @@ export interface Sample {
 /** No two samples have the same labels. */
 export type Vector = readonly Sample[];
 
-/** Is called for each step in turn, from 0, so that only one step's samples are in memory. A vector is good until the next call. */
+/**
+ * An evaluator is called once per step, in order from 0, so that only one step's samples are in memory. A vector is
+ * valid until the next call.
+ */
 export type Evaluator = (step: number) => Vector;
 
 interface Cursor {
   readonly labels: LabelSet;
-  /** Of its intervals, ascending. */
+  /** The keys of the series' intervals, in ascending order. */
   readonly keys: readonly number[];
   readonly slider: WindowSlider;
-  /** The intervals in the window. */
+  /** The intervals in the current window are `keys[from, to)`. */
   from: number;
   to: number;
-  /** Of its sample in the vector; -1 while it has none. */
+  /** The index of the series' sample in the vector, or -1 while it has none. */
   place: number;
 }
 
@@ -38,7 +41,10 @@ export function rangeEvaluator(
   steps: Steps,
   limits: SampleLimits,
 ): Evaluator {
-  /** By the next step at which their window gains or loses an interval. A step then costs nothing for the other series. */
+  /**
+   * Cursors are indexed by the next step at which their window gains or loses an interval, so a step costs nothing for
+   * other series.
+   */
   const due = new Map<number, Cursor[]>();
   const schedule = (cursor: Cursor, step: number): void => {
     const cursors = due.get(step);
@@ -47,10 +53,10 @@ export function rangeEvaluator(
   };
 
   let samples = 0;
-  // Sorted, so that sums over series add in the same order however the partial results were merged.
+  // The rows are sorted, so that sums over series add in the same order however the partial results were merged.
   for (const { labels, states } of table.rows().sort((a, b) => compareLabelSets(a.labels, b.labels))) {
     const keys = [...states.keys()].sort((a, b) => a - b);
-    // These take time and no memory, so each counts as one byte only.
+    // These samples cost time but no memory, so each counts as only one byte.
     samples += stepsWithValues(keys, steps);
     if (samples > limits.resultBytes) throw tooManySamples(limits);
     const slider = table.accumulator.slider(keys.map((key) => states.get(key)));
@@ -68,7 +74,7 @@ export function rangeEvaluator(
     }
     cursor.place = -1;
   };
-  // A counter is continued towards the edges of its window, so its rate changes at every step.
+  // A counter is extrapolated to the edges of its window, so its rate changes at every step.
   const isSteady = leaf.operation !== 'rate_counter';
 
   const evaluate: Evaluator = (step) => {
@@ -105,7 +111,7 @@ function stepsWithValues(keys: readonly number[], steps: Steps): number {
   return count;
 }
 
-/** Those that the selector gives one value and says nothing else about. */
+/** Returns the labels whose only matcher in the selector is an `=`. */
 function labelsOfSelector({ log: { selector } }: RangeAggregation): LabelSet {
   return labelSetOf(
     selector

@@ -15,10 +15,10 @@ export interface SampleLimits {
   readonly resultBytes: number;
 }
 
-/** The series on the way to a result may be so many times query.series. */
+/** An intermediate result may have this many times the series that query.series allows. */
 export const intermediateFactor = 25;
 
-/** @param factor of query.series that was exceeded */
+/** @param factor the multiple of query.series that was exceeded */
 export function tooManySeries(limits: SampleLimits, factor = 1): LogboomError {
   return limitExceeded(
     'query.series',
@@ -44,7 +44,10 @@ export class SampleTable {
   readonly #leaf: LeafRange;
   readonly #limits: SampleLimits;
   readonly #rows = new Map<string, Row>();
-  /** Depends on the samples alone, so that how they were split does not decide whether a query is refused. */
+  /**
+   * This size depends only on the samples, so the way that they were split into partial results cannot decide whether a
+   * query is refused.
+   */
   #bytes = 0;
 
   constructor(leaf: LeafRange, limits: SampleLimits) {

@@ -37,12 +37,12 @@ interface RowCache {
   next: Map<string, RowCache> | undefined;
 }
 
-/** Fields in ever new orders would let the trie grow without adding series. */
+/** Without a limit, records with their fields in different orders could grow the trie without adding series. */
 const cacheNodesMax = 50_000;
 
 /** `add`, `count` and `seriesOf` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
 export class SampleCollector {
-  /** Records outside it do not matter. */
+  /** Records outside this range are in no window. */
   readonly time: TimeRange;
   readonly #leaf: RangeAggregation;
   readonly grouping: Grouping;
@@ -50,18 +50,18 @@ export class SampleCollector {
   readonly #shard: number;
   readonly table: SampleTable;
   readonly countsBytes: boolean;
-  /** A record that has an error behind the last stage fails the query. */
+  /** Whether a record that still has an error after the last stage fails the query. */
   readonly mayFail: boolean;
   readonly #implied: ImpliedNames | undefined;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
-  /** Of the last record. The next one is nearly always in it too. */
+  /** The interval of the previous record, which nearly always contains the next record too. */
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
   #cache: RowCache = { row: undefined, next: undefined };
   #cacheNodes = 0;
 
   /**
-   * @param leaf which of the query's range aggregations, from the left, from 0
-   * @param shard of the records; it decides which of two with one time is the first
+   * @param leaf the position among the query's range aggregations, counted from the left and from 0
+   * @param shard the shard of the records, which breaks ties between records with the same time
    */
   constructor(text: string, query: MetricQuery, leaf: number, steps: Steps, limits: SampleLimits, shard = 0) {
     const { range, grouping } = leafAt(query, leaf);
@@ -94,7 +94,7 @@ export class SampleCollector {
     this.table.add(this.#rowOf(entry), key, this.table.accumulator.of(value, entry.record, this.#shard));
   }
 
-  /** The row of the series whose labels these are. In a grouping `by`, `names` are those of the grouping. */
+  /** Returns the row of the series with these labels. If the grouping is `by`, `names` must be the grouping's names. */
   seriesOf(names: readonly string[], values: readonly string[]): Row {
     const isBy = this.grouping.mode === 'by';
     let node = this.#cacheRoot();
@@ -119,7 +119,7 @@ export class SampleCollector {
     return this.grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
   }
 
-  /** Only after `canCount`. */
+  /** Counts all records of a source at once. `canCount` must have returned true for the source. */
   count(source: SourceCount): void {
     const { key } = this.intervalAt(source.minNanos);
     if (key === undefined || source.records === 0) return;
@@ -130,7 +130,7 @@ export class SampleCollector {
     this.table.add(row, key, this.countsBytes ? source.bytes : source.records);
   }
 
-  /** No bytes when there are no samples. */
+  /** Returns the encoded partial result, which is empty if there are no samples. */
   finish(): Uint8Array {
     return this.table.toPartial();
   }
@@ -142,7 +142,7 @@ export class SampleCollector {
     return this.#interval;
   }
 
-  /** Undefined for a record that lacks the label, or that a filter after `unwrap` rejects. */
+  /** Returns undefined for a record that lacks the label, or that a filter after `unwrap` rejects. */
   #unwrapped(entry: Entry, { name, conversion }: Unwrap): number | undefined {
     const text = entry.label(name);
     if (text === '') return undefined;

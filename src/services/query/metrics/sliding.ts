@@ -1,9 +1,9 @@
 /** Windows that move forwards over a list, at a cost that does not grow with their width. */
 
-/** The value of the items from `from` up to, but without, `to`: one at least. Neither bound goes back between calls. */
+/** Returns the value of the items in `[from, to)`, which must not be empty. Neither bound may decrease between calls. */
 export type Slider<Value = number> = (from: number, to: number) => Value;
 
-/** The queue of two stacks: each item is merged twice at most, and nothing is subtracted. */
+/** Implements the window as a queue of two stacks: each item is merged at most twice, and nothing is subtracted. */
 export function slidingMerge<State>(items: readonly State[], merge: (a: State, b: State) => State): Slider<State> {
   /** `front[n]` is the merge of the `n + 1` items before `middle`; `back` that of the items from `middle` to `end`. */
   const front: State[] = [];

@@ -1,4 +1,4 @@
-/** The work of metric queries that follows the scan, for the query pool. */
+/** The query pool's tasks for the part of a metric query that follows the scan. */
 import { assert } from '../../../lib/base/assert.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
@@ -21,7 +21,7 @@ interface MergeSamplesInput {
   readonly steps: Steps;
   readonly limits: SampleLimits;
   readonly partials: readonly Uint8Array[];
-  /** For a node of release 0.2.0. */
+  /** Selects the JSON format, which a node of release 0.2.0 expects. */
   readonly asJson?: boolean;
 }
 
@@ -32,7 +32,7 @@ interface EvaluateInput extends Evaluation {
 
 interface EvaluateOutput {
   readonly type: ResultType;
-  /** Encoded QueryResponses that have only `series`; none for an empty result. */
+  /** Encoded QueryResponses that have only `series`. An empty result has no messages. */
   readonly messages: Uint8Array[];
 }
 
@@ -48,7 +48,7 @@ function parseMetricQuery(text: string): MetricQuery {
   return query;
 }
 
-/** Partial results of one range aggregation, in any order, to one. */
+/** Merges the partial results of one range aggregation, which may come in any order. */
 export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
   name: 'merge-samples',
   run({ query, leaf, limits, partials, asJson = false }) {
@@ -81,7 +81,7 @@ export const evaluateTask: Task<EvaluateInput, EvaluateOutput> = {
   moved: ({ messages }) => messages.map((message) => message.buffer as ArrayBuffer),
 };
 
-/** The messages of a range query's earlier and later steps, in that order, to those of all. */
+/** Joins the results of a range query's earlier and later steps. The messages of the earlier steps must come first. */
 export const joinSeriesTask: Task<
   { readonly messages: readonly Uint8Array[]; readonly limits: SampleLimits },
   Uint8Array[]
@@ -118,7 +118,7 @@ function timesMsOf({ firstNanos, stepNanos, count }: Steps): number[] {
 
 function encodeSeries(result: readonly TimedSeries[]): Uint8Array[] {
   const empty = QueryResponse.create();
-  // Encoded messages that follow each other are one message with the series of all.
+  // Concatenated protobuf messages decode as one message with the series of all of them.
   const messages: Uint8Array[][] = [];
   let bytes = Infinity;
   for (const { labels, timesUnixMs, values } of result) {
@@ -131,6 +131,6 @@ function encodeSeries(result: readonly TimedSeries[]): Uint8Array[] {
     messages.at(-1)?.push(encoded);
     bytes += encoded.length;
   }
-  // A copy, because a small Buffer shares its memory with others and cannot be moved.
+  // The bytes are copied, because a small Buffer shares its memory with others and cannot be moved.
   return messages.map((parts) => new Uint8Array(Buffer.concat(parts)));
 }

@@ -1,6 +1,9 @@
-/** The values behind a quantile, in no order. Those of logs often repeat, such as whole milliseconds, and are then kept with a count. */
+/**
+ * The unordered values from which a quantile is computed. Values in logs often repeat, such as whole milliseconds, and
+ * are then stored once with a count.
+ */
 
-/** Doubles in a list that grows. It never writes to the array that it was made of. */
+/** A growable list of doubles. The list never writes to the array that its constructor was given. */
 class Doubles {
   #length: number;
   #room: Float64Array;
@@ -29,7 +32,7 @@ class Doubles {
 const none = new Float64Array(0);
 
 export class ValueList {
-  /** Of all values, with their repeats. */
+  /** The number of values, including repeats. */
   length: number;
   #singles: Doubles;
   #counted: Doubles | undefined;
@@ -71,7 +74,7 @@ export class ValueList {
     for (let at = 0; at < counted.length; at += 2) use(counted[at] as number, counted[at + 1] as number);
   }
 
-  /** Writes `length` values, and answers where they end. */
+  /** Writes `length` values, and returns the index after the last. */
   copyTo(target: Float64Array, start: number): number {
     const { singles, counted } = this;
     target.set(singles, start);
@@ -84,14 +87,20 @@ export class ValueList {
 
 const countedDoublesMin = 64;
 const distinctMax = 2 ** 15;
-/** A hash table, with open addressing: a slot has where its value's count is in `pairs`, or 0. A Map takes several times as long. */
+/**
+ * A hash table with open addressing. A slot holds the index in `pairs` of its value's count, or 0 if it is free. A Map
+ * takes several times as long.
+ */
 const slots = new Int32Array(2 * distinctMax);
 const pairs = new Float64Array(2 * distinctMax);
 const pairWords = new Int32Array(pairs.buffer);
-/** It is random, so that no values always collide. */
+/** The multiplier is random, so that no fixed set of values always collides. */
 const multiplier = (Math.random() * 2 ** 32) | 1;
 
-/** Undefined if the pairs would not be much smaller. Values are equal if their bits are, which holds for NaN too. */
+/**
+ * Returns pairs of a value and its count, or undefined if they would not be much smaller than the input. Values are
+ * compared by their bits, which works for NaN too.
+ */
 function countEqual(singles: Float64Array, counted: Float64Array): Float64Array | undefined {
   const doubles = singles.length + counted.length;
   if (doubles < countedDoublesMin) return undefined;
@@ -103,7 +112,7 @@ function countEqual(singles: Float64Array, counted: Float64Array): Float64Array 
   return allEnd < 0 ? undefined : pairs.slice(0, allEnd);
 }
 
-/** Answers where the pairs end, or -1 if that would be beyond `endMax`. */
+/** Returns the new end of `pairs`, or -1 if that would be beyond `endMax`. */
 function addAll(
   list: Float64Array,
   stride: 1 | 2,

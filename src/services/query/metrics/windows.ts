@@ -4,9 +4,9 @@ import type { TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 
-/** Times that lie in the same windows. */
+/** A range of times that all lie in the same windows. */
 export interface Interval extends TimeRange {
-  /** Grows with time. Undefined for times in no window. */
+  /** Later intervals have greater keys. The key is undefined if the interval is in no window. */
   readonly key: number | undefined;
 }
 
@@ -18,7 +18,10 @@ function firstStartOf(leaf: RangeAggregation, steps: Steps): bigint {
   return steps.firstNanos - leaf.offsetNanos - leaf.rangeNanos + 1n;
 }
 
-/** From the start of the first window to the end of the last, cut to the times that a record can have. */
+/**
+ * Returns the range from the start of the first window to the end of the last, clamped to the times that a record can
+ * have.
+ */
 export function timeOfLeaf(leaf: RangeAggregation, steps: Steps): TimeRange {
   const cut = (nanos: bigint): bigint => greatest(allTime.startNanos, least(allTime.endNanos, nanos));
   const start = firstStartOf(leaf, steps);
@@ -28,13 +31,13 @@ export function timeOfLeaf(leaf: RangeAggregation, steps: Steps): TimeRange {
 export function intervalAt(leaf: RangeAggregation, steps: Steps, nanos: bigint): Interval {
   const origin = firstStartOf(leaf, steps);
   if (nanos < origin) return { startNanos: allTime.startNanos, endNanos: origin, key: undefined };
-  // An instant query has no step; any will do.
+  // An instant query has no step, and any positive one gives the same result.
   const step = greatest(steps.stepNanos, 1n);
   const lastStep = BigInt(steps.count - 1);
   const startOf = (window: bigint): bigint => origin + window * step;
   const endOf = (window: bigint): bigint => startOf(window) + leaf.rangeNanos;
 
-  // The first window that has not ended, and the last one that has begun.
+  // `first` is the first window that has not ended, and `last` is the last one that has begun.
   const first = nanos < endOf(0n) ? 0n : least((nanos - endOf(0n)) / step, lastStep) + 1n;
   const last = least((nanos - origin) / step, lastStep);
   return {
@@ -47,12 +50,12 @@ export function intervalAt(leaf: RangeAggregation, steps: Steps, nanos: bigint):
   };
 }
 
-/** The first step whose window holds the interval. */
+/** Returns the first step whose window holds the interval. */
 export function firstStepOf(key: number, steps: Steps): number {
   return Math.floor(key / steps.count);
 }
 
-/** The last step whose window holds the interval. */
+/** Returns the last step whose window holds the interval. */
 export function lastStepOf(key: number, steps: Steps): number {
   return key % steps.count;
 }
